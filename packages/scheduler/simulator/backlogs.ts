@@ -32,11 +32,15 @@ const limits = one<FlowLimits[]>(
 );
 
 const release = fc
-  .tuple(limits, one(true, true, true, false), one(1, 3, 10, 10))
-  .map(([own, isShared, concurrency]): Release => {
-    if (!isShared) return { concurrency, work: { a: own, b: own } };
-    return { concurrency, work: { a: { queue: "q" }, b: { queue: "q" } }, queues: { q: own } };
-  });
+  .tuple(limits, one(true, true, false), one(1, 3, 10, 10))
+  .map(
+    ([own, isShared, concurrency]): Release =>
+      isShared ? sharedRelease(own, concurrency) : { concurrency, work: { a: own, b: own } },
+  );
+
+function sharedRelease(q: FlowLimits, concurrency: number): Release {
+  return { concurrency, work: { a: { queue: "q" }, b: { queue: "q" } }, queues: { q } };
+}
 
 const handlers = one<NonNullable<Scenario["handlers"]>[]>(
   [["a", "b"]],
@@ -89,23 +93,28 @@ const round = fc.record({
   disturbance: fc.oneof({ weight: 10, arbitrary: fc.constant(undefined) }, pause, fault),
 });
 
-/** Long backlogs of both handlers, so that their workers compete for a shared limit. */
-const contestedRound = round.map(({ batch, ...rest }) => ({
-  ...rest,
-  batch: { ...batch, size: 120, works: ["a", "b"], ms: 600, wait: undefined } satisfies Batch,
-}));
+const fields = {
+  rounds: fc.array(round, { minLength: 2, maxLength: MAX_BATCHES }),
+  isDebounced: one(false, false, true),
+  release,
+  handlers,
+  seed: fc.noShrink(fc.nat()),
+};
+
+/** Workers with one handler each compete for the limit of a shared queue, under a long backlog. */
+const contested: typeof fields = {
+  ...fields,
+  rounds: fc.tuple(round, round).map(([first, next]) => {
+    const { batch } = first;
+    const long: Batch = { ...batch, size: 120, works: ["a", "b"], ms: 600, wait: undefined };
+    return [{ ...first, batch: long }, next];
+  }),
+  release: limits.map((own) => sharedRelease(own, 3)),
+  handlers: one([["a"], ["b"]], [["a"], ["a"], ["b"]]),
+};
 
 export const backlogs: fc.Arbitrary<Scenario> = fc
-  .record({
-    rounds: fc.oneof(
-      { weight: 2, arbitrary: fc.array(round, { minLength: 2, maxLength: MAX_BATCHES }) },
-      fc.tuple(contestedRound, round),
-    ),
-    isDebounced: one(false, false, true),
-    release,
-    handlers,
-    seed: fc.noShrink(fc.nat()),
-  })
+  .oneof({ weight: 2, arbitrary: fc.record(fields) }, fc.record(contested))
   .map(({ rounds, isDebounced, ...rest }) => ({
     ...rest,
     machines: rest.handlers.length,

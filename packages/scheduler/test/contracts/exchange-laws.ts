@@ -85,7 +85,8 @@ const contestArbitrary = fc.record({
       }),
     }),
   ),
-  groups: between(0, 3),
+  /** `Infinity` gives each Job its own group. */
+  groups: fc.constantFrom(0, 1, 3, Infinity),
   earlierJobs: between(4, 10),
   priority: between(0, 1),
   slots: between(4, 8),
@@ -136,12 +137,13 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
         onTestFinished(world.close);
         const busy = await listWorker(store, at(queue.works, 0), slots);
         const other = await listWorker(store, at(queue.works, 1), slots);
+        let serial = 0;
         const enqueue = ({ works }: ModelWorker, length: number, priority = 0) =>
           world.enqueue(
             queue,
-            Array.from({ length }, (_, i) => ({
+            Array.from({ length }, () => ({
               work: at(works, 0),
-              group: groups > 0 ? `g${i % groups}` : undefined,
+              group: groups > 0 ? `g${serial++ % groups}` : undefined,
               priority,
             })),
           );
@@ -149,7 +151,8 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
         await world.exchange(busy, { slots });
         await enqueue(other, 1, priority);
         await enqueue(busy, 40);
-        let startsLeft = (priority > 0 ? 0 : earlierJobs) + groups + 2 * slots;
+        const turnsAhead = Math.min(groups, earlierJobs);
+        let startsLeft = (priority > 0 ? 0 : earlierJobs) + turnsAhead + 2 * slots;
         for (let round = 0; round < 100; round += 1) {
           await world.wait(200);
           const { records } = await world.exchange(busy, { slots, outcomes: ["stopped"] });
