@@ -1,6 +1,7 @@
 import { postgresStore } from "../src/postgres.ts";
 import { combinationContract } from "../test/contracts/combinations.ts";
 import { defaultsContract } from "../test/contracts/defaults.ts";
+import { fairnessContract, reservationContract } from "../test/contracts/fairness.ts";
 import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
@@ -13,4 +14,6 @@ const postgres: StoreAt = (now) => {
 flowContract("PostgreSQL", postgres);
 combinationContract("PostgreSQL", postgres);
 defaultsContract("PostgreSQL", postgres);
+fairnessContract("PostgreSQL", postgres);
+reservationContract("PostgreSQL", postgres);
 flowLaws("PostgreSQL", postgres, 25);

@@ -1,4 +1,4 @@
-import { dealStarts, decideStarts, type FlowLimits, type StartDecision } from "@mesh/concurrency";
+import { decideStarts, type StartDecision } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -10,290 +10,249 @@ import type {
   ReservedJob,
   ServedQueue,
 } from "./exchange.ts";
-import type { FlowTransaction, GroupClaim } from "./flow.ts";
+import { fairnessOf, SHARE, withOffers } from "./fairness.ts";
+import type { FlowTransaction, WorkerRecord } from "./flow.ts";
+import {
+  type Candidate,
+  hasDueJobs,
+  type Inspected,
+  type PickTransaction,
+  pickInTurns,
+  type Room,
+  type TurnEnd,
+} from "./local-picks.ts";
 import { readUsage } from "./usage.ts";
 
-// The claim of the stores that live in this process, where a statement costs no round trip.
-// Its counterpart on PostgreSQL is a function in migration 11, which also prefetches within limits.
+// The claim of SQLite and the memory store, in the steps of `postgres/routines/claim.sql`:
 //
-// Queues take turns for the room, and the groups of a queue take turns for its share. A claim
-// counts leases and asks `@mesh/concurrency`, so no counter exists that could leak a slot. A group
-// that may not start a Job leaves the order of turns until a time or a change wakes it.
+//   1. inspect  inspectQueue                  its limits, and its Jobs that have become due
+//   2. lock     the store's transaction       one claim at a time
+//   3. count    countRoom                     how many Jobs the limits allow
+//   4. pick     pickInTurns (local-picks.ts)  which Jobs
+//   5. hold     holdJobs                      their leases or reservations
+//
+// No round trip has to be hidden here, so a queue with limits gets only leases.
 
-/** With the next constant, this bounds the blocked groups that one exchange passes. */
-const MAX_ROUNDS = 6;
-const MAX_SPARE_TURNS = 200;
-const PROMOTED_JOBS = 5_000;
+/** The rounds also bound the blocked groups that one exchange passes. */
+const MAX_ROUNDS = 8;
+const MAX_PROMOTED = 5_000;
 /** A handler starts a little after its claim, so a start outlasts its window by this much. */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
 /** Starts are rounded up to share at most about this many rows per window. */
 const RATE_ROWS = 1_000;
 
-type Reads = "handler" | "promote" | "countLeases" | "pauses" | "starts" | "stalledGroups";
+type FlowMethods = "handler" | "promote" | "countLeases" | "pauses" | "starts" | "addStarts";
 
-/** What a claim reads and writes, within one transaction that excludes other claims. */
-export interface QueueTransaction extends Pick<FlowTransaction, Reads | "addStarts"> {
+/** What one exchange reads and writes for one queue, while other claims are excluded. */
+export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction, FlowMethods> {
   readonly canReserve: boolean;
-  /** Leases or reserves up to a quota of Jobs from each group, and returns them in start order. */
-  take(request: Take): Promise<ReadonlyMap<string, readonly ReservedJob[]>>;
-  /** The groups whose turn it is. Among others, the Jobs without a group get a turn too. */
-  turns(
-    work: string,
-    page: Page & { readonly hasUngroupedJobs: boolean },
-  ): Promise<readonly string[]>;
-  /**
-   * Moves the groups to the back, in this order. One without waiting Jobs is removed. One whose
-   * first Job is for a handler that this worker lacks stays ready, and then the result is true.
-   */
-  endTurns(work: string, ends: readonly TurnEnd[]): Promise<boolean>;
-  /** For a drained queue: when its next Job or turn is due, and whether groups are waiting. */
-  outlook(work: string, expiredBy: Instant): Promise<{ nextAt: Instant; hasGroups: boolean }>;
+  /** The listed workers that are alive. */
+  workers(): Promise<readonly Pick<WorkerRecord, "id" | "works" | "concurrency">[]>;
+  /** Moves turns whose time has come to the back of the ready ones. */
+  promoteTurns(limit: number): Promise<void>;
+  /** Returns the Jobs by `seq`. Without a worker, it reserves them. */
+  hold(jobs: readonly Candidate[], hold: Hold): Promise<ReadonlyMap<number, ReservedJob>>;
+  /** Moves the groups to the back, in this order, and removes those without due Jobs. */
+  endTurns(ends: readonly TurnEnd[], isOrdered: boolean): Promise<void>;
+  /** When the next turn or Job of these handlers is due, and whether groups are waiting. */
+  outlook(works: readonly string[]): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
 
-export interface Take extends Omit<GroupClaim, "worker"> {
-  /** Undefined to reserve. */
+export interface Hold {
   readonly worker: string | undefined;
-  readonly now: Instant;
-  /** Reservations that end later are skipped. */
-  readonly expiredBy: Instant;
+  readonly at: Instant;
+  readonly until: Instant;
 }
 
-export interface TurnEnd {
-  readonly groupKey: string;
-  /** 0 at once, `Infinity` when a change wakes it, undefined when its first Job is due. */
-  readonly readyAt: Instant | undefined;
-}
-
-/** The progress of one queue in an exchange. */
-interface Queue {
-  readonly request: QueueRequest;
-  readonly tx: QueueTransaction;
-  report: QueueReport;
-  jobs: readonly ReservedJob[];
-  /** Groups to read beyond the quota, after a page on which some were blocked. */
-  spareTurns: number;
-  /** How many groups in a row were blocked at the front of the turns. It is the queue's cursor. */
-  passedGroups: number;
-  hasReadFront: boolean;
-  /** It has left the turn of a group to a worker with other handlers. */
-  hasPassedOthers: boolean;
-}
-
+/** The progress of an exchange. */
 interface Claim {
   readonly request: ExchangeRequest;
   readonly now: Instant;
-  readonly expiredBy: Instant;
+  readonly free: { slots: number; ahead: number; bytes: number };
 }
 
-/** Deals the room to the queues in rounds, since one may have less than its share. */
+/** The progress of one of its queues. */
+interface QueueClaim {
+  readonly request: QueueRequest;
+  readonly tx: QueueTransaction;
+  readonly leftFor: Map<string, number>;
+  report: QueueReport;
+  jobs: readonly ReservedJob[];
+}
+
+const UNREAD: Omit<QueueReport, "name"> = {
+  state: "skipped",
+  nextAt: Infinity,
+  isLimited: false,
+  prefetch: "any",
+  hasProcessLimit: false,
+};
+
+/** Deals the free slots to the queues. A queue may have less than its part, so the steps repeat. */
 export async function claimQueues(
-  transactionOf: (queue: ServedQueue) => QueueTransaction,
+  transactionOf: (queue: ServedQueue) => Promise<QueueTransaction>,
   request: ExchangeRequest,
-  clock: () => Instant,
+  now: Instant,
 ): Promise<Omit<ExchangeResult, "stored">> {
-  const now = clock();
-  const expiredBy = request.keepsReservations ? Number.MIN_SAFE_INTEGER : now;
-  const room = { slots: request.slots, ahead: request.ahead };
-  const queues = request.queues.map((queue) => newQueue(queue, transactionOf(queue)));
-  const kindOf = ({ request, tx, report }: Queue): keyof typeof room =>
-    tx.canReserve && request.mayReserve && !report.isLimited ? "ahead" : "slots";
-  const isOpen = (queue: Queue): boolean =>
-    (queue.report.state === "skipped" || queue.report.state === "backlog") &&
-    room[kindOf(queue)] > 0;
+  const free = {
+    slots: request.slots,
+    ahead: request.ahead,
+    bytes: request.aheadBytes ?? Infinity,
+  };
+  const claim = { request, now, free };
+  const queues: QueueClaim[] = [];
+  for (const asked of request.queues) {
+    const tx = await transactionOf(asked);
+    const report = { ...UNREAD, name: asked.name };
+    queues.push({ request: asked, tx, leftFor: new Map(), report, jobs: [] });
+  }
+  const freeFor = (queue: QueueClaim): number =>
+    reserves(queue) ? (free.bytes > 0 ? free.ahead : 0) : free.slots;
+  const isOpen = (queue: QueueClaim): boolean =>
+    (queue.report.state === "skipped" || queue.report.state === "backlog") && freeFor(queue) > 0;
   for (let round = 0; round < MAX_ROUNDS && queues.some(isOpen); round += 1) {
-    for (const [kind, contenders] of groupBy(queues.filter(isOpen), kindOf)) {
-      const key = kind as keyof typeof room;
-      for (const [i, queue] of contenders.entries()) {
-        if (room[key] === 0) break;
-        const quota = Math.ceil(room[key] / (contenders.length - i));
-        const before = queue.jobs.length;
-        await claimQueue({ request, now, expiredBy }, queue, quota, key === "ahead");
-        room[key] -= queue.jobs.length - before;
+    for (const isReserving of [true, false]) {
+      const open = queues.filter((queue) => isOpen(queue) && reserves(queue) === isReserving);
+      for (const [i, queue] of open.entries()) {
+        const quota = Math.ceil(freeFor(queue) / (open.length - i));
+        if (quota === 0) break;
+        const outcome = await claimQueue(claim, queue, quota);
+        queue.report = { ...queue.report, ...outcome };
       }
     }
   }
-  return {
-    jobs: interleave(queues.map(({ jobs }) => jobs)),
-    queues: queues.map(reportOf),
-  };
+  return { jobs: interleave(queues.map(({ jobs }) => jobs)), queues: reportsOf(claim, queues) };
 }
 
-function reportOf({ report, jobs, passedGroups, hasPassedOthers }: Queue): QueueReport {
-  const isLeftToOthers = report.state === "backlog" && hasPassedOthers && jobs.length === 0;
-  return { ...report, state: isLeftToOthers ? "waiting" : report.state, cursor: passedGroups };
+const reserves = ({ request, tx, report }: QueueClaim): boolean =>
+  tx.canReserve && request.mayReserve && !report.isLimited;
+
+type Outcome = Pick<QueueReport, "state"> & { readonly nextAt?: Instant };
+
+/** The steps for one queue: takes up to `quota` Jobs, and returns why it took no more. */
+async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promise<Outcome> {
+  const isQuotaAhead = reserves(queue);
+  const found = await inspectQueue(claim, queue);
+  if (found === undefined) return { state: "paused" };
+  if (isQuotaAhead && !reserves(queue)) return { state: "skipped" };
+
+  const { allowed, share, room } = await countRoom(claim, queue, found);
+  if (allowed.reason === "paused" || allowed.reason === "rateLimit") {
+    return { state: "paused", nextAt: allowed.until ?? Infinity };
+  }
+  const count = Math.min(quota, allowed.count, share);
+  if (count > 0) {
+    const { picked, ends, hasBacklog } = await pickInTurns(found, room, count);
+    await holdJobs(claim, queue, found, picked);
+    await queue.tx.endTurns(ends, found.isOrdered);
+    const isFull = picked.flat().length === allowed.count && !found.usage.limits.rateLimit;
+    if (hasBacklog) return { state: isFull ? "full" : "backlog" };
+  } else if (await hasDueJobs(found)) {
+    if (allowed.count > 0) queue.leftFor.set(SHARE, 0);
+    return { state: "full" };
+  }
+
+  if (queue.leftFor.size > 0) return { state: "waiting" };
+  const { nextAt, hasGroups } = await queue.tx.outlook(found.works);
+  return { state: hasGroups || found.state.hasDebouncedJobs ? "waiting" : "drained", nextAt };
 }
 
-function newQueue(request: QueueRequest, tx: QueueTransaction): Queue {
+/** Undefined if the worker has yet to learn that its handlers have moved to another queue. */
+async function inspectQueue({ now }: Claim, queue: QueueClaim): Promise<Inspected | undefined> {
+  const { tx, request, report } = queue;
   const { name } = request;
-  const report = { name, nextAt: Infinity, isLimited: false, hasProcessLimit: false };
-  return {
-    request,
-    tx,
-    report: { ...report, state: "skipped", prefetch: "any" },
-    jobs: [],
-    spareTurns: 0,
-    passedGroups: (request.cursor as number | undefined) ?? 0,
-    hasReadFront: false,
-    hasPassedOthers: false,
-  };
-}
-
-/** Takes up to `quota` Jobs within the limits of the queue, and updates its report. */
-async function claimQueue(
-  claim: Claim,
-  queue: Queue,
-  quota: number,
-  reserves: boolean,
-): Promise<void> {
-  const { request, now, expiredBy } = claim;
-  const { tx } = queue;
-  const { name: work, works, running } = queue.request;
-  let state = await tx.handler(work);
-  if ((state.isShared ?? false) !== (works !== undefined)) {
-    // Its handlers have moved to another queue, and the worker has yet to learn of that.
-    queue.report = { ...queue.report, state: "paused" };
-    return;
+  const works = tx.members.filter((work) => request.works?.includes(work) ?? true);
+  let state = await tx.handler(name);
+  if (works.length === 0 || (state.isShared && request.works === undefined)) return undefined;
+  if (report.state === "skipped") {
+    if ((state.nextDelayedAt ?? Infinity) <= now) {
+      await tx.promote(name, MAX_PROMOTED);
+      state = await tx.handler(name);
+    }
+    await tx.promoteTurns(MAX_PROMOTED);
   }
+  const usage = await readUsage(tx, name, state, now);
   const isLimited = state.limits !== undefined || state.hasDebouncedJobs === true;
-  // No round trip has to be hidden here, so a queue with limits only gets leases.
-  const prefetch = isLimited ? "none" : "any";
-  if (reserves && isLimited) {
-    queue.report = { ...queue.report, isLimited, prefetch };
-    return;
-  }
-  if (queue.report.state === "skipped" && (state.nextDelayedAt ?? Infinity) <= now) {
-    await tx.promote(work, PROMOTED_JOBS);
-    state = await tx.handler(work);
-  }
-  const { limits, handler, groups } = await readUsage(tx, work, state, now);
-  const runningInProcess = running + queue.jobs.length;
-  const whole = decideStarts({ limits, handler, runningInProcess, now });
-  const hasProcessLimit = limits.concurrency?.perProcess !== undefined;
-  const end = (result: QueueReport["state"], nextAt = Infinity): void => {
-    queue.report = { name: work, state: result, nextAt, isLimited, prefetch, hasProcessLimit };
+  const hasProcessLimit = usage.limits.concurrency?.perProcess !== undefined;
+  queue.report = { ...report, isLimited, hasProcessLimit, prefetch: isLimited ? "none" : "any" };
+  return { tx, works, state, usage, isOrdered: usage.limits.ordered === true, now };
+}
+
+/** What the limits allow this worker, the rest of its share, and the room of all workers. */
+async function countRoom(
+  { request: { worker }, now, free }: Claim,
+  queue: QueueClaim,
+  { works, state, usage: { limits, handler } }: Inspected,
+): Promise<{ allowed: StartDecision; share: number; room: Room }> {
+  const { tx, request, jobs, leftFor } = queue;
+  const { shareUsed, overtaken } = fairnessOf(request, now);
+  const global = limits.concurrency?.global;
+  const lacked = tx.members.filter((work) => !works.includes(work) && !overtaken.includes(work));
+  const isContended = global !== undefined || (state.limits !== undefined && lacked.length > 0);
+  const workers = isContended ? await tx.workers() : [];
+  const slotsOfOthers = (handlers: readonly string[]): number =>
+    sumOf(workers, ({ id, works, concurrency }) =>
+      id !== worker && handlers.some((work) => works.includes(work)) ? concurrency : 0,
+    );
+
+  const ownSlots = workers.find(({ id }) => id === worker)?.concurrency;
+  const peerSlots = slotsOfOthers(works);
+  const share =
+    global && ownSlots && peerSlots && shareUsed !== undefined
+      ? Math.ceil((global * ownSlots) / (ownSlots + peerSlots)) - shareUsed - jobs.length
+      : Infinity;
+  const runningInProcess = request.running + jobs.length;
+  const room = {
+    count: decideStarts({ limits: { ...limits, concurrency: { global } }, handler, now }).count,
+    bytes: reserves(queue) ? free.bytes : Infinity,
+    otherWorks: lacked.filter((work) => slotsOfOthers([work]) > 0),
+    otherSlots: slotsOfOthers(lacked),
+    leftFor,
   };
-  if (whole.count === 0) return end(isTimed(whole) ? "paused" : "full", whole.until);
-
-  const total = Math.min(quota, whole.count);
-  const page = { ...nextPage(queue, total), hasUngroupedJobs: state.hasUngroupedJobs };
-  const turns = await tx.turns(work, page);
-  const keys = turns.length === 0 && state.hasUngroupedJobs ? [NO_GROUP] : turns;
-  const stalled = new Set(limits.ordered ? await tx.stalledGroups(work, keys) : []);
-  const decisions = (await groups(keys)).map((group, i) =>
-    stalled.has(keys[i] as string) ? { count: 0 } : decideStarts({ limits, handler, group, now }),
-  );
-  const take = (quotas: Take["quotas"]): ReturnType<QueueTransaction["take"]> =>
-    tx.take({
-      work,
-      quotas,
-      isOrdered: limits.ordered === true,
-      worker: reserves ? undefined : request.worker,
-      leaseMs: request.leaseMs,
-      now,
-      expiredBy,
-    });
-  const { taken, ends } = await takeInTurns(keys, decisions, total, take);
-  if (turns.length > 0 && (await tx.endTurns(work, ends))) queue.hasPassedOthers = true;
-  const jobs = interleave([...taken.values()]);
-  queue.jobs = queue.jobs.concat(jobs);
-  if (jobs.length > 0) await recordStarts(claim, queue, limits, taken);
-
-  endPage(queue, page, {
-    isShort: jobs.length < total,
-    passed: jobs.length === 0 ? turns.length : 0,
-  });
-  if (jobs.length === total) {
-    const isFull = total === whole.count && limits.rateLimit === undefined;
-    return end(isFull ? "full" : "backlog");
-  }
-  const mayHaveMore =
-    turns.length >= page.limit ||
-    ends.length < keys.length ||
-    ends.some(({ readyAt }) => readyAt === 0);
-  if (mayHaveMore) return end("backlog");
-  const { nextAt, hasGroups } = await tx.outlook(work, expiredBy);
-  end(hasGroups || state.hasDebouncedJobs ? "waiting" : "drained", nextAt);
+  return { allowed: decideStarts({ limits, handler, runningInProcess, now }), share, room };
 }
 
-interface Page {
-  readonly limit: number;
-  readonly isFromBack: boolean;
-}
-
-/**
- * Many new groups that are all blocked take a while to pass. Meanwhile every other page is read
- * from the back, where the groups that are running Jobs line up.
- */
-function nextPage({ passedGroups, hasReadFront, spareTurns }: Queue, total: number): Page {
-  const isPassing = passedGroups >= MAX_SPARE_TURNS;
-  if (isPassing && hasReadFront) return { limit: total, isFromBack: true };
-  return { limit: total + Math.max(spareTurns, isPassing ? total : 0), isFromBack: false };
-}
-
-function endPage(
-  queue: Queue,
-  { limit, isFromBack }: Page,
-  { isShort, passed }: { readonly isShort: boolean; readonly passed: number },
-): void {
-  const spare = isFromBack ? MAX_SPARE_TURNS : 4 * queue.spareTurns + 4;
-  if (isShort) queue.spareTurns = Math.min(spare, MAX_SPARE_TURNS);
-  if (!isFromBack) queue.passedGroups = passed >= limit ? queue.passedGroups + passed : 0;
-  queue.hasReadFront = !isFromBack;
-}
-
-const isTimed = ({ reason }: StartDecision): boolean =>
-  reason === "paused" || reason === "rateLimit";
-
-/** Deals `total` to the groups once. Those that got no share keep their place. */
-async function takeInTurns(
-  keys: readonly string[],
-  decisions: readonly StartDecision[],
-  total: number,
-  take: (quotas: Take["quotas"]) => ReturnType<QueueTransaction["take"]>,
-): Promise<{ taken: ReadonlyMap<string, readonly ReservedJob[]>; ends: readonly TurnEnd[] }> {
-  const allowed = decisions.map(({ count }) => count);
-  const quotas = new Map<string, number>();
-  for (const index of dealStarts(total, allowed)) {
-    const key = keys[index] as string;
-    const quota = (quotas.get(key) ?? 0) + 1;
-    // The group that was served last goes to the back last.
-    quotas.delete(key);
-    quotas.set(key, quota);
-  }
-  const found = await take(quotas);
-  const taken = new Map(keys.map((key) => [key, found.get(key) ?? []]));
-  const blocked = keys.flatMap((groupKey, i) =>
-    allowed[i] === 0 ? { groupKey, readyAt: decisions[i]?.until ?? Infinity } : [],
-  );
-  const served = Array.from(quotas, ([groupKey, quota]) => ({
-    groupKey,
-    readyAt: taken.get(groupKey)?.length === quota ? 0 : undefined,
-  }));
-  return { taken, ends: [...blocked, ...served] };
-}
-
-async function recordStarts(
-  { request: { startsAtOnce }, now }: Claim,
-  { tx, request: { name } }: Queue,
-  { rateLimit }: FlowLimits,
-  taken: ReadonlyMap<string, readonly ReservedJob[]>,
+/** Leases or reserves the picked Jobs, and counts them against the rate limit. */
+async function holdJobs(
+  { request, now, free }: Claim,
+  queue: QueueClaim,
+  { usage: { limits } }: Inspected,
+  picked: readonly (readonly Candidate[])[],
 ): Promise<void> {
-  if (rateLimit === undefined) return;
-  const windowMs = rateLimit.perSeconds * 1000;
+  const jobs = interleave(picked);
+  if (jobs.length === 0) return;
+  const { worker, leaseMs, reservationMs = leaseMs, startsAtOnce } = request;
+  const hold = reserves(queue)
+    ? { worker: undefined, at: now, until: now + reservationMs }
+    : { worker, at: now, until: now + leaseMs };
+  const held = await queue.tx.hold(jobs, hold);
+  queue.jobs = queue.jobs.concat(jobs.flatMap(({ seq }) => held.get(seq) ?? []));
+  free[reserves(queue) ? "ahead" : "slots"] -= held.size;
+  if (reserves(queue)) free.bytes -= sumOf(jobs, ({ bytes }) => bytes);
+  if (limits.rateLimit === undefined) return;
+
+  const { perSeconds, perGroup } = limits.rateLimit;
+  const windowMs = perSeconds * 1000;
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
   const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
   const expiresAt = Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
   // The worker fails a Job that is past its deadline, and does not start it.
-  const byGroup = Array.from(taken, ([groupKey, jobs]) => ({
-    groupKey,
-    count: jobs.filter(({ record }) => (record.wakeAt ?? Infinity) > now).length,
-    expiresAt,
-  }));
-  const starts = rateLimit.perGroup
-    ? byGroup.filter(({ groupKey }) => groupKey !== NO_GROUP)
-    : [{ groupKey: NO_GROUP, count: sumOf(byGroup, ({ count }) => count), expiresAt }];
-  await tx.addStarts(
-    name,
-    starts.filter(({ count }) => count > 0),
+  const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
+  const starts = [...groupBy(starting, ({ groupKey }) => (perGroup ? groupKey : NO_GROUP))]
+    .filter(([groupKey]) => !perGroup || groupKey !== NO_GROUP)
+    .map(([groupKey, { length }]) => ({ groupKey, count: length, expiresAt }));
+  await queue.tx.addStarts(queue.request.name, starts);
+}
+
+function reportsOf({ request, now }: Claim, queues: readonly QueueClaim[]): readonly QueueReport[] {
+  const ended = new Set(request.writes.map(({ before }) => before.worker && before.work));
+  return queues.map(({ request: queue, report, leftFor, tx: { members } }) =>
+    withOffers(report, {
+      queue,
+      leftFor: Object.fromEntries(leftFor),
+      members,
+      hasEnds: members.some((work) => ended.has(work)),
+      now,
+    }),
   );
 }

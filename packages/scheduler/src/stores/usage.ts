@@ -8,7 +8,7 @@ import type { QueueEntry } from "./queue-directory.ts";
 
 const CLOCK_SKEW_MS = 1_000;
 
-interface Usage {
+export interface Usage {
   readonly limits: FlowLimits;
   readonly handler: FlowUsage;
   /** Reads the usage of groups; undefined for `NO_GROUP`. */

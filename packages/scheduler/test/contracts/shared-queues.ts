@@ -223,6 +223,22 @@ function limits(make: MakeStore): void {
 }
 
 function moves(make: MakeStore): void {
+  it.each([
+    [false, ["a4", "a3"]],
+    [true, ["a3"]],
+  ])("keeps the deprecated claim of one handler (ordered: %s)", async (isOrdered, ofGroup) => {
+    const { enqueue, store } = worldOf(make);
+    await enqueue("b0 a1 a2");
+    await enqueue("a3", { group: "x" });
+    await enqueue("a4", { group: "x", priority: 1 });
+    const [key = ""] = (await store.flow?.transact((tx) => tx.groups("a", "", 1))) ?? [];
+    const quotas = new Map(Object.entries({ "": 1, [key]: 2 }));
+    const request = { work: "a", quotas, isOrdered, worker: "w", leaseMs: 1_000 };
+    const claimed = await store.flow?.transact((tx) => tx.claim(request));
+    expect(claimed?.get("")).toMatchObject([{ id: "a1", worker: "w", dueAt: START + 1_000 }]);
+    expect(claimed?.get(key)?.map(({ id }) => id)).toEqual(ofGroup);
+  });
+
   it("gives a claim nothing under the handler's former queue", async () => {
     const { media, enqueue, store } = worldOf(make);
     await media().runDue();

@@ -51,3 +51,15 @@ it.each(Object.entries(BLOCKERS))(
     expect(small.statements / MEASURED_JOBS).toBeLessThan(20);
   },
 );
+
+it("on SQLite a priority for each Job costs no more statements or rows than one for all", async () => {
+  const costWith = async (priorityAt: (index: number) => number) => {
+    const { driver, counts } = countingDriver();
+    const queue = await driverOf(sqliteStore(":memory:", { now: () => START, driver }), { a: {} });
+    await queue.enqueue(500, (i) => ({ work: "a", priority: priorityAt(i) }));
+    Object.assign(counts, { statements: 0, rows: 0 });
+    await queue.run(MEASURED_JOBS, 2);
+    return { ...counts };
+  };
+  expect(await costWith((i) => i + 1)).toEqual(await costWith(() => 1));
+});

@@ -1,4 +1,4 @@
-import { carryStarts, compareQueued } from "@mesh/concurrency";
+import { carryStarts } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { groupBy } from "../../model/collections.ts";
@@ -21,12 +21,12 @@ import type { Topic } from "../notifications.ts";
 import {
   keepingOverrides,
   limitsInForce,
-  queueDirectory,
   type RecordChange,
   rateChanges,
   withOverride,
 } from "../queue-directory.ts";
 import type { Store } from "../store.ts";
+import { groupOf, pickOperations, sameKeyAheadIn } from "./claim.ts";
 import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
@@ -69,11 +69,13 @@ export function memoryFlow(
     last = result.catch(() => undefined);
     return result;
   };
-  const transactionOf = ({ name, works }: ServedQueue): QueueTransaction => {
-    const members = works && queueDirectory([...handlers.values()]).find(name).handlers;
-    const lacksHandlers = members?.some((work) => !works?.includes(work)) ?? false;
-    const own = { ...tx, ...claimOperations(tables, now, works) };
-    return { ...own, ...turnOperations(own, turns, now, lacksHandlers) };
+  const liveWorkers: FlowStore["workers"] = async () =>
+    [...workers.values()].filter(({ expiresAt }) => expiresAt > now());
+  const transactionOf = ({ name, works }: ServedQueue, at: Instant): QueueTransaction => {
+    const members = works ? membersOf(tables, name) : [name];
+    const queue = { members, turns: turns.get(name) ?? new Set<string>() };
+    turns.set(name, queue.turns);
+    return { ...tx, ...pickOperations(jobs, queue, at), workers: liveWorkers };
   };
   const saveRecords = async (change: RecordChange): Promise<void> => {
     await transact(async () => saveHandlers(tables, change(handlers), now()));
@@ -82,7 +84,11 @@ export function memoryFlow(
   };
   return {
     insertJobs: tx.insert,
-    claim: (request) => transact(() => claimQueues(transactionOf, request, now)),
+    claim: (request) =>
+      transact(() => {
+        const at = now();
+        return claimQueues(async (queue) => transactionOf(queue, at), request, at);
+      }),
     flow: {
       transact,
       handlers: async () => [...handlers.values()],
@@ -108,7 +114,7 @@ export function memoryFlow(
         [...jobs.values()]
           .filter(isLeased)
           .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob),
-      workers: async () => [...workers.values()].filter(({ expiresAt }) => expiresAt > now()),
+      workers: liveWorkers,
       async saveWorker(worker) {
         workers.set(worker.id, worker);
         if (worker.expiresAt <= worker.seenAt) notify("changes");
@@ -122,7 +128,8 @@ export function memoryFlow(
   };
 }
 
-const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
+const membersOf = ({ handlers }: FlowTables, name: string): readonly string[] =>
+  [...handlers.values()].flatMap(({ work, queue }) => (queue === name ? work : []));
 
 const queueOf = ({ handlers }: FlowTables, work: string): string =>
   handlers.get(work)?.queue ?? work;
@@ -148,21 +155,12 @@ function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Sco
     .sort((a, b) => a.until - b.until);
 }
 
-/** `work` names a queue of either kind here, and `works` are the claiming worker's handlers. */
-function claimOperations(tables: FlowTables, now: () => Instant, works?: readonly string[]) {
+/** `work` names a queue of either kind here. */
+function claimOperations(tables: FlowTables, now: () => Instant) {
   const { jobs, handlers, starts } = tables;
   /** In enqueue order, which a Map keeps. */
   const unfinished = (queue: string): readonly JobRecord[] =>
     [...jobs.values()].filter((job) => queueOf(tables, job.work) === queue && isActive(job));
-  const isServed = ({ work }: JobRecord): boolean => works?.includes(work) ?? true;
-  const sameKeyAhead = (job: JobRecord): JobRecord | undefined => {
-    const keyOf = ({ flow }: JobRecord) => flow?.debounceKey ?? flow?.uniqueKey;
-    const key = keyOf(job);
-    const same = (key ? unfinished(queueOf(tables, job.work)) : []).filter(
-      (other) => other.work === job.work && keyOf(other) === key,
-    );
-    return same.find((other, i) => other !== job && (i === 0 || isLeased(other)));
-  };
   return {
     tryLock: async () => true,
     promote: async () => undefined,
@@ -182,7 +180,7 @@ function claimOperations(tables: FlowTables, now: () => Instant, works?: readonl
     async groups(work, after, limit) {
       const keys = new Set(
         unfinished(work)
-          .filter((job) => isServed(job) && isDue(job, now()))
+          .filter((job) => isDue(job, now()))
           .map(groupOf),
       );
       return [...keys]
@@ -211,83 +209,27 @@ function claimOperations(tables: FlowTables, now: () => Instant, works?: readonl
       for (const entry of added) starts.add({ ...entry, work });
     },
     async claim({ work, quotas, isOrdered, worker, leaseMs }) {
-      const claimedAt = now();
-      const waiting = groupBy(unfinished(work).filter(isQueued), groupOf);
-      const lease = (job: JobRecord): JobRecord => {
-        const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
-        const claim = { status: "running", worker, claimedAt, dueAt: claimedAt + leaseMs };
-        const next = { ...job, ...claim, flow, version: job.version + 1 };
-        jobs.set(keyText(job), next);
-        return next;
-      };
-      const pick = (key: string, quota: number): readonly JobRecord[] =>
-        (waiting.get(key) ?? [])
-          .slice(0, isOrdered && key !== NO_GROUP ? 1 : undefined)
-          .filter(
-            (job) => isServed(job) && isDue(job, claimedAt) && sameKeyAhead(job) === undefined,
-          )
-          .map((job, seq) => ({
-            job,
-            seq,
-            dueAt: job.dueAt as Instant,
-            priority: job.flow?.priority ?? 0,
-          }))
-          .sort(compareQueued)
-          .slice(0, quota)
-          .map(({ job }) => lease(job));
-      return new Map(Array.from(quotas, ([key, quota]) => [key, pick(key, quota)]));
+      const at = now();
+      const works = [work, ...membersOf(tables, work)];
+      const { firstJobs, hold } = pickOperations(jobs, { members: works, turns: new Set() }, at);
+      const claimed = new Map<string, readonly JobRecord[]>();
+      for (const [groupKey, limit] of quotas) {
+        const picked = await firstJobs(groupKey, { works, isOrdered, limit });
+        const held = await hold(picked, { worker, at, until: at + leaseMs });
+        const records = Array.from(held.values(), ({ record }) => record);
+        claimed.set(groupKey, records);
+      }
+      return claimed;
     },
     async predecessors(key) {
       const job = jobs.get(keyText(key));
       if (job === undefined) return {};
-      const first = unfinished(queueOf(tables, job.work)).find(
-        (other) => isQueued(other) && groupOf(other) === groupOf(job),
-      );
-      return { inGroup: first === job ? undefined : first?.id, sameKey: sameKeyAhead(job)?.id };
+      const others = unfinished(queueOf(tables, job.work));
+      const sameKey = sameKeyAheadIn(others)(job)?.id;
+      const first = others.find((other) => isQueued(other) && groupOf(other) === groupOf(job));
+      return { inGroup: first === job ? undefined : first?.id, sameKey };
     },
   } satisfies Partial<FlowTransaction>;
-}
-
-/** For one exchange. No trigger wakes a group here, so each exchange tries all of them again. */
-function turnOperations(
-  tx: FlowTransaction,
-  turns: Map<string, Set<string>>,
-  now: () => Instant,
-  lacksHandlers: boolean,
-): Omit<QueueTransaction, keyof FlowTransaction> {
-  /** By queue: the groups that this exchange has found blocked, and until when. */
-  const blocked = new Map<string, Map<string, Instant>>();
-  return {
-    canReserve: false,
-    async take({ worker = "", ...request }) {
-      const claimed = await tx.claim({ ...request, worker });
-      const taken = (record: JobRecord) => ({ record, wasAbandoned: false });
-      return new Map(Array.from(claimed, ([key, jobs]) => [key, jobs.map(taken)]));
-    },
-    async turns(work, { hasUngroupedJobs }) {
-      const due = new Set(await tx.groups(work, NO_GROUP, Infinity));
-      if (hasUngroupedJobs) due.add(NO_GROUP);
-      const order = new Set([...(turns.get(work) ?? []), ...due].filter((key) => due.has(key)));
-      turns.set(work, order);
-      return [...order].filter((key) => !blocked.get(work)?.has(key));
-    },
-    async endTurns(work, ends) {
-      const own = blocked.get(work) ?? new Map<string, Instant>();
-      blocked.set(work, own);
-      for (const { groupKey, readyAt = Infinity } of ends) {
-        turns.get(work)?.delete(groupKey);
-        turns.get(work)?.add(groupKey);
-        if (readyAt > now()) own.set(groupKey, readyAt);
-      }
-      return lacksHandlers && ends.some(({ readyAt }) => readyAt === undefined);
-    },
-    async outlook(work) {
-      const { nextDelayedAt = Infinity } = await tx.handler(work);
-      const times = [...(blocked.get(work)?.values() ?? [])];
-      // Every end of an attempt notifies here, so waiting groups need no poll.
-      return { nextAt: times.reduce((a, b) => Math.min(a, b), nextDelayedAt), hasGroups: false };
-    },
-  };
 }
 
 function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topic: Topic) => void) {

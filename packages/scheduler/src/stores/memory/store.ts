@@ -92,10 +92,12 @@ function jobMethods(
       return since === undefined ? [] : [{ work, since }];
     });
   };
-  const exchange: Exchange = async (request) => ({
-    stored: storedFlags(request.writes, await saveJobs(request.writes)),
-    ...(await claim(request)),
-  });
+  const exchange: Exchange = async (request) => {
+    const stored = storedFlags(request.writes, await saveJobs(request.writes));
+    const claimed = await claim(request);
+    if (claimed.queues.some(({ wakes = [] }) => wakes.length > 0)) notify("jobs");
+    return { stored, ...claimed };
+  };
   const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
     flow,

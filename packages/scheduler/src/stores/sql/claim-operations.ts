@@ -3,10 +3,9 @@ import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Row, Rows, Run } from "../database.ts";
-import type { FlowTransaction, RateStarts, Scope, WorkPause } from "../flow.ts";
-import type { QueueTransaction } from "../local-claim.ts";
+import type { FlowTransaction, GroupClaim, RateStarts, Scope, WorkPause } from "../flow.ts";
 import { select } from "./builder.ts";
-import { type ClaimStatements, GROUP, QUOTA, SCOPE } from "./claim-statements.ts";
+import { type ClaimStatements, GROUP, SCOPE } from "./claim-statements.ts";
 import { takenJob } from "./job-rows.ts";
 
 const groupRows = (keys: readonly string[]): Rows => ({
@@ -63,10 +62,7 @@ export function claimOperations(
       const groups = keys.map((groupKey) => ({ work, groupKey }));
       return (await selectStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
     },
-    async claim(request) {
-      const taken = await takeOperation(send, sql)({ ...request, now: now(), expiredBy: now() });
-      return new Map(Array.from(taken, ([key, jobs]) => [key, jobs.map(({ record }) => record)]));
-    },
+    claim: (request) => claimGroups(send, sql, request, now()),
     addStarts: async (work, items) =>
       void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
     saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
@@ -90,38 +86,34 @@ export const selectStalledGroups = (
 ): Promise<readonly Scope[]> =>
   select(send, sql.stalledGroups, [{ columns: SCOPE, items: groups }, now]);
 
-/**
- * Leases or reserves the Jobs of groups, with one statement for each kind of group. For a shared
- * queue, `works` is the worker's handlers as JSON.
- */
-export function takeOperation(
+/** The deprecated `FlowTransaction.claim`, with one statement for each kind of group. */
+async function claimGroups(
   send: Run,
   sql: ClaimStatements,
-  works?: string,
-): QueueTransaction["take"] {
-  return async ({ work, quotas, isOrdered, worker, leaseMs, now, expiredBy }) => {
-    const hold = { worker, at: now, until: now + leaseMs };
-    const ofGroups = isOrdered ? sql.claimInOrder : sql.claimByPriority;
-    const byStatement = groupBy(
-      Array.from(quotas, ([groupKey, count]) => ({ groupKey, count, works })),
-      ({ groupKey }) =>
-        (groupKey === NO_GROUP ? sql.claimUngrouped : ofGroups)[worker ? "lease" : "reserve"],
+  { work, quotas, isOrdered, worker, leaseMs }: GroupClaim,
+  now: Instant,
+): ReturnType<FlowTransaction["claim"]> {
+  const hold = { worker, at: now, until: now + leaseMs };
+  const ofGroups = isOrdered ? sql.claimInOrder : sql.claimByPriority;
+  const byStatement = groupBy(
+    Array.from(quotas, ([groupKey, count]) => ({ groupKey, count })),
+    ({ groupKey }) => (groupKey === NO_GROUP ? sql.claimUngrouped : ofGroups),
+  );
+  let rows: Row[] = [];
+  for (const [text, items] of byStatement) {
+    rows = rows.concat(
+      await send(text, [{ columns: GROUP, items }, work, now, hold.until, worker]),
     );
-    let rows: Row[] = [];
-    for (const [text, items] of byStatement) {
-      const values = [{ columns: QUOTA, items }, work, now, hold.until, expiredBy];
-      rows = rows.concat(await send(text, worker ? [...values, worker] : values));
-    }
-    // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
-    const positionOf = (row: Row): QueuePosition => ({
-      priority: row.priority as number,
-      dueAt: (row.due_at ?? 0) as Instant,
-      seq: row.seq as number,
-    });
-    rows.sort((a, b) => compareQueued(positionOf(a), positionOf(b)));
-    const byGroup = groupBy(rows, (row) => row.group_key as string);
-    return new Map(
-      Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold))]),
-    );
-  };
+  }
+  // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
+  const positionOf = (row: Row): QueuePosition => ({
+    priority: row.priority as number,
+    dueAt: 0,
+    seq: row.seq as number,
+  });
+  rows.sort((a, b) => compareQueued(positionOf(a), positionOf(b)));
+  const byGroup = groupBy(rows, (row) => row.group_key as string);
+  return new Map(
+    Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold).record)]),
+  );
 }

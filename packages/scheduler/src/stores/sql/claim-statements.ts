@@ -14,16 +14,25 @@ export const SCOPE: Columns = [
   ["work", "work", "text"],
   ["groupKey", "group_key", "text"],
 ];
-/** `count` Jobs of a group, of the handlers in the JSON array `works` if the queue is shared. */
-export const QUOTA: Columns = [...GROUP, ["works", "works", "text"]];
 
-const WAITING = "due_at is not null and worker is null";
+export const WAITING = "due_at is not null and worker is null";
+
+/** Leases a Job to the worker $5, from $3 to $4. */
+export const LEASE = `status = 'running',
+  worker = $5,
+  claimed_at = $3,
+  lease_expires_at = $4,
+  due_at = null,
+  reserved_until = null,
+  unique_key = case when unique_key like 'unique:%' then unique_key end`;
+
+/** The columns for `takenJob`. */
+export const TAKEN = `namespace, id, version, work, spec, run, history, schedule_uid, created_at,
+  wake_at, due_at, was_abandoned`;
 
 /** The first Jobs `c` of a queue in the order of an index. */
 interface Scan {
   readonly queue: string;
-  /** Only the handlers in this JSON array. */
-  readonly works?: string;
   readonly index?: string;
   readonly where: string;
   readonly order: string;
@@ -31,26 +40,23 @@ interface Scan {
 }
 
 /** The SQL in which a queue that is one handler differs from a shared one. */
-export interface QueueSql {
+interface QueueSql {
   /** A condition: `column` names the queue or one of its handlers. */
   has(column: string, queue: string): string;
-  /** The least of the values that `query` gives for the handlers, or for those in `works`. */
-  least(queue: string, query: (work: string) => string, works?: string): string;
+  /** The least of the values that `query` gives for the handlers. */
+  least(queue: string, query: (work: string) => string): string;
   /** A query without its select list. */
   first(scan: Scan): string;
 }
 
-export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
-  const { table, address, among, firstOfEach, indexedBy, jsonValues } = dialect;
+function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
+  const { table, address, among, firstOfEach, indexedBy } = dialect;
   const scanOf = (isOfWork: string, { index, where, order, limit }: Scan): string =>
     `from ${table("jobs")} c ${index ? indexedBy(index) : ""}
       where c.work ${isOfWork} and ${where}
       order by ${order} limit ${limit}`;
-  const members = (queue: string, works?: string): string => {
-    const isListed = works ? `h.work in (select value from ${jsonValues(works)})` : "true";
-    return `select h.work as name from ${table("handlers")} h
-      where h.queue = ${queue} and ${isListed}`;
-  };
+  const members = (queue: string): string =>
+    `select h.work as name from ${table("handlers")} h where h.queue = ${queue}`;
   return {
     single: {
       has: (column, queue) => `${column} = ${queue}`,
@@ -59,10 +65,10 @@ export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "share
     },
     shared: {
       has: (column, queue) => `${column} in (${members(queue)})`,
-      least: (queue, query, works) =>
-        `(select min((${query("member.name")})) from (${members(queue, works)}) member)`,
+      least: (queue, query) =>
+        `(select min((${query("member.name")})) from (${members(queue)}) member)`,
       first(scan) {
-        const handlers = `(${members(scan.queue, scan.works)})`;
+        const handlers = `(${members(scan.queue)})`;
         if (firstOfEach === undefined) return scanOf(`in ${handlers}`, scan);
         const ofMember = `select c.${address} ${scanOf("= member.name", scan)}`;
         return `from ${table("jobs")} c
@@ -189,18 +195,15 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   };
 }
 
-/**
- * $1 is the groups with their quotas, $2 the queue, $3 now, $4 the end of the lease or reservation,
- * and $5 the latest end of a reservation that counts as expired.
- */
+/** $1 is the groups with their quotas, $2 the handler, and the rest as in `LEASE`. */
 function takeStatements(dialect: SqlDialect, { first }: QueueSql, firstInOrder: string) {
   const { table, address, seq, skipLocked, among } = dialect;
-  const unreserved = "(reserved_until is null or reserved_until <= $5)";
+  const unreserved = "(reserved_until is null or reserved_until <= $3)";
   const startable = `due_at <= $3 and worker is null and ${unreserved}
     and (debounce_key is null or (${sameKeyAheadOf(dialect)}) is null)`;
   const columns = `${address} as address, priority, due_at, ${seq} as seq`;
   const candidates = (scan: Pick<Scan, "index" | "where" | "order">): string =>
-    `select ${columns} ${first({ ...scan, queue: "$2", works: 'i."works"', limit: 'i."count"' })}
+    `select ${columns} ${first({ ...scan, queue: "$2", limit: 'i."count"' })}
     ${skipLocked}`;
   const byPriority = candidates({
     index: "jobs_sorted",
@@ -211,34 +214,15 @@ function takeStatements(dialect: SqlDialect, { first }: QueueSql, firstInOrder: 
     where: `lane = 'fifo' and due_at <= $3 and worker is null and ${unreserved}`,
     order: `due_at, ${seq}`,
   });
-  const take = (changes: string, picked: string): string => `update ${table("jobs")}
-    set version = version + 1, ${changes}
-    where ${address} ${among(`select address from ${dialect.forEachRow(QUOTA, picked)} picked`)}
-    returning namespace, id, version, work, spec, run, history, schedule_uid, created_at, wake_at,
-      due_at, was_abandoned, group_key, priority, ${seq} as "seq"`;
-  const claim = (picked: string): { readonly lease: string; readonly reserve: string } => ({
-    /** $6 is the worker. */
-    lease: take(
-      `status = 'running',
-      worker = $6,
-      claimed_at = $3,
-      lease_expires_at = $4,
-      due_at = null,
-      reserved_until = null,
-      unique_key = case when unique_key like 'unique:%' then unique_key end`,
-      picked,
-    ),
-    reserve: take(
-      "reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null",
-      picked,
-    ),
-  });
+  const claim = (picked: string): string => `update ${table("jobs")}
+    set version = version + 1, ${LEASE}
+    where ${address} ${among(`select address from ${dialect.forEachRow(GROUP, picked)} picked`)}
+    returning ${TAKEN}, group_key, priority, ${seq} as "seq"`;
   return {
     claimByPriority: claim(byPriority),
 
     claimInOrder: claim(`select ${columns} from ${table("jobs")} c
       where ${address} = (${firstInOrder}) and ${startable}
-        and (i."works" is null or c.work in (select value from ${dialect.jsonValues('i."works"')}))
       ${skipLocked}`),
 
     /** Merges the Jobs that have a priority or a debounce key with the plain ones. */

@@ -1,6 +1,7 @@
 import { migrationError, StoreError } from "../../model/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
+import { KEY_TRIGGERS } from "./claim-statements.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
@@ -19,7 +20,7 @@ import {
   countsAndRequeued,
   START_COUNTING,
 } from "./migrations/013-counts-and-requeued.ts";
-import { query, type SqliteDatabase } from "./statement.ts";
+import { execEach, query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
 const MIGRATIONS: readonly Migration[] = [
@@ -46,7 +47,11 @@ const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if e
  * own migration tool. It neither begins nor commits a transaction.
  */
 export function migrationSql(): string {
-  const statements = [createStepsTable(STEPS_TABLE), ...targetOf("the database").upgradeFrom(0)];
+  const statements = [
+    createStepsTable(STEPS_TABLE),
+    ...targetOf("the database").upgradeFrom(0),
+    ...KEY_TRIGGERS,
+  ];
   return `${statements.join(";\n")};\n`;
 }
 
@@ -56,6 +61,7 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   try {
     makeTables(database, file);
     restoreCounts(database);
+    execEach(database, KEY_TRIGGERS);
     finish();
     database.exec("commit");
   } catch (error) {

@@ -6,21 +6,26 @@ import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
 import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
-import { NEXT_GROUPS, turnStatements } from "../../../src/stores/sqlite/exchange.ts";
+import { CLAIM, pickStatements } from "../../../src/stores/sqlite/claim-statements.ts";
 import { prepare } from "../../../src/stores/sqlite/statement.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
+const { byPriority, inOrder, firstPlainJobs } = pickStatements(false);
 const statements = {
   ...ofJobs,
   ...ofJobs.data,
   ...flowStatements(dialect),
   ...listStatements(dialect),
   ...claimStatements(dialect).single,
-  ...turnStatements(dialect, "single"),
-  wakeGroups: NEXT_GROUPS,
+  ...CLAIM,
+  ...byPriority,
+  firstPlainJobs,
+  orderedHead: inOrder.firstJobs,
+  orderedTurns: inOrder.turns,
+  blockOrderedTurn: inOrder.blockTurn,
 };
-const shared = { ...claimStatements(dialect).shared, ...turnStatements(dialect, "shared") };
+const shared = { ...statements, ...claimStatements(dialect).shared };
 
 function planOf(statement: string): string {
   const database = new DatabaseSync(":memory:");
@@ -38,13 +43,12 @@ it.each([
   ["claimByPriority", "debounced sorted"],
   ["claimUngrouped", "debounced queue sorted"],
   ["claimInOrder", "debounced ordered"],
-] as const)("%s leases and reserves through the indexes: %s", (name, expected) => {
-  const { lease, reserve } = statements[name];
-  const all = [lease, reserve, shared[name].lease, shared[name].reserve];
-  expect(all.map(jobIndexes)).toEqual(all.map(() => expected));
-});
-
-it.each([
+  ["firstJobs", "debounced sorted"],
+  ["firstPlainJobs", "queue"],
+  ["orderedHead", "debounced ordered"],
+  ["turns", "debounced sorted"],
+  ["orderedTurns", "debounced ordered"],
+  ["members", "queue"],
   ["groups", "sorted"],
   ["stalledGroups", "ordered"],
   ["handler", "debounced queue sorted"],
@@ -57,21 +61,19 @@ it.each([
   ["predecessors", "debounced ordered"],
   ["findByKey", "unique"],
   ["takeEnded", "awaited"],
-  ["addTurn", "sorted"],
-  ["nextAt", "debounced queue sorted"],
-  ["wakeGroups", "sorted"],
+  ["blockTurn", "debounced sorted"],
+  ["outlook", "debounced queue sorted"],
+  ["nextGroups", "sorted"],
   ["listOldRuns", "history"],
 ] as const)("%s reads only the indexes: %s", (name, expected) => {
   expect(jobIndexes(statements[name])).toBe(expected);
-  expect(jobIndexes({ ...statements, ...shared }[name])).toBe(expected);
+  expect(jobIndexes(shared[name])).toBe(expected);
 });
 
 it.each([
-  ["wakeTimed", "(work=? AND ready_at>? AND ready_at<?)"],
-  ["addUngrouped", "(work=? AND ready_at=?)"],
-  ["readyTurns", "(work=? AND ready_at=?)"],
+  ["promoteTurns", "(work=? AND ready_at>? AND ready_at<?)"],
+  ["turns", "(work=? AND ready_at=?)"],
   ["removeTurn", "(work=? AND group_key=?)"],
-  ["nextAt", "(work=? AND ready_at>? AND ready_at<?)"],
 ] as const)("%s seeks turns by %s, and neither scans nor sorts", (name, expected) => {
   const plan = planOf(statements[name]);
   expect(plan).toContain(expected);
@@ -79,11 +81,14 @@ it.each([
 });
 
 it.each([
-  ["claimByPriority", "sorted", "g"],
-  ["claimInOrder", "sorted", "g"],
-  ["claimUngrouped", "fifo", ""],
+  ["firstJobs", "sorted", "g"],
+  ["orderedHead", "sorted", "g"],
+  ["firstPlainJobs", "fifo", ""],
+  ["outlook", "fifo", ""],
+  ["outlook", "delayed", "g"],
+  ["blockTurn", "sorted", "g"],
   ["stalledGroups", "sorted", "g"],
-  ["addTurn", "sorted", "g"],
+  ["blockOrderedTurn", "sorted", "g"],
   ["promote", "delayed", "g"],
 ] as const)("%s reads few Jobs of each handler in a shared queue", (name, lane, groupKey) => {
   const database = new DatabaseSync(":memory:");
@@ -91,19 +96,17 @@ it.each([
     insert into mesh_handlers (work, queue) values ('0', 'q'), ('1', 'q'), ('2', 'q');
     with recursive n(i) as (select 1 union all select i + 1 from n where i < 3000)
     insert into mesh_jobs (namespace, id, version, work, status, spec, created_at, due_at, lane, group_key)
-    select 'default', i, 1, 2 - i / 1001, 'pending', '{}', 0, i, '${lane}', '${groupKey}' from n;
+    select 'default', i, 1, 2 - i / 1001, 'pending', '{}', 0, i / 500, '${lane}', '${groupKey}' from n;
     delete from mesh_turns`);
   let visits = 0;
   database.function("visit", (_: unknown) => ++visits);
-  const statement = shared[name];
-  const text = (typeof statement === "string" ? statement : statement.reserve).replaceAll(
-    "where c.work in",
-    "where visit(c.rowid) and c.work in",
-  );
-  const item = { work: "q", groupKey, count: 2, works: '["0","1","2"]' };
+  const text = shared[name].replaceAll("where c.work in", "where visit(c.rowid) and c.work in");
+  const works = '["0","1","2"]';
+  const search = { queue: "q", works, members: works, limit: 2, now: 5000, readyAt: 6000 };
+  const item = { ...search, work: "q", groupKey };
   const rows = { columns: [], items: [item] };
   const values = { promote: ["q", 5000, 2], stalledGroups: [rows, 5000] }[name as string];
-  const given = values ?? [rows, "q", 5000, 6000, 5000];
+  const given = values ?? [rows];
   prepare(database, text, given)(given);
   database.close();
   expect(visits).toBeGreaterThan(0);

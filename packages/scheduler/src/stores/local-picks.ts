@@ -1,0 +1,209 @@
+import {
+  compareQueued,
+  decideStarts,
+  type FlowUsage,
+  type QueuePosition,
+  type StartDecision,
+} from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import type { HandlerState, Scope } from "./flow.ts";
+import type { Usage } from "./usage.ts";
+
+// Step 4 of `local-claim.ts`: which Jobs. The groups of a queue take turns, and the Jobs without a
+// group count as one more. A blocked group leaves the turns until a time or a change wakes it.
+
+/** The turns that are read beyond the quota, for groups that turn out to be blocked. */
+const SPARE_TURNS = 32;
+
+export interface PickTransaction {
+  /** All handlers of the queue. */
+  readonly members: readonly string[];
+  /** The groups whose turn it is, except those in which only other handlers can start a Job. */
+  turns(search: Search): Promise<readonly string[]>;
+  /** Gives the Jobs without a group a turn, unless they have one. */
+  addUngroupedTurn(): Promise<void>;
+  /**
+   * The first Jobs of a group that are due, unreserved and not behind their debounce key, in start
+   * order. An ordered group offers only its head.
+   */
+  firstJobs(groupKey: string, search: Search): Promise<readonly Candidate[]>;
+}
+
+export interface Search {
+  readonly works: readonly string[];
+  readonly isOrdered: boolean;
+  readonly limit: number;
+}
+
+export interface Candidate extends QueuePosition, Scope {
+  readonly bytes: number;
+}
+
+export interface TurnEnd {
+  readonly groupKey: string;
+  /** 0 at once, `Infinity` when a change wakes it, undefined when its next Job is free. */
+  readonly readyAt: Instant | undefined;
+}
+
+/** What `inspectQueue` finds. */
+export interface Inspected {
+  readonly tx: PickTransaction;
+  /** The handlers of the queue that this worker has. */
+  readonly works: readonly string[];
+  readonly state: HandlerState;
+  readonly usage: Usage;
+  readonly isOrdered: boolean;
+  readonly now: Instant;
+}
+
+/** What `countRoom` finds, and the picks use up. */
+export interface Room {
+  /** How many Jobs may start in all workers together. */
+  count: number;
+  bytes: number;
+  /** The handlers that only other live workers have, and the slots of those workers. */
+  readonly otherWorks: readonly string[];
+  otherSlots: number;
+  /** By handler, the `seq` of the first Job for which room was left. */
+  readonly leftFor: Map<string, number>;
+}
+
+interface Picks {
+  /** The Jobs of each group. */
+  readonly picked: readonly (readonly Candidate[])[];
+  readonly ends: readonly TurnEnd[];
+  /** Another round may find more. */
+  readonly hasBacklog: boolean;
+}
+
+interface Turn {
+  readonly jobs: readonly Candidate[];
+  /** The group has another Job for this worker. */
+  readonly hasMore: boolean;
+  /** Absent if the group keeps its place. */
+  readonly end?: TurnEnd;
+}
+
+/** Deals `quota` to the groups whose turn it is. */
+export async function pickInTurns(queue: Inspected, room: Room, quota: number): Promise<Picks> {
+  const pageSize = quota + room.otherSlots + SPARE_TURNS;
+  const groups = await readTurns(queue, room, pageSize);
+  if (groups.length === 0) {
+    if (!queue.state.hasUngroupedJobs) return { picked: [], ends: [], hasBacklog: false };
+    const { jobs, hasMore } = await pickJobs(queue, room, NO_GROUP, { wanted: quota });
+    return { picked: [jobs], ends: [], hasBacklog: hasMore && jobs.length > 0 };
+  }
+
+  const turns: Turn[] = [];
+  let left = quota;
+  for (const [i, groupKey] of groups.entries()) {
+    if (Math.min(left, room.count, room.bytes) <= 0) break;
+    const part = Math.max(1, Math.ceil((quota - i) / groups.length));
+    const turn = await takeTurn(queue, room, groupKey, part);
+    turns.push(turn);
+    left -= turn.jobs.length;
+  }
+  // The groups that got the remainder of an uneven deal go last.
+  const ends = turns
+    .toSorted((a, b) => a.jobs.length - b.jobs.length)
+    .flatMap(({ end }) => end ?? []);
+  const hasUnread = turns.length < groups.length || groups.length >= pageSize;
+  const hasBacklog = ends.length > 0 && (hasUnread || turns.some(({ hasMore }) => hasMore));
+  return { picked: turns.map(({ jobs }) => jobs), ends, hasBacklog };
+}
+
+/** Whether a pick would find a turn or a Job. */
+export async function hasDueJobs(queue: Inspected): Promise<boolean> {
+  const { tx, works, isOrdered } = queue;
+  const groups = await tx.turns({ works, isOrdered, limit: 2 });
+  return groups.some((key) => key !== NO_GROUP) || hasJob(queue, NO_GROUP, works);
+}
+
+/** Whether a group could start a Job now, if its queue has room. */
+export async function deservesTurn(queue: Inspected, groupKey: string): Promise<boolean> {
+  const [group] = await queue.usage.groups([groupKey]);
+  return groupRoom(queue, group).count > 0 && hasJob(queue, groupKey, queue.works);
+}
+
+/** This worker's groups, and those for which a limit of the whole queue must leave room. */
+async function readTurns(queue: Inspected, room: Room, limit: number): Promise<readonly string[]> {
+  const { tx, works, isOrdered, state } = queue;
+  const leavesRoom = room.otherSlots > 0 && room.count < Infinity;
+  const contenders = leavesRoom ? [...works, ...room.otherWorks] : works;
+  const front = leavesRoom ? await tx.turns({ works: contenders, isOrdered, limit }) : [];
+  const groups = new Set([...front, ...(await tx.turns({ works, isOrdered, limit }))]);
+  // No trigger gives a turn to the Jobs without a group.
+  const lacksTurn = state.hasUngroupedJobs && groups.size > 0 && !groups.has(NO_GROUP);
+  if (lacksTurn && (await hasJob(queue, NO_GROUP, contenders))) {
+    await tx.addUngroupedTurn();
+    groups.add(NO_GROUP);
+  }
+  return [...groups];
+}
+
+/** Picks the Jobs of one group within its limits, and decides when it has its next turn. */
+async function takeTurn(
+  queue: Inspected,
+  room: Room,
+  groupKey: string,
+  wanted: number,
+): Promise<Turn> {
+  const [group] = await queue.usage.groups([groupKey]);
+  const { count: allowed, until = Infinity } = groupRoom(queue, group);
+  if (allowed === 0) return { jobs: [], hasMore: false, end: { groupKey, readyAt: until } };
+
+  const { jobs, hasMore } = await pickJobs(queue, room, groupKey, { wanted, allowed });
+  if (group && groupRoom(queue, { running: group.running + jobs.length }).count === 0) {
+    return { jobs, hasMore: false, end: { groupKey, readyAt: Infinity } };
+  }
+  const lacked = queue.tx.members.filter((work) => !queue.works.includes(work));
+  const isReady = hasMore || (await hasJob(queue, groupKey, lacked));
+  // Its first Jobs are for other workers.
+  if (isReady && jobs.length === 0) return { jobs, hasMore: false };
+  return { jobs, hasMore, end: { groupKey, readyAt: isReady ? 0 : undefined } };
+}
+
+/** How many Jobs the limits of a group allow, whatever those of its queue do. */
+function groupRoom({ usage, now }: Inspected, group: FlowUsage | undefined): StartDecision {
+  const limits = { ...usage.limits, concurrency: { perGroup: usage.limits.concurrency?.perGroup } };
+  return decideStarts({ limits, handler: { running: 0 }, group, now });
+}
+
+/**
+ * Picks the first Jobs of a group. A Job that only another worker can run uses up room too, so that
+ * a limit does not let one handler overtake another.
+ */
+async function pickJobs(
+  { tx, works, isOrdered }: Inspected,
+  room: Room,
+  groupKey: string,
+  { wanted, allowed = Infinity }: { readonly wanted: number; readonly allowed?: number },
+): Promise<Turn> {
+  const most = Math.min(room.count, allowed);
+  // One more than it can take shows whether the group is drained.
+  const own = await tx.firstJobs(groupKey, { works, isOrdered, limit: Math.min(wanted, most) + 1 });
+  const limit = most < Infinity ? Math.min(most, room.otherSlots) : 0;
+  const others =
+    limit > 0 ? await tx.firstJobs(groupKey, { works: room.otherWorks, isOrdered, limit }) : [];
+  const jobs: Candidate[] = [];
+  for (const job of [...own, ...others].sort(compareQueued).slice(0, most)) {
+    room.count -= 1;
+    if (works.includes(job.work)) {
+      jobs.push(job);
+      room.bytes -= job.bytes;
+    } else {
+      room.otherSlots -= 1;
+      if (!room.leftFor.has(job.work)) room.leftFor.set(job.work, job.seq);
+    }
+    if (jobs.length === wanted || room.bytes <= 0) break;
+  }
+  return { jobs, hasMore: own.length > jobs.length };
+}
+
+const hasJob = async (
+  { tx, isOrdered }: Inspected,
+  groupKey: string,
+  works: readonly string[],
+): Promise<boolean> =>
+  works.length > 0 && (await tx.firstJobs(groupKey, { works, isOrdered, limit: 1 })).length > 0;
