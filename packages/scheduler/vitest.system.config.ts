@@ -21,8 +21,7 @@ const SERIAL = [
   "queue",
   // Counts dead index entries, which another file's open transaction would keep visible.
   "exchange/retention",
-  // The end of another file's transaction would cause a rewind, which hides a missed Job.
-  "exchange/rescans",
+  "exchange/pages",
 ].map((name) => `system/${name}.test.ts`);
 
 /** Files whose result depends on the version of PostgreSQL or Node.js. */

@@ -2,8 +2,8 @@ import type { Instant } from "@mesh/input";
 import type { QueueReport, QueueRequest } from "./exchange.ts";
 import { EVERY_WORKER } from "./notifications.ts";
 
-// Under a limit that workers share, a claim leaves room to others: for earlier Jobs of handlers that
-// only they have, and beyond its own share of a global limit. Those workers may be full or dead, so
+// Under a limit that workers share, a claim leaves room: for earlier Jobs of handlers that
+// only other workers have, and beyond its share of a global limit. They may be full or dead, so
 // room that stays unused is taken after all. A queue's cursor remembers since when it was left.
 
 /** How long room stays free for another worker. */

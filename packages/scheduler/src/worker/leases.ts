@@ -30,20 +30,19 @@ function detectBlocking(worker: WorkerState): number {
   const now = worker.clock.elapsed();
   const blockedMs = Math.round(now - worker.tickAt);
   worker.tickAt = now;
-  if (blockedMs <= (2 * reservationMs(leaseMs)) / 3 || running.size === 0) return now;
-  worker.outageAt = now;
   // Up to a third of a lease has passed when its heartbeat is due.
-  const endangersLeases = blockedMs > (2 * leaseMs) / 3;
-  // What has expired and nobody has taken can be renewed, so try that before aborting.
-  for (const attempt of running) {
-    if (attempt.hasLease && !endangersLeases) continue;
-    attempt.leaseEndsAt = Math.max(attempt.leaseEndsAt, now + leaseMs / 3);
-  }
-  worker.renewSoon();
-  if (!endangersLeases) return now;
+  const endangers = (heldMs: number): boolean => blockedMs > (2 * heldMs) / 3;
+  if (!endangers(reservationMs(leaseMs))) return now;
+  if (![...running].some((attempt) => endangers(holdMs(worker, attempt)))) return now;
+  worker.outageAt = now;
   const previousMs = now < extension.until ? extension.ms : 0;
   const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
   worker.extension = { ms, until: now + EXTENSION_LASTS_MS };
+  // An expired lease that nobody has reclaimed can be renewed, so try that before aborting.
+  for (const attempt of running) {
+    attempt.leaseEndsAt = Math.max(attempt.leaseEndsAt, now + leaseMs / 3);
+  }
+  worker.renewSoon();
   const works = [...new Set(Array.from(running, ({ record }) => record.work))];
   const message =
     `the event loop was blocked for ${blockedMs / 1000} s while running ` +

@@ -15,7 +15,7 @@ const MAX_UNSTORED = 1_000;
 const MIN_RESERVATION_MS = 5_000;
 const RESERVATIONS_PER_LEASE = 6;
 
-/** A reservation is shorter than a lease, so that the Jobs of a blocked worker go to others soon. */
+/** A reservation is shorter than a lease, so a blocked worker's Jobs soon go to others. */
 export const reservationMs = (leaseMs: number): number =>
   Math.min(leaseMs, Math.max(MIN_RESERVATION_MS, Math.ceil(leaseMs / RESERVATIONS_PER_LEASE)));
 

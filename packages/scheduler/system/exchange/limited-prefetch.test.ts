@@ -160,27 +160,6 @@ it.each([
   expect(inGroups).toEqual([...inGroups].sort((a, b) => (a.n % 30) - (b.n % 30) || a.n - b.n));
 });
 
-it("empty Jobs of many groups are reserved in parts, by claims that carry no results", async () => {
-  const { enqueue, finished, newStore, open } = setUp();
-  const claims: { ahead: number; results: number }[] = [];
-  let hasBacklog = false;
-  const store = newStore((exchange) => async (request) => {
-    const { ahead, writes } = request;
-    if (hasBacklog && ahead >= 400) claims.push({ ahead, results: writes.length });
-    // A slow link makes the worker want all that it may prefetch, however slow the machine is.
-    const [result] = await Promise.all([exchange(request), sleep(100)]);
-    for (const { state } of result.queues)
-      hasBacklog = state === "backlog" && result.jobs.length === ahead;
-    return result;
-  });
-  await enqueue(6_000, (n) => ({ group: `g${n % 2_000}` }));
-  const task = { concurrency: { perGroup: 1 }, handler() {} };
-  await open({ store, work: { task } }).start({ concurrency: 200 });
-  await finished();
-  expect(claims.length).toBeGreaterThan(0);
-  expect(claims).toEqual(claims.map(() => ({ ahead: 400, results: 0 })));
-});
-
 it("a dead worker's reservation frees its group, and costs no attempt", async () => {
   const { admin, schema, seen, client, count, enqueue, finished, newStore, open, handler } =
     setUp();

@@ -91,6 +91,45 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       expect([...attempts]).toEqual([1]);
     });
 
+    it("holds about 4 MB of inputs when large Jobs follow many tiny ones", async () => {
+      const { store, client, reserved, allSucceed } = await backlog(1_500);
+      const large = { work: "a", input: "x".repeat(200_000) };
+      await client.enqueueMany(Array.from({ length: 80 }, (_, i) => ({ ...large, id: `big${i}` })));
+      const queues = store.queues as QueueStore;
+      let most = 0;
+      // A slow link makes the worker want all that it may prefetch.
+      const exchange: Exchange = async (request) => {
+        const [result] = await Promise.all([queues.exchange(request), sleep(30)]);
+        most = Math.max(most, result.jobs.filter(({ record }) => record.id[0] === "b").length);
+        return result;
+      };
+      await started({ a() {} }, { store: { ...store, queues: { ...queues, exchange } } });
+      await allSucceed();
+      expect(reserved.length).toBeGreaterThan(0);
+      expect(most).toBeLessThanOrEqual(21);
+    });
+
+    it("reserves for a sixth of a lease, and gives a recorded start a whole one", async () => {
+      const { store, allSucceed } = await backlog(200, { countsLost: true });
+      const queues = store.queues as QueueStore;
+      const minutes = { reserved: new Set<number>(), leased: new Set<number>() };
+      const minutesTo = (at = 0) => Math.round((at - store.now()) / 60_000);
+      const exchange: Exchange = async (request) => {
+        const result = await queues.exchange(request);
+        for (const { record } of result.jobs) {
+          if (!record.worker) minutes.reserved.add(minutesTo(record.reservedUntil));
+        }
+        for (const { next } of request.writes) {
+          if (next?.status === "running") minutes.leased.add(minutesTo(next.dueAt));
+        }
+        return result;
+      };
+      const watched = { ...store, queues: { ...queues, exchange } };
+      await started({ a() {} }, { store: watched, leaseSeconds: 3_600 });
+      await allSucceed();
+      expect(minutes).toEqual({ reserved: new Set([10]), leased: new Set([60]) });
+    });
+
     it("releases prefetched Jobs when it stops", async () => {
       const { store, reserved, all } = await backlog(300);
       const { scheduler, open } = await stuckWorker(store, reserved);

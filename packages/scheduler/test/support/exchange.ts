@@ -23,11 +23,7 @@ export async function declare(store: Store, queues: Queues): Promise<void> {
 }
 
 /** Declares the queues, and calls the store's exchange as a worker would, with its cursors. */
-export async function driverOf(
-  store: Store,
-  queues: Queues,
-  editCursor = (cursor: unknown) => cursor,
-) {
+export async function driverOf(store: Store, queues: Queues) {
   await store.open();
   const producer: Producer = createScheduler({ store, onEvent() {} });
   onTestFinished(() => producer.stop());
@@ -55,7 +51,7 @@ export async function driverOf(
       slots,
       ahead: mayReserve ? slots : 0,
     });
-    for (const { name, cursor } of result.queues) cursors.set(name, editCursor(cursor));
+    for (const { name, cursor } of result.queues) cursors.set(name, cursor);
     const start = { worker: "driver", claimedAt: store.now() };
     running = result.jobs.map(({ record }) => (record.worker ? record : { ...record, ...start }));
     return result;

@@ -120,7 +120,8 @@ begin
     -- The limits of the last claim stay in force while an operator has deleted the row.
     q.limits := case when facts.is_declared then nullif(facts.limits, '{}') else q.limits end;
     q.is_ordered := (q.limits @> '{"ordered": true}') is true;
-    q.per_group := case when q.is_ordered then 1 else (q.limits #> '{concurrency,perGroup}')::int end;
+    q.per_group := case when q.is_ordered then 1
+      else (q.limits #> '{concurrency,perGroup}')::int end;
     q.has_debounce := facts.has_debounce is true;
     q.has_ungrouped := (facts.ungrouped_at <= r.now) is true;
     q.has_turns := (facts.turn_at = 0) is true;

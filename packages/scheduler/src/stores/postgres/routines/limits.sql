@@ -96,12 +96,12 @@ begin
   if (rate @> '{"perGroup": true}') = (of_group <> '') then
     select (rate -> 'starts')::int - coalesce(sum(count), 0), min(expires_at)
     into allowed.room, allowed.blocked_until
-    from mesh.rate_starts
-    -- The row comparison keeps the planner on the primary key.
-    where work = q.name and group_key = of_group and (group_key, expires_at) > (of_group, r.now)
-      -- Starts that expire later were counted by a clock that was ahead.
-      and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms
-        + 2 * (rate -> 'perSeconds')::float8 * 1000;
+    from (select count, expires_at from mesh.rate_starts
+      where work = q.name and group_key = of_group and expires_at > r.now
+        -- Starts that expire later were counted by a clock that was ahead.
+        and expires_at <= r.now + mesh.elapsed_ms() + clock_skew_ms
+          + 2 * (rate -> 'perSeconds')::float8 * 1000
+      order by expires_at) recent;
     allowed.blocked_until := case when allowed.room <= 0 then allowed.blocked_until end;
   end if;
 end $$;

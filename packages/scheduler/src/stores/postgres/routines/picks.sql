@@ -159,21 +159,25 @@ begin
     waiting_works := array[head.handler];
     return;
   end if;
-  -- The first Job is free when its reservation ends, and the first unreserved one may be earlier.
-  select min(job.at), array_agg(name) into free_at, waiting_works
-  from unnest(handlers) name, unnest(array[null, r.expired_by]) expired_by, lateral (
-    (select greatest(due_at, reserved_until) as at from mesh.jobs
-      where work = name and lane = 'fifo' and of_group = '' and due_at is not null
-        and worker is null and coalesce(reserved_until <= expired_by, true)
-        and ctid <> all(q.picked)
-      order by due_at, seq limit 1)
-    union all
-    (select greatest(due_at, reserved_until) from mesh.jobs
-      where work = name and lane = 'sorted' and group_key = of_group and due_at is not null
-        and worker is null and coalesce(reserved_until <= expired_by, true)
-        and ctid <> all(q.picked)
+  -- In each lane: the first unreserved Job, or the end of a reservation.
+  select min(at), array_agg(name) filter (where at is not null) into free_at, waiting_works
+  from unnest(handlers) name, lateral (
+    with fifo as not materialized (select due_at, reserved_until from mesh.jobs
+      where work = name and lane = 'fifo' and of_group = ''
+        and due_at is not null and worker is null and ctid <> all(q.picked)
+      order by due_at, seq),
+    sorted as not materialized (select due_at, reserved_until from mesh.jobs
+      where work = name and lane = 'sorted' and group_key = of_group
+        and due_at is not null and worker is null and ctid <> all(q.picked)
         and (debounce_key is null or mesh.is_first_of_key(work, debounce_key, seq))
-      order by priority desc, due_at, seq limit 1)) job;
+      order by priority desc, due_at, seq)
+    select least(
+      (select due_at from fifo where coalesce(reserved_until <= r.expired_by, true) limit 1),
+      (select reserved_until from fifo limit 1),
+      coalesce(
+        (select due_at from sorted where coalesce(reserved_until <= r.expired_by, true) limit 1),
+        (select min(reserved_until) from sorted))) as at
+    offset 0) first;
 end $$;
 
 -- The waiting Job of a group that was enqueued first. While it waits for its debounce key, it has

@@ -119,7 +119,8 @@ begin
     select queue, group_key from groups where group_key <> ''
     union all
     -- Release 2726143 must count the leases of the new handler in the groups that it knows.
-    select work, group_key from mesh.turns where work = coalesce(new.queue, new.work) and is_bookmark;
+    select work, group_key from mesh.turns
+    where work = coalesce(new.queue, new.work) and is_bookmark;
   end if;
   return null;
 end $$;

@@ -5,7 +5,6 @@ import { releaseOf } from "../../src/worker/reserved-jobs.ts";
 import { declare, driverOf, type NewJob, START } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
-/** Enough that each claim keeps some bookmarks and replaces others. */
 const GROUPS = 60;
 
 /** The queue `a`, whose Jobs are reserved. */
@@ -26,8 +25,8 @@ async function setUp(limits: FlowLimits) {
       const { jobs } = await driver.exchange(room, keepRunning ? [] : undefined);
       return jobs.map(({ record }) => JSON.parse(record.spec).input).sort();
     },
-    async bookmarks() {
-      const { rows } = await admin.query(`select seq from ${schema}.turns where is_bookmark`);
+    async turns() {
+      const { rows } = await admin.query(`select seq from ${schema}.turns`);
       return rows.map(({ seq }) => seq);
     },
   };
@@ -38,20 +37,16 @@ const ofAllGroups = (...inputs: string[]) => inputs.flatMap((input) => Array(GRO
 it.each([
   ["perGroup: 1", { concurrency: { perGroup: 1 } }],
   ["ordered", { ordered: true }],
-])("with %s most bookmarks outlast a turn, and none outlasts its Jobs", async (_, limits) => {
-  const { add, claim, bookmarks } = await setUp(limits);
+])("with %s a full or empty group has no turn", async (_, limits) => {
+  const { add, claim, turns } = await setUp(limits);
   await add(["first", "second"]);
-  expect(await claim()).toEqual(ofAllGroups("first"));
-  const before = await bookmarks();
-  expect(await claim()).toEqual(ofAllGroups("second"));
-  const after = await bookmarks();
-  expect(after).toHaveLength(GROUPS);
-  expect(after.filter((seq) => before.includes(seq)).length).toBeGreaterThan(GROUPS / 2);
-  expect(await claim()).toEqual([]);
-  expect(await bookmarks()).toEqual([]);
+  for (const inputs of [["first"], ["second"], []]) {
+    expect(await claim()).toEqual(ofAllGroups(...inputs));
+    expect(await turns()).toEqual([]);
+  }
 });
 
-it("a bookmark moves back to new Jobs with a higher priority", async () => {
+it("new Jobs with a higher priority are the next of their group", async () => {
   const { add, claim } = await setUp({ concurrency: { perGroup: 1 } });
   await add(["first", "last"]);
   await claim();
