@@ -125,7 +125,7 @@ export async function claimQueues(
 }
 
 const reserves = ({ request, tx, report }: QueueClaim): boolean =>
-  tx.canReserve && request.mayReserve && !report.isLimited;
+  tx.canReserve && request.mayReserve === true && !report.isLimited;
 
 type Outcome = Pick<QueueReport, "state"> & { readonly nextAt?: Instant };
 

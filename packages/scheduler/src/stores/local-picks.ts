@@ -109,7 +109,8 @@ export async function pickInTurns(queue: Inspected, room: Room, quota: number): 
     .toSorted((a, b) => a.jobs.length - b.jobs.length)
     .flatMap(({ end }) => end ?? []);
   const hasUnread = turns.length < groups.length || groups.length >= pageSize;
-  const hasBacklog = ends.length > 0 && (hasUnread || turns.some(({ hasMore }) => hasMore));
+  const hasProgress = ends.length > 0 || left < quota;
+  const hasBacklog = hasProgress && (hasUnread || turns.some(({ hasMore }) => hasMore));
   return { picked: turns.map(({ jobs }) => jobs), ends, hasBacklog };
 }
 
@@ -153,7 +154,9 @@ async function takeTurn(
   const { count: allowed, until = Infinity } = groupRoom(queue, group);
   if (allowed === 0) return { jobs: [], hasMore: false, end: { groupKey, readyAt: until } };
 
-  const { jobs, hasMore } = await pickJobs(queue, room, groupKey, { wanted, allowed });
+  const { jobs, hasMore, hasLeftHead } = await pickJobs(queue, room, groupKey, { wanted, allowed });
+  // The other worker must find the group ahead too, or it would leave the room in return.
+  if (hasLeftHead) return { jobs, hasMore: hasMore && jobs.length > 0 };
   if (group && groupRoom(queue, { running: group.running + jobs.length }).count === 0) {
     return { jobs, hasMore: false, end: { groupKey, readyAt: Infinity } };
   }
@@ -179,7 +182,7 @@ async function pickJobs(
   room: Room,
   groupKey: string,
   { wanted, allowed = Infinity }: { readonly wanted: number; readonly allowed?: number },
-): Promise<Turn> {
+): Promise<Turn & { readonly hasLeftHead: boolean }> {
   const most = Math.min(room.count, allowed);
   // One more than it can take shows whether the group is drained.
   const own = await tx.firstJobs(groupKey, { works, isOrdered, limit: Math.min(wanted, most) + 1 });
@@ -187,6 +190,7 @@ async function pickJobs(
   const others =
     limit > 0 ? await tx.firstJobs(groupKey, { works: room.otherWorks, isOrdered, limit }) : [];
   const jobs: Candidate[] = [];
+  let hasLeftHead = false;
   for (const job of [...own, ...others].sort(compareQueued).slice(0, most)) {
     room.count -= 1;
     if (works.includes(job.work)) {
@@ -194,11 +198,12 @@ async function pickJobs(
       room.bytes -= job.bytes;
     } else {
       room.otherSlots -= 1;
+      hasLeftHead ||= jobs.length === 0;
       if (!room.leftFor.has(job.work)) room.leftFor.set(job.work, job.seq);
     }
     if (jobs.length === wanted || room.bytes <= 0) break;
   }
-  return { jobs, hasMore: own.length > jobs.length };
+  return { jobs, hasMore: own.length > jobs.length, hasLeftHead };
 }
 
 const hasJob = async (
