@@ -1,6 +1,8 @@
+import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
-import { describe, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { migrate } from "../src/db/migrations.ts";
 import { fixture, recordingOf } from "../test/fixtures/unpack.ts";
 import { releasedDataContract } from "../test/support/released-data-contract.ts";
 
@@ -19,4 +21,21 @@ describe.skipIf(!connectionString).each(releases)("a PostgreSQL dump of release 
     await pool.query(`${dump.replaceAll("mesh_server", schema)}; reset all`);
     return postgresStore(pool, { schema, now });
   });
+});
+
+it.skipIf(!connectionString)("every table has a primary key, for logical replication", async () => {
+  const schema = `keys_${process.pid}`;
+  const pool = new pg.Pool({ connectionString });
+  const store = postgresStore(pool, { schema });
+  onTestFinished(async () => {
+    await store.close();
+    await pool.query(`drop schema if exists ${schema} cascade`);
+    await pool.end();
+  });
+  await store.open();
+  await migrate(createControlPlane({ store }).connection);
+  const { rows } = await pool.query(`select relname from pg_class c
+    where relnamespace = '${schema}'::regnamespace and relkind = 'r'
+      and not exists (select from pg_index where indrelid = c.oid and indisprimary)`);
+  expect(rows).toEqual([]);
 });

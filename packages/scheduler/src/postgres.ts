@@ -16,15 +16,13 @@ import {
 } from "./stores/postgres/exchange.ts";
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
-import { dropPreviousRelease } from "./stores/postgres/migrations/004-queue.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
+import { finishUpgradeStatement } from "./stores/postgres/migrations/previous-release.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
-import { lockTable } from "./stores/postgres/migrations/table-lock.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
 import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
-import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store, TransactionTracker } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -126,14 +124,13 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
 }
 
 /**
- * The SQL that ends a rolling upgrade from preview 2, once its last process has stopped. It
- * removes the triggers and indexes that only that release needs, which makes workers faster.
+ * The SQL that ends a rolling upgrade from preview 4, which then refuses to start. It removes the
+ * functions and indexes that only that release needs. While one of its workers is listed, or a
+ * migration is pending, it changes nothing and raises an SQL warning.
  */
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("finishUpgradeSql", options, ["schema"]);
-  const schema = quoteName(checkSchema(options.schema));
-  const statements = [...lockTable(`${schema}.jobs`, 1_000), ...dropPreviousRelease(schema)];
-  return `do $$ begin\n  ${statements.join(";\n  ")};\nend $$;\n`;
+  return `${finishUpgradeStatement(schedulerMigrations(checkSchema(options.schema)))};\n`;
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */

@@ -20,11 +20,11 @@ async function atStepTwo() {
   return fixture;
 }
 
-/** Step 4 is recorded only in a new schema, which no earlier release can be using. */
-async function expectMigrated({ admin, schema }: Fixture, steps = [1, 2, 3]) {
+/** Only `finishUpgradeSql` records step 14, which locks out the previous release. */
+async function expectMigrated({ admin, schema }: Fixture) {
   await admin.query(`select began_at, attempts from ${schema}.pauses, ${schema}.job_view`);
   const { rows } = await admin.query(`select step from ${schema}.steps order by step`);
-  expect(rows.map(({ step }) => step)).toEqual(steps);
+  expect(rows.map(({ step }) => step)).toEqual(Array.from({ length: 13 }, (_, i) => i + 1));
 }
 
 it("replicas wait for pg_dump with a warning, and the tables stay usable", async () => {
@@ -95,7 +95,7 @@ it.each([postgresFixture, atStepTwo])("psql runs the SQL, also twice (%#)", asyn
   const fixture = await setUp();
   const input = migrationSql({ schema: fixture.schema }).repeat(2);
   execFileSync("psql", ["-X", "-v", "ON_ERROR_STOP=1", serverUrl], { input, stdio: "pipe" });
-  await expectMigrated(fixture, setUp === atStepTwo ? [1, 2, 3] : [1, 2, 3, 4]);
+  await expectMigrated(fixture);
 });
 
 it("serializable transactions of callers migrate at once and keep their settings", async () => {
@@ -112,7 +112,7 @@ it("serializable transactions of callers migrate at once and keep their settings
     await client.query("commit");
   });
   await Promise.all(opened);
-  await expectMigrated(fixture, [1, 2, 3, 4]);
+  await expectMigrated(fixture);
 });
 
 it("a restricted role gets errors for missing grants and due migrations, then works", async () => {

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import pg from "pg";
 import { afterAll, afterEach, expect, it } from "vitest";
 import { isStoreError } from "../src/index.ts";
@@ -47,4 +48,33 @@ it("a migration that fails halfway leaves nothing behind, and works once that is
   await pool.query(`drop table ${schema}.ledger`);
   await open();
   expect(await tables()).toContain("jobs");
+});
+
+it("every table has a primary key, by which a logical replica finds its rows", async () => {
+  await open();
+  const { rows } = await pool.query(`select relname from pg_class c
+    where relnamespace = '${schema}'::regnamespace and relkind = 'r' and (relreplident <> 'd'
+      or not exists (select from pg_index where indrelid = c.oid and indisprimary))`);
+  expect(rows).toEqual([]);
+});
+
+it("the keys of counts and turns stay unique after their sequences have restarted", async () => {
+  await open();
+  for (const insert of ["job_counts values ('a', 'a', 'pending', 0)", "turns values ('a', 'a')"]) {
+    const table = `${schema}.${insert.split(" ")[0]}`;
+    const text = `alter table ${table} alter column seq restart; insert into ${schema}.${insert}`;
+    await pool.query(text);
+    await pool.query(text);
+    expect((await pool.query(`select from ${table} where seq = 1`)).rowCount).toBe(2);
+  }
+});
+
+it("the manual says what needs each index and trigger of jobs", async () => {
+  await open();
+  const page = readFileSync(new URL("../../../docs/library/sql.md", import.meta.url), "utf8");
+  const { rows } = await pool.query(`select 'index ' || indexname as name from pg_indexes
+      where schemaname = '${schema}' and tablename = 'jobs'
+    union all select 'trigger ' || tgname from pg_trigger where tgrelid = '${schema}.jobs'::regclass`);
+  const listed = page.replaceAll("`", "").match(/(?<=^\| )(index|trigger) \w+(?= \|)/gm);
+  expect(listed?.sort()).toEqual(rows.map(({ name }) => name).sort());
 });

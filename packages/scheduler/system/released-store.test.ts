@@ -25,8 +25,6 @@ const SCHEMA = `
   union all select concat_ws(' ', conrelid::regclass, pg_get_constraintdef(oid))
     from pg_constraint where connamespace = 'mesh'::regnamespace
   union all select pg_get_functiondef(oid) from pg_proc where pronamespace = 'mesh'::regnamespace
-    -- The claim of release 2726143 stays for its processes.
-    and proname !~ '^(claim|await_queue|(claim_queue|pick_[a-z]+)(_shared)?)$'
   union all select pg_get_triggerdef(oid) from pg_trigger where not tgisinternal
   union all select 'migration ' || step from mesh.steps
   order by 1`;
@@ -49,7 +47,7 @@ function storeIn(folder: string): ReleasedStore {
       store: (now) => postgresStore(pool, { now }),
       query: async (sql) => (await pool.query(sql)).rows,
       async schema() {
-        if (contents === "released") await pool.query(finishUpgradeSql());
+        await pool.query(finishUpgradeSql());
         return (await pool.query(SCHEMA)).rows;
       },
     };

@@ -84,16 +84,6 @@ describe.skipIf(!serverUrl)("keys in open transactions", () => {
     expect(await whyJob()).toEqual(before);
   });
 
-  it("a unique key stays taken when release 9348852 claims a Job that had to wait", async () => {
-    const queue = cluster({});
-    await queue.enqueue([{ id: "x", unique: "k" }]);
-    const update = (changes: string) =>
-      queue.admin.query(`update ${queue.schema}.jobs set ${changes}`);
-    await update("debounce_key = unique_key");
-    await update("unique_key = case when debounce_key is null then unique_key end");
-    expect(await queue.enqueue([{ unique: "k" }])).toMatchObject([{ id: "x", isNew: false }]);
-  });
-
   it("the id of an expired Job is taken again in the caller's transaction", async () => {
     const queue = cluster({});
     const job = { id: "x", ttlSecondsAfterFinished: 0 };

@@ -4,14 +4,13 @@ import { join } from "node:path";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { type Entry, flowViolations } from "../../chaos/flow-laws.ts";
-import { ROUTINES_VERSION } from "../../src/stores/postgres/migrations/routine-version.ts";
+import { ROUTINES_VERSION } from "../../src/stores/postgres/migrations/routines.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { LIMITS } from "./flow-limits.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
 const { previous, current, scratch } = await buildReleases("2726143", ["flow-service"]);
-const { previous: older } = await buildReleases("9348852", ["flow-service"]);
-const RELEASES = { "9348852": older, "2726143": previous, "the work tree": current };
+const RELEASES = { "2726143": previous, "the work tree": current };
 const WAIT = { timeout: 90_000, interval: 50 };
 /** Each process estimates the database clock. */
 const CLOCK_ERROR_MS = 100;
@@ -66,89 +65,87 @@ async function deployment() {
   };
 }
 
-it.each([
-  ["9348852", "9348852"],
-  ["2726143", "2726143"],
-  ["2726143", "the work tree"],
-] as const)("limits, order and pauses hold beside %s, on a schema of %s", async (name, creator) => {
-  const { pool, journal, attempts, count, routines, triggerVersions, clientOf, start } =
-    await deployment();
-  const release = RELEASES[name];
-  const [oldClient, newClient] = [clientOf(release), clientOf(current)];
-  const sent: Entry[] = [];
-  let sequence = 0;
-  /** Both releases add to one ordered group, one debounce key and the paused group. */
-  const enqueueShared = async () => {
-    for (const client of [oldClient, newClient]) {
-      sequence += 1;
-      const priority = (sequence * 3) % 5;
-      const jobs = await client.enqueueMany([
-        { work: "ordered", group: "shared", priority, input: { group: "shared", sequence } },
-        {
-          work: "ranked",
-          group: "paused",
-          priority,
-          input: { group: "paused", priority, sequence },
-        },
-      ]);
-      const input = { debounceKey: "shared", sequence };
-      const debounce = { key: "shared", seconds: 0.02, maxSeconds: 0.05 };
-      await client.enqueue({ work: "debounced", input, debounce });
-      sent.push({ type: "enqueued", runs: jobs.map(({ id }) => id), pid: process.pid });
-      sent.push({ type: "debounced", ...input, pid: process.pid });
-    }
-  };
-  /** Waits until each of the processes, and each busy handler, has run some more Jobs. */
-  const workTogether = async (...names: string[]) => {
-    const before = attempts().length;
-    const missing = () => {
-      const seen = attempts().slice(before);
-      return [...names, "limited", "ordered", "metered", "debounced"].filter(
-        (name) => seen.filter(({ by, work }) => by === name || work === name).length < MIN_JOBS,
-      );
+it.each(["2726143", "the work tree"] as const)(
+  "limits, order and pauses hold through a deploy and a rollback, on a schema of %s",
+  async (creator) => {
+    const { pool, journal, attempts, count, routines, triggerVersions, clientOf, start } =
+      await deployment();
+    const [oldClient, newClient] = [clientOf(previous), clientOf(current)];
+    const sent: Entry[] = [];
+    let sequence = 0;
+    /** Both releases add to one ordered group, one debounce key and the paused group. */
+    const enqueueShared = async () => {
+      for (const client of [oldClient, newClient]) {
+        sequence += 1;
+        const priority = (sequence * 3) % 5;
+        const jobs = await client.enqueueMany([
+          { work: "ordered", group: "shared", priority, input: { group: "shared", sequence } },
+          {
+            work: "ranked",
+            group: "paused",
+            priority,
+            input: { group: "paused", priority, sequence },
+          },
+        ]);
+        const input = { debounceKey: "shared", sequence };
+        const debounce = { key: "shared", seconds: 0.02, maxSeconds: 0.05 };
+        await client.enqueue({ work: "debounced", input, debounce });
+        sent.push({ type: "enqueued", runs: jobs.map(({ id }) => id), pid: process.pid });
+        sent.push({ type: "debounced", ...input, pid: process.pid });
+      }
     };
-    for (let round = 0; round < 3; round += 1) await enqueueShared();
-    await expect.poll(missing, WAIT).toEqual([]);
-  };
-  const paused = () => attempts().filter(({ group }) => group === "paused");
+    /** Waits until each of the processes, and each busy handler, has run some more Jobs. */
+    const workTogether = async (...names: string[]) => {
+      const before = attempts().length;
+      const missing = () => {
+        const seen = attempts().slice(before);
+        return [...names, "limited", "ordered", "metered", "debounced"].filter(
+          (name) => seen.filter(({ by, work }) => by === name || work === name).length < MIN_JOBS,
+        );
+      };
+      for (let round = 0; round < 3; round += 1) await enqueueShared();
+      await expect.poll(missing, WAIT).toEqual([]);
+    };
+    const paused = () => attempts().filter(({ group }) => group === "paused");
 
-  // The first call creates the schema.
-  await clientOf(RELEASES[creator]).pauseWork("ranked", { group: "paused" });
-  const old = await start(release, "old");
-  const fresh = await start(current, "new");
-  await workTogether("old", "new");
-  expect(await old.kill("SIGTERM")).toBe(0);
-  await workTogether("new");
-  const installed = await routines();
-  const restarted = await start(release, "restarted");
-  await workTogether("new", "restarted");
-  expect(await routines()).toEqual(installed);
-  expect(await triggerVersions()).toEqual([ROUTINES_VERSION]);
-  expect(paused()).toEqual([]);
-  await oldClient.resumeWork("ranked", { group: "paused" });
-  await expect.poll(paused, WAIT).toHaveLength(sequence);
+    // The first call creates the schema.
+    await clientOf(RELEASES[creator]).pauseWork("ranked", { group: "paused" });
+    const old = await start(previous, "old");
+    const fresh = await start(current, "new");
+    await workTogether("old", "new");
+    expect(await old.kill("SIGTERM")).toBe(0);
+    await workTogether("new");
+    const installed = await routines();
+    const restarted = await start(previous, "restarted");
+    await workTogether("new", "restarted");
+    expect(await routines()).toEqual(installed);
+    expect(await triggerVersions()).toEqual([ROUTINES_VERSION]);
+    expect(paused()).toEqual([]);
+    await oldClient.resumeWork("ranked", { group: "paused" });
+    await expect.poll(paused, WAIT).toHaveLength(sequence);
 
-  // The last process to stop may leave a debounced Job, which an idle worker finishes.
-  const exits = await Promise.all([fresh, restarted].map((service) => service.kill("SIGTERM")));
-  expect(exits).toEqual([0, 0]);
-  await start(current, "last", "idle");
-  await expect.poll(() => count("mesh.jobs where status <> 'succeeded'"), WAIT).toBe(0);
+    // The last process to stop may leave a debounced Job, which an idle worker finishes.
+    const exits = await Promise.all([fresh, restarted].map((service) => service.kill("SIGTERM")));
+    expect(exits).toEqual([0, 0]);
+    await start(previous, "last", "idle");
+    await expect.poll(() => count("mesh.jobs where status <> 'succeeded'"), WAIT).toBe(0);
 
-  expect(journal().filter(({ type }) => type === "problem")).toEqual([]);
-  expect(flowViolations([...(journal() as Entry[]), ...sent], LIMITS)).toEqual([]);
-  const runs = attempts().map(({ run }) => run);
-  expect([new Set(runs).size, await count("mesh.jobs")]).toEqual([runs.length, runs.length]);
-  const ranks = paused() as unknown as { priority: number; sequence: number }[];
-  expect(ranks).toEqual(
-    ranks.toSorted((a, b) => b.priority - a.priority || a.sequence - b.sequence),
-  );
-  const { rows } = await pool.query("select claimed_at from mesh.jobs where work = 'metered'");
-  const claims = rows.map((row) => Number(row.claimed_at));
-  const { starts, perSeconds } = LIMITS.metered.rateLimit;
-  const inWindow = (from: number) =>
-    claims.filter((at) => at >= from && at < from + perSeconds * 1000 - CLOCK_ERROR_MS).length;
-  expect(Math.max(...claims.map(inWindow))).toBeLessThanOrEqual(starts);
-});
+    expect(journal().filter(({ type }) => type === "problem")).toEqual([]);
+    expect(flowViolations([...(journal() as Entry[]), ...sent], LIMITS)).toEqual([]);
+    const runs = attempts().map(({ run }) => run);
+    expect([new Set(runs).size, await count("mesh.jobs")]).toEqual([runs.length, runs.length]);
+    const ranks = paused() as unknown as { priority: number; sequence: number }[];
+    expect(ranks).toEqual(
+      ranks.toSorted((a, b) => b.priority - a.priority || a.sequence - b.sequence),
+    );
+    const { rows } = await pool.query("select claimed_at from mesh.jobs where work = 'metered'");
+    const claims = rows.map((row) => Number(row.claimed_at));
+    const { starts, perSeconds } = LIMITS.metered.rateLimit;
+    const inWindow = (from: number) =>
+      claims.filter((at) => at >= from && at < from + perSeconds * 1000 - CLOCK_ERROR_MS).length;
+    expect(Math.max(...claims.map(inWindow))).toBeLessThanOrEqual(starts);
+  },
+);
 
 it.each([
   ["2726143", "2726143"],
@@ -193,23 +190,3 @@ it.each([
   expect(attempts()).toHaveLength(6);
   expect(journal().filter(({ type }) => type === "problem")).toEqual([]);
 });
-
-it.each(["SIGTERM", "SIGKILL"] as const)(
-  "a limit returns after a process of 9348852 without it has ended by %s",
-  async (signal) => {
-    const { pool, count, start } = await deployment();
-    const worker = current.createScheduler({
-      store: current.postgresStore(pool),
-      leaseSeconds: 3,
-      work: { limited: { ...LIMITS.limited, handler() {} } },
-    });
-    onTestFinished(() => worker.stop());
-    await worker.start();
-    const limited = () => count("mesh.handlers where limits is not null");
-    expect(await limited()).toBe(1);
-    const old = await start(older, "old", "plain");
-    expect(await limited()).toBe(0);
-    await old.kill(signal);
-    await expect.poll(limited, WAIT).toBe(1);
-  },
-);

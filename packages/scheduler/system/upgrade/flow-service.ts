@@ -1,9 +1,8 @@
-// flow-service URL JOURNAL NAME [idle|plain]: works and enqueues under flow control, and appends
-// what happens to JOURNAL. With `idle` it enqueues nothing, and with `plain` it declares no limits
-// either. SIGTERM drains it.
+// flow-service URL JOURNAL NAME [idle]: works and enqueues under flow control, and appends what
+// happens to JOURNAL. With `idle` it enqueues nothing. SIGTERM drains it.
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { EnqueuedJob, Scheduler } from "@mesh/scheduler";
+import type { EnqueuedJob, JobHandlers, Scheduler } from "@mesh/scheduler";
 import pg from "pg";
 import type { Note } from "../../chaos/flow-laws.ts";
 import { journaled } from "../../chaos/flow-load.ts";
@@ -11,18 +10,23 @@ import { LIMITS } from "./flow-limits.ts";
 import { createScheduler, postgresStore } from "./library.ts";
 
 const [connectionString, file = "", name = "", mode] = process.argv.slice(2);
-const isPlain = mode === "plain";
 const note = (entry: Note | { type: "started" } | { type: "problem"; message: string }): void =>
   appendFileSync(file, `${JSON.stringify({ ...entry, pid: process.pid, by: name })}\n`);
 
 const definitions = Object.entries(LIMITS).map(([work, limits]) => {
   const handler = journaled(work, note, () => sleep(20));
-  return [work, isPlain ? handler : { ...limits, handler }] as const;
+  return [work, { ...limits, handler }] as const;
 });
+const work: JobHandlers = {
+  ...Object.fromEntries(definitions),
+  // The journal has it under its queue's name, so the laws count both handlers together.
+  joined: { queue: "limited", handler: journaled("limited", note, () => sleep(20)) },
+  // It returns at once, so its Jobs are reserved.
+  short: journaled("short", note, () => undefined),
+};
 const scheduler: Scheduler = createScheduler({
   store: postgresStore(new pg.Pool({ connectionString })),
-  leaseSeconds: isPlain ? 3 : 30,
-  work: Object.fromEntries(definitions),
+  work,
   onEvent({ type, message, jobId = "" }) {
     if (type === "job.succeeded") note({ type: "succeeded", run: jobId });
     if (/problem|failed|unreachable/.test(type)) note({ type: "problem", message });
@@ -47,8 +51,9 @@ await scheduler.start({ concurrency: 6 });
 note({ type: "started" });
 while (isProducing) {
   const jobs = await scheduler.enqueueMany([
-    ...times(9, (i) => inGroup("limited", `tenant-${i % 3}`)),
+    ...times(9, (i) => inGroup(i % 2 ? "limited" : "joined", `tenant-${i % 3}`)),
     ...times(4, (i) => inGroup("ordered", `${name}-${i % 2}`)),
+    ...times(30, () => ({ work: "short", input: {} })),
     ...times(8, () => ({ work: "metered", input: {} })),
   ]);
   note({ type: "enqueued", runs: jobs.map(({ id }) => id) });

@@ -12,7 +12,7 @@ import { WRITTEN_AT } from "../../test/fixtures/e67ec33/read.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
-const { previous, current, scratch } = await buildReleases();
+const { previous, current, scratch } = await buildReleases("e67ec33", ["open-store"]);
 const JOBS = 1_000_000;
 /** Each Job of the fixture is copied this often. Waiting and succeeded Jobs make up the rest. */
 const COPIES = 1_000;
@@ -128,9 +128,8 @@ it.each([
     await expect.poll(isHalfway, { timeout: 120_000, interval: 5 }).toBe(true);
     expect(await killed.kill("SIGKILL")).toBe("SIGKILL");
     expect(await run(listLastIndex)).toEqual([]);
-    expect(await withStore(store(previous), (old) => old.loadJobs(originals))).toEqual(
-      expect.arrayContaining([...originals]),
-    );
+    // PostgreSQL has committed the new columns, and SQLite nothing.
+    expect(await checksum(name === "SQLite" ? BEFORE : AFTER)).toEqual(before);
 
     const startedAt = performance.now();
     expect(await current.spawn("open-store", location).exited).toBe(0);
@@ -164,8 +163,7 @@ it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades agai
 
   const page = readFileSync(new URL("../../../../docs/upgrade.md", import.meta.url), "utf8");
   const connection = new Driver(location);
-  const section = page.slice(page.indexOf("### SQLite, from preview 2"));
-  connection.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
+  for (const [script] of page.matchAll(/^begin immediate;.*?^commit;/gms)) connection.exec(script);
   connection.close();
   expect(await listJobs(previous)).toEqual(jobs);
   expect(await listJobs(current)).toEqual(jobs);

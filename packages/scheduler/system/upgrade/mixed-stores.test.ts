@@ -1,137 +1,181 @@
-import type { JobEvent } from "@mesh/jobs";
+import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { finishUpgradeSql } from "../../src/postgres.ts";
-import { postgresFixture } from "../postgres-fixture.ts";
-import { buildReleases } from "./releases.ts";
+import type { FlowLimits } from "../../src/index.ts";
+import type { JobRecord } from "../../src/model/records.ts";
+import { finishUpgradeSql, migrate, migrationSql } from "../../src/postgres.ts";
+import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
+import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
+import { buildReleases, type Release } from "./releases.ts";
 
-const releases = await buildReleases();
+const releases = await buildReleases("2726143");
+const { previous, current } = releases;
 type Name = "previous" | "current";
 
-/** Opens stores of either release on a schema that e67ec33 created, with one virtual clock. */
-async function sharedSchema() {
-  const { newPool, schema, admin } = postgresFixture();
-  const clock = { now: Date.parse("2026-03-02T09:00Z") };
-  async function open(name: Name) {
-    const { postgresStore, createScheduler, sendEvents, runtimeOf, readJob } = releases[name];
-    const store = postgresStore(newPool(), { schema, now: () => clock.now });
-    const scheduler = createScheduler({ store });
-    onTestFinished(() => scheduler.stop());
-    await scheduler.schedules();
-    return {
-      store,
-      scheduler,
-      enqueue: (id: string) => scheduler.enqueue({ id, work: "task", backoffLimit: 1 }),
-      claim: () => store.claimJobs({ works: ["task"], worker: name, limit: 9, leaseMs: 1_000 }),
-      place: () =>
-        store.placeJobs({ works: ["task"], limit: 9 }, (jobs) =>
-          jobs.map((job) => ({ job, worker: "node" })),
-        ),
-      async report(id: string, status: "running" | "stopped" | "failed", exitCode?: number) {
-        const event = {
-          type: "taskReported",
-          taskId: `${id}-1`,
-          at: clock.now,
-          status,
-          exitCode,
-        } as JobEvent;
-        const records = await store.loadJobs([{ namespace: "default", id }]);
-        await sendEvents(
-          runtimeOf({ store, onEvent: () => undefined }),
-          records.map((record) => ({ record, state: readJob(record), event })),
-        );
-      },
-    };
-  }
-  await open("previous");
-  return { open, clock, schema, admin };
+const STEP = fc.record({
+  by: fc.constantFrom<Name>("previous", "current"),
+  added: fc.array(fc.record({ group: fc.constantFrom("x", "y", "z"), priority: fc.nat(2) }), {
+    maxLength: 2,
+  }),
+  ends: fc.nat(3),
+  slots: fc.nat(3),
+  mayReserve: fc.boolean(),
+});
+
+describe.each<Name>(["previous", "current"])("on a schema of the %s release", (creator) => {
+  it.each<FlowLimits>([
+    { ordered: true },
+    { concurrency: { perGroup: 2 } },
+    { concurrency: { perGroup: 2, global: 3 } },
+  ])("the claims of both keep %j, and after a rollback no Job needs a repair", async (limits) => {
+    const { newPool, schema } = postgresFixture();
+    const open = (name: Name) =>
+      driverOf(releases[name].postgresStore(newPool(), { schema, now: () => START }), {
+        a: limits,
+      });
+    await open(creator);
+    // In a schema that is new to it, the previous release installs its triggers last.
+    const drivers = { current: await open("current"), previous: await open("previous") };
+    const { perGroup = 1, global = Infinity } = limits.concurrency ?? {};
+    const waiting: { id: string; group: string; priority: number }[] = [];
+    const running: { group: string; record: JobRecord }[] = [];
+
+    async function exchange(by: Name, ends: number, slots: number): Promise<void> {
+      const ended = running.splice(0, ends).map(({ record }) => record);
+      for (const { record } of (await drivers[by].exchange(slots, ended)).jobs) {
+        const job = waiting.find(({ id }) => id === record.id) ?? expect.fail("claimed twice");
+        const inGroup = ({ group }: { group: string }) => group === job.group;
+        const inOrder = limits.ordered
+          ? waiting
+          : waiting.toSorted((a, b) => b.priority - a.priority);
+        expect(job).toBe(inOrder.find(inGroup));
+        waiting.splice(waiting.indexOf(job), 1);
+        running.push({ ...job, record: { ...record, worker: "driver", claimedAt: START } });
+        expect(running.filter(inGroup).length).toBeLessThanOrEqual(perGroup);
+        expect(running.length).toBeLessThanOrEqual(global);
+      }
+    }
+
+    for (const { by, added, ends, slots, mayReserve } of fc.sample(STEP, {
+      numRuns: 150,
+      seed: 1,
+    })) {
+      for (const job of added) {
+        const { id } = await drivers[by].producer.enqueue({ work: "a", ...job });
+        waiting.push({ id, ...job });
+      }
+      drivers[by].request.mayReserve = mayReserve;
+      await exchange(by, ends, slots);
+    }
+    for (let left = waiting.length; left > 0; left -= 1) await exchange("previous", Infinity, 9);
+    expect(waiting).toEqual([]);
+  });
+});
+
+/** A schema that 2726143 has created. */
+async function previousSchema() {
+  const fixture = postgresFixture();
+  const { admin, schema, newPool } = fixture;
+  await previous.migrate(admin, { schema });
+  const problems: string[] = [];
+  return {
+    ...fixture,
+    problems,
+    /** Starts a worker, and has it run a Job of a group. */
+    async start({ createScheduler, postgresStore }: Release, pool = newPool({ max: 4 })) {
+      const worker = createScheduler({
+        store: postgresStore(pool, { schema }),
+        work: { mail: { ordered: true, handler() {} } },
+        onEvent({ type, message }) {
+          if (/problem|failed|unreachable|store.warning/.test(type)) problems.push(message);
+        },
+      });
+      onTestFinished(() => worker.stop());
+      const runJob = async (group = "acme") => {
+        const { id } = await worker.enqueue({ work: "mail", group });
+        await expect.poll(() => worker.job(id), WAIT).toMatchObject({ status: "succeeded" });
+      };
+      await worker.start();
+      await runJob();
+      return { ...worker, runJob };
+    },
+    /** Runs `finishUpgradeSql`, and returns its warnings. */
+    async finish() {
+      const client = await admin.connect();
+      const warnings: unknown[] = [];
+      client.on("notice", ({ message }) => warnings.push(message));
+      await client.query(finishUpgradeSql({ schema })).finally(() => client.release(true));
+      return warnings;
+    },
+  };
 }
 
-const idsOf = (jobs: readonly { id: string }[]) => jobs.map(({ id }) => id).sort();
-
-describe.each<[Name, Name]>([
-  ["previous", "current"],
-  ["current", "previous"],
-])("written by the %s release, continued by the %s one", (first, second) => {
-  it("remote assignments and stop requests read the same in both", async () => {
-    const { open, clock } = await sharedSchema();
-    const writer = await open(first);
-    await Promise.all(["a", "b"].map(writer.enqueue));
-    await writer.place();
-    await writer.scheduler.cancel("a");
-    const reader = await open(second);
-    async function expectAssigned(ids: string[], toStop: string[]) {
-      for (const { store } of [writer, reader]) {
-        expect(idsOf(await store.placedJobs(["node"]))).toEqual(ids);
-        expect(idsOf(await store.placedJobs(["node"], { isToStop: true }))).toEqual(toStop);
-        expect(await store.placedWorks(["node"])).toEqual([
-          { worker: "node", work: "task", count: ids.length },
-        ]);
-        expect(await store.lapsedJobs(["task"], 9)).toEqual([]);
-      }
-      expect(await reader.store.listJobs({ limit: 9 })).toEqual(
-        await writer.store.listJobs({ limit: 9 }),
-      );
-    }
-    await expectAssigned(["a", "b"], ["a"]);
-
-    await Promise.all(["c", "d", "e"].map(reader.enqueue));
-    await writer.place();
-    clock.now += 86_400_000;
-    expect([...(await reader.place()), ...(await reader.claim())]).toEqual([]);
-    await reader.report("c", "running");
-    await writer.scheduler.cancel("c");
-    await reader.scheduler.cancel("b");
-    await expectAssigned(["a", "b", "c", "d", "e"], ["a", "b", "c"]);
-
-    await reader.report("a", "stopped", 143);
-    await writer.report("b", "stopped", 143);
-    await reader.report("d", "stopped", 0);
-    await reader.report("e", "failed", 1);
-    await expectAssigned(["c"], ["c"]);
-    expect(idsOf(await writer.place())).toEqual(["e"]);
-    await expectAssigned(["c", "e"], ["c"]);
-  });
-
-  it("a lease holds while it is renewed, also after a cancellation, and then expires", async () => {
-    const { open, clock } = await sharedSchema();
-    const holder = await open(first);
-    await Promise.all(["a", "b"].map(holder.enqueue));
-    await holder.claim();
-    const other = await open(second);
-    await other.scheduler.cancel("b");
-    const leased = await holder.store.listJobs({ only: "active", limit: 9 });
-    expect(idsOf(await holder.store.keepJobs(leased, 5_000))).toEqual(["a", "b"]);
-    clock.now += 4_999;
-    expect(await other.claim()).toEqual([]);
-    expect(await other.store.lapsedJobs(["task"], 9)).toEqual([]);
-    clock.now += 1;
-    expect(idsOf(await other.store.lapsedJobs(["task"], 9))).toEqual(["a", "b"]);
-  });
+it("a restricted role of 2726143 keeps working and restarts, without new grants", async () => {
+  const { admin, schema, newPool, start, problems } = await previousSchema();
+  const role = `${schema}_app`;
+  await admin.query(`create role ${role} login; ${previous.grantsSql({ schema, role })}`);
+  onTestFinished(async () => void (await admin.query(`drop owned by ${role}; drop role ${role}`)));
+  const url = new URL(serverUrl);
+  url.username = role;
+  const pool = newPool({ connectionString: url.href });
+  const old = await start(previous, pool);
+  await migrate(admin, { schema, onWarning() {} });
+  await admin.query(`revoke execute on all functions in schema ${schema} from public`);
+  await old.runJob();
+  await old.stop();
+  for (const release of [previous, current]) await (await start(release, pool)).stop();
+  expect(problems).toEqual([]);
 });
 
-it("e67ec33 claims no prefetched Job until its reservation expires", async () => {
-  const { open, clock, admin, schema } = await sharedSchema();
-  const [old, current] = [await open("previous"), await open("current")];
-  await current.enqueue("a");
-  await admin.query(`update ${schema}.jobs set reserved_until = $1`, [clock.now + 1]);
-  expect([...(await old.claim()), ...(await old.place())]).toEqual([]);
-  clock.now += 1;
-  expect(idsOf(await old.claim())).toEqual(["a"]);
-  expect(await current.claim()).toEqual([]);
+it("the migration gets its locks between the calls of busy workers, and fails none", async () => {
+  const { admin, schema, start, problems } = await previousSchema();
+  const workers = await Promise.all(Array.from({ length: 8 }, () => start(previous)));
+  let isMigrated = false;
+  const load = workers.map(async ({ runJob }, i) => {
+    while (!isMigrated) await runJob(`tenant-${i}`);
+    await runJob();
+  });
+  await migrate(admin, { schema, onWarning() {} }).finally(() => {
+    isMigrated = true;
+  });
+  await Promise.all(load);
+  expect(problems).toEqual([]);
 });
 
-it("finishing the upgrade keeps leases and assignments, and locks out e67ec33", async () => {
-  const { open, admin, schema } = await sharedSchema();
-  const [old, current] = [await open("previous"), await open("current")];
-  for (const [i, take] of [old.claim, old.place, current.claim, current.place].entries()) {
-    await old.enqueue(`active-${i}`);
-    expect(await take()).toHaveLength(1);
-  }
-  await old.enqueue("waiting");
-  const before = await old.store.listJobs({ limit: 9 });
-  await admin.query(finishUpgradeSql({ schema }).repeat(2));
-  expect(await current.store.listJobs({ limit: 9 })).toEqual(before);
-  await expect(old.claim()).rejects.toThrow(/only_waiting_jobs_are_due/);
-  await expect(open("previous")).rejects.toMatchObject({ code: "newer" });
-  expect(idsOf(await current.claim())).toEqual(["waiting"]);
+it("the migration reads no Job, and is not repeated after its index was dropped", async () => {
+  const { admin, schema, start } = await previousSchema();
+  await (await start(previous)).stop();
+  const client = await postgresFixture().admin.connect();
+  onTestFinished(() => client.release(true));
+  await client.query(`begin; ${migrationSql({ schema })}`);
+  const { rows } = await client.query(`select seq_scan + idx_scan as scans
+    from pg_stat_xact_user_tables where relid = '${schema}.jobs'::regclass`);
+  expect(rows).toEqual([{ scans: "0" }]);
+  await client.query(`commit; drop index ${schema}.turns_in_order;
+    alter table ${schema}.turns drop constraint turns_pkey`);
+  await expect(migrate(admin, { schema })).resolves.toBeUndefined();
+});
+
+it("finishing waits for the migration and for 2726143, locks that out, and can be undone", async () => {
+  const { admin, schema, start, finish, lock, problems } = await previousSchema();
+  expect(await finish()).toEqual([expect.stringMatching(/not finished: its migration is pending/)]);
+  await migrate(admin, { schema });
+  const old = await start(previous);
+  expect(await finish()).toEqual([expect.stringMatching(/worker of preview 4 \(process \d+ on/)]);
+  await old.runJob();
+  await old.stop();
+
+  const fresh = await start(current);
+  expect(await finish()).toEqual([]);
+  await fresh.runJob();
+  await fresh.stop();
+  await (await start(current)).stop();
+  expect(problems).toEqual([]);
+  const unlock = await lock("jobs", "access share");
+  expect(await finish()).toEqual([]);
+  await unlock();
+  await expect(start(previous)).rejects.toMatchObject({ code: "newer" });
+
+  await admin.query(`delete from ${schema}.steps where step = 14`);
+  await start(previous);
+  expect(problems.at(-1)).toMatch(/lacks the indexes turns_ready.*jobs_ranked/);
 });

@@ -7,18 +7,16 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { afterAll, onTestFinished } from "vitest";
+import { inlineSql } from "../../../config/inline-sql.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-type Program = "open-store" | "service" | "flow-service";
+type Program = "open-store" | "flow-service";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
 /** Builds a release from the Git history, which a shallow clone lacks, and the work tree. */
-export async function buildReleases(
-  commit = "e67ec33",
-  programs: readonly Program[] = ["open-store", "service"],
-) {
+export async function buildReleases(commit: string, programs: readonly Program[] = []) {
   const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
   afterAll(() => rmSync(scratch, { recursive: true }));
   const archive = join(scratch, "release.tar");
@@ -44,7 +42,7 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
     platform: "node",
     target: "node20",
     packages: "external",
-    plugins: [workspacesOf(checkout)],
+    plugins: [workspacesOf(checkout), inlineSql],
   });
   // Unlike an import, this is not transformed by Vitest.
   const library: typeof import("./library.ts") = createRequire(import.meta.url)(

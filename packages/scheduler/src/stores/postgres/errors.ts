@@ -145,7 +145,7 @@ export function expectedIndexes(schema: string): readonly Index[] {
   const keys = migrations
     .flatMap(({ statements }) => statements)
     .flatMap((statement): Index | [] => {
-      const [, table, name] = /^create table (\S+\.(\w+))/.exec(statement) ?? [];
+      const [, table, name] = /^(?:create|alter) table (\S+\.(\w+))/.exec(statement) ?? [];
       const [, columns, column] =
         /primary key \((.*?)\)|(\w+) \w+ primary key/.exec(statement) ?? [];
       if (table === undefined || (columns ?? column) === undefined) return [];

@@ -16,7 +16,7 @@ import {
   type WithLargeTable,
 } from "./migrations/deferred.ts";
 import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrations/script.ts";
-import { lockTable } from "./migrations/table-lock.ts";
+import { lockTables } from "./migrations/table-lock.ts";
 
 /** What a process does after its transaction has committed. */
 export type BuildDecision =
@@ -107,7 +107,7 @@ const checkOwner = (set: WithLargeTable): string => `do $$ begin
 /** A build that is about to commit looks interrupted, so it checks again under the lock. */
 const dropInterrupted = (set: WithLargeTable, index: Index): string => `do $$ begin
     if ${isInvalid(set, index)} then
-      ${lockTable(largeTableOf(set)).join(";\n      ")};
+      ${lockTables([largeTableOf(set)]).join(";\n      ")};
       ${dropIfInvalid(set, index)};
     end if;
   end $$`;

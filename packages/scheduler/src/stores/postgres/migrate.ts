@@ -6,6 +6,7 @@ import { migrate, needsMigration } from "../sql/migrate.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
+import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
@@ -195,6 +196,10 @@ function explainDenial(schema: string, error: Error): never {
 /** Whatever the server refuses while a store opens has the code `failed`. */
 function failure(schema: string, error: unknown): unknown {
   if (isCallError(error) && error.code === "invalidTransaction") return error;
+  if (sqlStateOf(error) === OLDER_WORKER) {
+    // Not every driver passes the hint on.
+    return new StoreError("failed", (error as Error).message, STOP_OLDER_WORKERS, error);
+  }
   if (!isStoreError(error)) return migrationError(`the schema ${schema}`, error);
   if (["newer", "unreachable", "poolExhausted"].includes(error.code)) return error;
   return new StoreError("failed", error.reason, error.help, error.cause);

@@ -54,7 +54,8 @@ export const queue = (schema: string): PostgresMigration => ({
 export const dropPreviousRelease = (schema: string): readonly string[] => [
   `drop function if exists ${schema}.translate_due_at() cascade`,
   `update ${schema}.jobs set due_at = null
-    where due_at is not null and (lease_expires_at is not null or remote_state is not null)`,
+    where due_at is not null and worker is not null
+      and (lease_expires_at is not null or remote_state is not null)`,
   `drop index if exists ${schema}.jobs_due, ${schema}.jobs_leased`,
   `alter table ${schema}.jobs
     drop constraint if exists only_waiting_jobs_are_due,
@@ -63,9 +64,8 @@ export const dropPreviousRelease = (schema: string): readonly string[] => [
 ];
 
 /**
- * Lets release e67ec33 run beside this one. It keeps lease ends and remote states in `due_at`, and
- * knows nothing of reservations. Leases and remote assignments are kept in both forms, so either
- * release takes over the Jobs of a dead process of the other.
+ * Release e67ec33 keeps lease ends and remote states in `due_at`, and knows no reservations. These
+ * triggers keep both forms, until migration 14 drops them.
  */
 const previousRelease = (schema: string): readonly string[] => [
   `create function ${schema}.translate_due_at() returns trigger language plpgsql as $$

@@ -5,7 +5,7 @@
 
 import { quoteName } from "../../sql/builder.ts";
 import { type Index, indexesOf, type Migration } from "../../sql/migrate.ts";
-import { lockTable } from "./table-lock.ts";
+import { lockTables } from "./table-lock.ts";
 
 /** A migration with statements that run after the last step. */
 export interface Deferrable extends Migration {
@@ -79,7 +79,7 @@ export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"):
   const statements = [
     `drop table ${unfinishedTable(quoteName(set.schema))}`,
     `if not (${["true", ...indexes.map((index) => isBuilt(set, index))].join(" and ")}) then
-      ${lockTable(table).join(";\n      ")};
+      ${lockTables([table]).join(";\n      ")};
     end if`,
     ...indexes.map(
       (index) => `if not ${isBuilt(set, index)} then

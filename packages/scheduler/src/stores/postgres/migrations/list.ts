@@ -14,12 +14,22 @@ import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
 import { keys } from "./014-keys.ts";
 import type { WithLargeTable } from "./deferred.ts";
+import { PREVIOUS_INDEXES } from "./previous-release.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
 /** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
 function jobCountsWithoutScan(schema: string): PostgresMigration {
   const released = jobCounts(schema);
   const statements = released.statements.filter((text) => !text.startsWith("insert into"));
+  return { ...released, statements };
+}
+
+/** Migration 11 without the indexes that only release 2726143 reads. */
+function turnsWithoutUnusedIndexes(schema: string): PostgresMigration {
+  const released = turns(schema);
+  const statements = released.statements.filter(
+    (text) => !PREVIOUS_INDEXES.some((name) => text.startsWith(`create index ${name} `)),
+  );
   return { ...released, statements };
 }
 
@@ -35,7 +45,7 @@ const MIGRATIONS = [
   scheduleKeys,
   rollups,
   deadlines,
-  turns,
+  turnsWithoutUnusedIndexes,
   sharedQueues,
   requeued,
   keys,

@@ -37,9 +37,9 @@ export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS).map(ve
 
 /** The functions and triggers of the latest migration. They need its columns. */
 export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
-  const hasTriggers = ["count_jobs", "wake_moved_groups"]
-    .flatMap((name) => [namesOwnSchema(schema, name), isUpToDate(schema, name)])
-    .join(" and ");
+  // Every release replaces this function when it installs its triggers.
+  const witness = "count_jobs";
+  const hasTriggers = `${namesOwnSchema(schema, witness)} and ${isUpToDate(schema, witness)}`;
   const hasTypes = `to_regtype('${schema}.${versioned("queue_claim")}') is not null`;
   return {
     areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
@@ -89,14 +89,27 @@ const isUpToDate = (schema: string, name: string): string =>
   `coalesce(substring(pg_get_functiondef(to_regproc('${schema}.${name}'))
     from 'routines version ([0-9]+)')::int >= ${ROUTINES_VERSION}, false)`;
 
-/** Triggers of release 2726143 that have no successor. */
+/** Triggers of release 2726143. Their functions stay, or it would install them again. */
 const REMOVED_TRIGGERS = {
-  jobs: ["protect_reservation", "notice_other_claim", "keep_unique_key"],
-  handlers: ["wake_on_first_limits", "wake_on_new_queue", "wake_on_first_queue"],
+  jobs: [
+    "wake_on_insert",
+    "wake_on_update",
+    "wake_on_delete",
+    "protect_reservation",
+    "notice_other_claim",
+    "keep_unique_key",
+  ],
+  work_pauses: ["wake_on_resume"],
+  handlers: [
+    "wake_on_new_limits",
+    "wake_on_first_limits",
+    "wake_on_new_queue",
+    "wake_on_first_queue",
+  ],
 };
 
 /** Drops the triggers that the files create or replace. `if exists` would print notices. */
-function dropTriggers(schema: string): string {
+export function dropTriggers(schema: string): string {
   const created = TRIGGERS.matchAll(/^create trigger (\w+) .* on mesh\.(\w+)/gm);
   const removed = Object.entries(REMOVED_TRIGGERS).flatMap(([table, names]) =>
     names.map((name) => [name, table]),

@@ -6,7 +6,7 @@ import {
   immediateStatements,
   type WithLargeTable,
 } from "./deferred.ts";
-import { LOCK_MS, lockTable } from "./table-lock.ts";
+import { LOCK_MS, lockTables } from "./table-lock.ts";
 
 /** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
 export type PostgresMigration = Deferrable & {
@@ -137,9 +137,8 @@ function applyIfPending(
   step: number,
 ): string {
   const schema = quoteName(set.schema);
-  const locks = (migration.locks ?? []).flatMap((table) =>
-    lockTable(`${schema}.${table}`, set.lockTimeoutMs),
-  );
+  const tables = (migration.locks ?? []).map((table) => `${schema}.${table}`);
+  const locks = lockTables(tables, set.lockTimeoutMs);
   const record = `insert into ${schema}.${set.stepsTable}
       select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
       on conflict do nothing`;

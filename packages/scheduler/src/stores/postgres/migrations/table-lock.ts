@@ -2,13 +2,16 @@
 export const LOCK_MS = 200;
 
 /**
- * PL/pgSQL that locks a table exclusively. Autovacuum yields only to a session that has waited for
- * `deadlock_timeout`, so that wait is spent on a weaker lock, which blocks no reads or writes.
+ * PL/pgSQL that locks tables exclusively. Autovacuum yields only to a session that has waited for
+ * `deadlock_timeout`, so that wait is spent on weaker locks, which block no reads or writes.
  */
-export const lockTable = (table: string, timeoutMs = LOCK_MS): readonly string[] => [
-  `perform set_config('lock_timeout', (setting::int + 1000)::text, true)
+export function lockTables(tables: readonly string[], timeoutMs = LOCK_MS): readonly string[] {
+  if (tables.length === 0) return [];
+  return [
+    `perform set_config('lock_timeout', (setting::int + 1000)::text, true)
       from pg_settings where name = 'deadlock_timeout'`,
-  `lock table ${table} in share update exclusive mode`,
-  `perform set_config('lock_timeout', '${timeoutMs}', true)`,
-  `lock table ${table}`,
-];
+    `lock table ${tables.join(", ")} in share update exclusive mode`,
+    `perform set_config('lock_timeout', '${timeoutMs}', true)`,
+    `lock table ${tables.join(", ")}`,
+  ];
+}

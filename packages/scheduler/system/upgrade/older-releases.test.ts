@@ -1,0 +1,86 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { Scheduler } from "../../src/index.ts";
+import { migrate, migrationSql } from "../../src/postgres.ts";
+import { postgresFixture } from "../postgres-fixture.ts";
+import { buildReleases, type Release } from "./releases.ts";
+
+const { previous: previewTwo } = await buildReleases("e67ec33");
+const { previous: previewThree } = await buildReleases("9348852");
+const { previous: previewFour } = await buildReleases("2726143");
+
+/** A worker of the release, on a schema of preview 2. Its Job `held` runs until it is stopped. */
+async function withWorker(release: Release, now?: () => number) {
+  const fixture = postgresFixture();
+  const { schema, newPool } = fixture;
+  const open = async ({ postgresStore }: Release) => {
+    const store = postgresStore(newPool(), { schema, now });
+    onTestFinished(() => store.close());
+    await store.open();
+    return store;
+  };
+  await open(previewTwo);
+  const ends: (() => void)[] = [];
+  const worker: Scheduler = release.createScheduler({
+    store: await open(release),
+    work: { task: () => new Promise<void>((end) => ends.push(end)) },
+    onEvent() {},
+  });
+  const stop = () => {
+    for (const end of ends) end();
+    return worker.stop();
+  };
+  onTestFinished(stop);
+  await worker.enqueue({ id: "held", work: "task" });
+  await worker.enqueue({ id: "waiting", work: "mail" });
+  await worker.start();
+  await expect.poll(() => ends, { timeout: 30_000 }).toHaveLength(1);
+  return { ...fixture, open, stop };
+}
+
+describe.each([
+  ["preview 2", previewTwo, /preview 2 \(\S+, running the Job held\)/],
+  ["preview 3", previewThree, /preview 3 \(process \d+ on \S+\)/],
+])("a worker of %s", (_, release, worker) => {
+  it.each([false, true])(
+    "prevents the migration until it stops, and is then refused (beside preview 4: %s)",
+    async (isBesideFour) => {
+      const { admin, schema, open, stop, newScheduler } = await withWorker(release);
+      if (isBesideFour) await open(previewFour);
+      const objects = `select relname, relnatts from pg_class
+        where relnamespace = '${schema}'::regnamespace order by 1`;
+      const { rows: before } = await admin.query(objects);
+      await expect(migrate(admin, { schema })).rejects.toMatchObject({
+        code: "failed",
+        reason: expect.stringMatching(`^the schema "${schema}" cannot be .*${worker.source}`),
+        help: expect.stringMatching(/^stop every process of previews 2 and 3.*nothing was changed/),
+      });
+      await expect(admin.query(migrationSql({ schema }))).rejects.toThrow(worker);
+      expect((await admin.query(objects)).rows).toEqual(before);
+
+      await stop();
+      expect(await newScheduler(admin).scheduler.runDue()).toMatchObject({ count: 1 });
+      await expect(open(release)).rejects.toMatchObject({ code: "newer" });
+    },
+  );
+
+  it.each([-1, 1])("does not count if its clock is %i day off", async (days) => {
+    const { admin, schema } = await withWorker(release, () => Date.now() + days * 86_400_000);
+    await expect(migrate(admin, { schema })).resolves.toBeUndefined();
+  });
+});
+
+it("preview 4 keeps its lease and reservation, and an idle preview 2 can claim no more", async () => {
+  const { admin, schema, open } = await withWorker(previewFour);
+  const idle = await open(previewTwo);
+  await admin.query(`update ${schema}.jobs set reserved_until = 1, lease_expires_at = 1
+    where id = 'waiting'`);
+  await migrate(admin, { schema });
+  const { rows } = await admin.query(`select id, due_at is not null as is_due from ${schema}.jobs
+    where lease_expires_at is not null order by id`);
+  expect(rows).toEqual([
+    { id: "held", is_due: false },
+    { id: "waiting", is_due: true },
+  ]);
+  const claim = { works: ["mail"], worker: "idle", limit: 1, leaseMs: 1_000 };
+  await expect(idle.claimJobs(claim)).rejects.toThrow(/only_waiting_jobs_are_due/);
+});
