@@ -101,7 +101,8 @@ function countOvertakers(journal: Journal, wait: Wait, { from, to }: Span): numb
   return own.filter(({ tag }) => {
     const other = journal.requests.get(tag) as Request;
     if (priorityOf(other) !== priority) return priorityOf(other) < priority;
-    if (other.job.startAt !== undefined) return false;
+    // A past `startAt`, or the place of a replaced Job, can put a later request ahead.
+    if (other.job.startAt !== undefined || !other.stored?.isNew) return false;
     const isInBatch = other.call === wait.request.call && wait.from === other.call.to;
     return isInBatch ? tags.indexOf(tag) > position : other.call.from > wait.from;
   }).length;

@@ -94,6 +94,15 @@ const contestArbitrary = fc.record({
 
 type ValueOf<A> = A extends fc.Arbitrary<infer T> ? T : never;
 
+/** In one turn, the busy worker leaves room for a group's first Job and takes its second. */
+const SHARED_TURN: ValueOf<typeof contestArbitrary> = {
+  limits: { concurrency: { global: 4 } },
+  groups: 3,
+  earlierJobs: 9,
+  priority: 0,
+  slots: 5,
+};
+
 /** The exchange of a store, checked against the pure functions of `@mesh/concurrency`. */
 export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): void {
   async function openStore() {
@@ -105,9 +114,11 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
   }
 
   it(`on ${name} exchanges pick what the limits allow, in order, then write nothing`, async () => {
-    const { store, clock } = await openStore();
+    const opened = await openStore();
     await fc.assert(
       fc.asyncProperty(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
+        // A new database is slow to migrate, and the memory store slows down with each Job.
+        const { store, clock } = opened.store.database ? opened : await openStore();
         const queues = given.queues.map(({ limits, handlers }) => newQueue(limits, handlers));
         const first = at(queues, 0);
         const workers = workersOf(queues);
@@ -162,7 +173,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
         }
         expect.fail("the Job of the other worker does not start");
       }),
-      { numRuns: Math.ceil(numRuns / 4) },
+      { numRuns: 1 + Math.ceil(numRuns / 4), examples: [[SHARED_TURN]] },
     );
   });
 
