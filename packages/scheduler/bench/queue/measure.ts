@@ -20,7 +20,8 @@ export interface Bench extends Options {
 /** A part of the results page that is measured and published on its own. */
 export interface Section {
   readonly name: string;
-  readonly title: string;
+  /** Its headings in Markdown. `run` returns what follows the first, including the others. */
+  readonly headings: readonly [string, ...string[]];
   readonly workloads: readonly string[];
   /** The libraries that it can measure without any other. By default only Mesh. */
   readonly libraries?: readonly string[];
@@ -32,8 +33,6 @@ export interface Section {
 
 export interface Case {
   readonly name: string;
-  /** Limits the case to the first rounds. */
-  readonly rounds?: number;
   measure(): Promise<Sample>;
 }
 
@@ -51,8 +50,7 @@ export type Results = (name: string) => readonly Sample[];
 export async function interleave(cases: readonly Case[], rounds: number): Promise<Results> {
   const samples = new Map<string, Sample[]>(cases.map(({ name }) => [name, []]));
   for (let round = 1; round <= rounds; round += 1) {
-    const due = cases.filter((one) => round <= (one.rounds ?? rounds));
-    for (const { name, measure } of round % 2 === 1 ? due : due.toReversed()) {
+    for (const { name, measure } of round % 2 === 1 ? cases : cases.toReversed()) {
       process.stderr.write(`${round}/${rounds} ${name} `);
       const sample = await measure();
       console.error(JSON.stringify(sample));
@@ -91,7 +89,7 @@ export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
 export async function runProgram(bench: Bench, args: readonly string[]): Promise<Sample> {
   const child = spawn(bench.node, args, {
     stdio: ["ignore", "pipe", "inherit"],
-    timeout: TIMEOUT_MS,
+    timeout: TIMEOUT_MS + Math.ceil(bench.snapshotSeconds * 1000),
     signal: bench.signal,
   });
   const [output, [code, signal]] = await Promise.all([text(child.stdout), once(child, "close")]);

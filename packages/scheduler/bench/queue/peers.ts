@@ -15,7 +15,6 @@ export const VERSIONS = {
 /** This version of the driver contains its binaries, so it needs no install script. */
 export const SQLITE_VERSIONS = {
   "better-sqlite3": "13.2.0",
-  liteque: "0.8.0",
   plainjob: "0.0.14",
 } as const;
 

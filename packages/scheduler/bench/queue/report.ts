@@ -1,12 +1,11 @@
 import { figure } from "./measure.ts";
 import type { Sample } from "./tasks/stopwatch.ts";
 
-const INTRODUCTION = `# Benchmarks of \`@mesh/scheduler\`
-
-\`npm run bench -w @mesh/scheduler\` starts PostgreSQL and Redis on loopback and writes this page.
-PostgreSQL must be installed, and Redis only for BullMQ; append \`-- --help\` for the flags.
-The databases, producers and workers share one machine, and every run uses fresh processes.
-A figure is the median of interleaved runs, with their range where one is shown; some figures come from a single run.`;
+/** A page of results. Its other parts come from its sections. */
+export interface Layout {
+  readonly introduction: string;
+  readonly headings: readonly string[];
+}
 
 export function median(samples: readonly Sample[], field = "perSecond"): number {
   const sorted = samples.map((sample) => figure(sample, field)).sort((a, b) => a - b);
@@ -45,11 +44,13 @@ export function table(header: readonly string[], rows: readonly (readonly string
   return lines.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }
 
-/** Returns the page with one section replaced or added, and its sections in the given order. */
-export function replaceSection(page: string, section: string, titles: readonly string[]): string {
-  const candidates = [section, ...page.split(/^(?=## )/m)];
-  const sections = titles.flatMap(
-    (title) => candidates.find((text) => text.startsWith(`## ${title}\n`))?.trim() ?? [],
+/** Returns the page with the parts that `update` has headings for, and the others as they were. */
+export function updatePage(page: string, update: string, layout: Layout): string {
+  const candidates = [update, page].flatMap((text) => text.split(/^(?=##+ )/m));
+  const parts = layout.headings.map(
+    (heading) =>
+      candidates.find((text) => text.startsWith(`${heading}\n`))?.trim() ??
+      `${heading}\n\nNot measured.`,
   );
-  return `${[INTRODUCTION, ...sections].join("\n\n")}\n`;
+  return `${[layout.introduction, ...parts].join("\n\n")}\n`;
 }

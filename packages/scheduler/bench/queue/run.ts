@@ -1,43 +1,16 @@
 // The scheduler's benchmark. A section (sections/) interleaves its cases; a case runs tasks
 // (tasks/) in fresh processes, against one library (libraries/). To add a figure, add a row to a
-// section, or a section to the list below.
+// section, or a section to pages.ts.
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
-import type { Bench, Section } from "./measure.ts";
-import { parseOptions, ROOT, USAGE } from "./options.ts";
+import type { Bench } from "./measure.ts";
+import { parseOptions, USAGE } from "./options.ts";
+import { publish, SECTIONS } from "./pages.ts";
 import { findNode } from "./peers.ts";
-import { replaceSection } from "./report.ts";
-import { dashboard } from "./sections/dashboard.ts";
-import { flow } from "./sections/flow.ts";
-import { manage } from "./sections/manage.ts";
-import { operations } from "./sections/operations.ts";
-import { ordinary } from "./sections/ordinary.ts";
-import { realistic, sharedQueue } from "./sections/realistic.ts";
-import { scale } from "./sections/scale.ts";
-import { sqlite } from "./sections/sqlite.ts";
-import { stress } from "./sections/stress.ts";
-import { throughput } from "./sections/throughput.ts";
-import { transactions } from "./sections/transactions.ts";
 import { checkPostgres } from "./storage.ts";
-
-const SECTIONS: readonly Section[] = [
-  ordinary,
-  realistic,
-  sharedQueue,
-  stress,
-  throughput,
-  transactions,
-  scale,
-  flow,
-  manage,
-  dashboard,
-  sqlite,
-  operations,
-];
-const PAGE = join(ROOT, "docs/reference/benchmarks/scheduler.md");
 
 async function main(args: string[], signal: AbortSignal): Promise<void> {
   if (args.includes("--help")) {
@@ -60,17 +33,12 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
   process.env.NODE_COMPILE_CACHE = join(bench.peersFolder, "compile-cache");
   if (bench.profileFolder) mkdirSync(bench.profileFolder, { recursive: true });
 
-  const titles = SECTIONS.map(({ title }) => title);
-  for (const { name, title, run, flags: flagsOf } of selected) {
-    const sizes = flagsOf?.(bench) ?? `--jobs ${bench.jobs}`;
-    const flags = `--sections ${name} ${sizes} --runs ${bench.runs}`;
-    const command = `Command: \`npm run bench -w @mesh/scheduler -- ${flags}\`.`;
-    const body = [`## ${title}`, "", ...(await run(bench))].join("\n");
+  for (const section of selected) {
+    const sizes = section.flags?.(bench) ?? `--jobs ${bench.jobs}`;
+    const flags = `--sections ${section.name} ${sizes} --runs ${bench.runs}`;
+    const body = [section.headings[0], "", ...(await section.run(bench))].join("\n");
     console.log(`\n${body}\n\n${environment}\n`);
-    if (!bench.writesPage) continue;
-    const section = `${body}\n\n${command}\n${environment}`;
-    writeFileSync(PAGE, replaceSection(readFileSync(PAGE, "utf8"), section, titles));
-    console.error(`updated "${title}" in ${PAGE}`);
+    if (bench.writesPage) publish(section, `${body}\n\nFlags: \`${flags}\`.\n${environment}`);
   }
 }
 
@@ -83,7 +51,7 @@ function describeEnvironment({ node, meshFolder }: Bench, postgres: string): str
     `commit ${git.status === 0 ? git.stdout.toString().trim() : "unknown"}`,
     new Date().toISOString().slice(0, 10),
   ];
-  return `Machine: ${facts.join("; ")}.`;
+  return `${facts.join("; ")}.`;
 }
 
 // An interrupt fails the current run, which then removes its storage.

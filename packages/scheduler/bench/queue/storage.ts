@@ -16,8 +16,6 @@ interface Storage {
 }
 
 interface Redis {
-  info(section: string): Promise<string>;
-  config(command: "get", name: string): Promise<[name: string, value: string]>;
   scanStream(options: { match: string; count: number }): AsyncIterable<string[]>;
   del(keys: string[]): Promise<number>;
   disconnect(): void;
@@ -30,16 +28,12 @@ export interface Backlog {
   seed(location: string): Promise<unknown>;
 }
 
-/** A location whose connections pass through a delaying proxy. */
-export interface Route extends Pick<LinkProcess, "requests"> {
-  readonly location: string;
-}
-
 /** What the runs of a section share, so that each takes little longer than its window. */
 export interface Fixtures {
   /** Calls `use` with new storage. PostgreSQL is seeded once per key and then copied. */
   withBacklog<T>(backlog: Backlog, use: (location: string) => Promise<T>): Promise<T>;
-  link(location: string, roundTripMs: number): Promise<Route>;
+  /** Returns a location whose connections pass through a delaying proxy. */
+  link(location: string, roundTripMs: number): Promise<string>;
 }
 
 export async function withFixtures<T>(
@@ -72,7 +66,7 @@ export async function withFixtures<T>(
       const link = links.get(key) ?? (await startLinkProcess(location, roundTripMs));
       links.set(key, link);
       url.host = new URL(link.url).host;
-      return { location: url.href, requests: link.requests };
+      return url.href;
     },
   };
   try {
@@ -100,7 +94,7 @@ export async function query(connectionString: string, text: string): Promise<str
   return String(rows[0]?.[0] ?? "");
 }
 
-/** Returns the server's version and settings; throws unless a new database syncs every commit. */
+/** Returns the server's version; throws unless a new database syncs every commit. */
 export function checkPostgres(options: Options): Promise<string> {
   return withStorage(options, "postgres", async (url) => {
     for (const name of ["fsync", "synchronous_commit"]) {
@@ -109,19 +103,7 @@ export function checkPostgres(options: Options): Promise<string> {
       throw new Error(`PostgreSQL has ${name} = ${value}; turn it on or omit --database-url`);
     }
     const [version] = (await query(url, "show server_version")).split(" ");
-    return `PostgreSQL ${version} with \`fsync\` and \`synchronous_commit\` on`;
-  });
-}
-
-export function describeRedis(options: Options): Promise<string> {
-  return withRedis(options, async (redis) => {
-    const version = /redis_version:(\S+)/.exec(await redis.info("server"))?.[1];
-    const [, appendonly] = await redis.config("get", "appendonly");
-    const [, appendfsync] = await redis.config("get", "appendfsync");
-    const [, save] = await redis.config("get", "save");
-    const log = appendonly === "yes" ? `appendfsync ${appendfsync}` : "appendonly no";
-    const syncs = log === "appendfsync always" ? "syncs" : "does not sync";
-    return `Redis ${version} runs with \`${log}\` and \`save "${save}"\`: it ${syncs} each write.`;
+    return `PostgreSQL ${version}`;
   });
 }
 

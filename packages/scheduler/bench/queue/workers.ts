@@ -11,9 +11,10 @@ import { TASK_PROGRAM } from "./tasks/task.ts";
 
 export const SLOTS = 50;
 export const HANDLER_MS = 25;
+export const ROUND_TRIP_MS = 2;
 /** Covers the Jobs that run while other processes are still starting. */
 const SPARE_SECONDS = 1;
-const FIRST_JOB_TIMEOUT_MS = 3000;
+const FIRST_JOB_TIMEOUT_MS = 30_000;
 
 export interface Workers {
   /** Sends a command to every process and returns the sum of their readings. */
@@ -55,18 +56,23 @@ export async function withWorkers<T>(
   }
 }
 
-/** Starts the workers and waits out the warm-up, which begins with the first handler. */
+/** Starts the workers, waits out the warm-up, and returns how long the first Job waited, in ms. */
 export async function warmUp(
   { warmUpSeconds, signal }: Bench,
   send: Workers["send"],
-): Promise<void> {
+): Promise<number> {
+  const startedAt = performance.now();
   let { busyMs } = await send("start");
-  const deadline = performance.now() + FIRST_JOB_TIMEOUT_MS;
-  while (busyMs === 0 && performance.now() < deadline) {
+  while (busyMs === 0) {
+    if (performance.now() - startedAt > FIRST_JOB_TIMEOUT_MS) {
+      throw new Error(`no Job started within ${FIRST_JOB_TIMEOUT_MS / 1000} s`);
+    }
     await sleep(20, undefined, { signal });
     ({ busyMs } = await send("read"));
   }
+  const firstJobMs = Math.round(performance.now() - startedAt);
   await sleep(warmUpSeconds * 1000, undefined, { signal });
+  return firstJobMs;
 }
 
 /** Calls `use` with a function that counts the succeeded Jobs, from a process that runs none. */
@@ -138,6 +144,5 @@ function sum(readings: readonly Reading[]): Reading {
     busyMs: a.busyMs + b.busyMs,
     succeeded: a.succeeded + b.succeeded,
     stored: a.stored + b.stored,
-    refusals: a.refusals + b.refusals,
   }));
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { ratio, replaceSection, summary } from "../../bench/queue/report.ts";
+import { ratio, summary, updatePage } from "../../bench/queue/report.ts";
 import { createTally, jobAt } from "../../bench/queue/tasks/load.ts";
 
 const rates = (...values: number[]) => values.map((perSecond) => ({ perSecond }));
@@ -34,8 +34,16 @@ describe("the benchmark report", () => {
     expect(ratio(rates(100), [rates(10, 20, 900), rates(400)])).toBe("0.25");
   });
 
-  it("replaces one section and keeps the others", () => {
-    const page = replaceSection("# T\n\n## A\n\nold\n\n## B\n\nb\n", "## A\n\nnew", ["A", "B"]);
-    expect(page.slice(page.indexOf("## "))).toBe("## A\n\nnew\n\n## B\n\nb\n");
+  it("replaces the measured parts, and keeps the others and their subsections", () => {
+    const layout = { introduction: "# T", headings: ["## A", "### B", "## C"] };
+    const page = "# Old\n\n## A\n\nold\n\n### B\n\nb\n\n## C\n\nold\n";
+    expect(updatePage(page, "## A\n\na\n\n## C\n\nc", layout)).toBe(
+      "# T\n\n## A\n\na\n\n### B\n\nb\n\n## C\n\nc\n",
+    );
+  });
+
+  it("drops a part that no section writes, and marks one without figures", () => {
+    const layout = { introduction: "# T", headings: ["## A"] };
+    expect(updatePage("## Gone\n\nold\n", "", layout)).toBe("# T\n\n## A\n\nNot measured.\n");
   });
 });

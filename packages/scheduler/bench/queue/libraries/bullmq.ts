@@ -1,47 +1,25 @@
-import { peerLoader, VERSIONS } from "../peers.ts";
-import { abort, isPostgres, type Job, type Library, type Queue, type Setup } from "./library.ts";
+import { peerLoader } from "../peers.ts";
+import { abort, type Job, type Library, type Queue, type Setup } from "./library.ts";
 
 export const bullmq: Library = {
-  title: "BullMQ, Redis",
+  title: "BullMQ",
   storage: "redis",
   settings: { workers: 1, removeOnComplete: 0, slotsPerWorker: 5 },
   supports: ({ groups }) => groups === undefined,
-  describe: (settings, use) => describe("Redis", settings, use?.isTimed),
   open,
 };
 
-export const bullmqPostgres: Library = {
-  ...bullmq,
-  title: "BullMQ, PostgreSQL",
-  storage: "postgres",
-  describe: (settings, use) =>
-    describe("PostgreSQL, with a connection per slot", settings, use?.isTimed),
-};
-
-function describe(backend: string, settings: Library["settings"], isTimed = false): string {
-  const queues = isTimed
-    ? `a queue per handler, \`setGlobalConcurrency\`, a \`Worker\` per ${settings.slotsPerWorker} slots`
-    : `one queue, ${settings.workers} \`Worker\``;
-  return (
-    `${VERSIONS.bullmq} on ${backend}; ${queues}; ` +
-    `${settings.removeOnComplete ? "deletes" : "keeps"} finished Jobs`
-  );
-}
-
 async function open({ location, peersFolder, handlers, settings, load }: Setup): Promise<Queue> {
-  const { Queue, Worker, createPostgresBackend } = peerLoader(peersFolder)("bullmq");
+  const { Queue, Worker } = peerLoader(peersFolder)("bullmq");
   const [url, prefix = "bench"] = location.split("#");
-  const backend = isPostgres(location) ? createPostgresBackend : undefined;
-  const connectionOf = (options: object): object =>
-    backend ? { connectionString: url, ...options } : { url };
+  const connection = { url };
   // A limit applies to a whole queue, so each limited handler needs its own.
   const nameOf = (work: string): string => (load.globalLimit ? `${prefix}-${work}` : prefix);
   const queues = new Map();
   const queueOf = (work: string) => {
     const name = nameOf(work);
     if (!queues.has(name)) {
-      const connection = connectionOf({ migrate: true });
-      queues.set(name, new Queue(name, { connection }, backend).on("error", abort));
+      queues.set(name, new Queue(name, { connection }).on("error", abort));
     }
     return queues.get(name);
   };
@@ -62,8 +40,8 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
     const size = load.handlerMs ? Math.max(1, slotsPerWorker) : Math.ceil(slots / workers);
     for (let left = slots; left > 0; left -= size) {
       const concurrency = Math.min(size, left);
-      const options = { connection: connectionOf({ max: concurrency }), concurrency, ...retention };
-      new Worker(nameOf(work), dispatch, options, backend).on("error", abort);
+      const options = { connection, concurrency, ...retention };
+      new Worker(nameOf(work), dispatch, options).on("error", abort);
     }
   };
   return {

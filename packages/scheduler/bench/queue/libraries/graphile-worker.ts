@@ -1,4 +1,4 @@
-import { peerLoader, VERSIONS } from "../peers.ts";
+import { peerLoader } from "../peers.ts";
 import {
   abort,
   isEmpty,
@@ -22,24 +22,6 @@ export const graphileWorker: Library = {
     steadyBatchDelayMs: 250,
   },
   supports: ({ globalLimit, groups }) => !globalLimit && (groups?.limit ?? 1) === 1,
-  describe(settings, use) {
-    if (use?.isSteady) {
-      return (
-        `${VERSIONS["graphile-worker"]}; \`localQueue.size: ${settings.steadyLocalQueueSize}\`, ` +
-        `\`completeJobBatchDelay: ${settings.steadyBatchDelayMs}\`, no refetch delay, ` +
-        `${settings.steadyPoolSize} connections; for tenants, named queues without batching; ` +
-        "deletes finished Jobs"
-      );
-    }
-    const { localQueueSize, batchDelayMs, refetchDelayMs, poolSize, reservedPerSlot } = settings;
-    return use?.isTimed
-      ? `${VERSIONS["graphile-worker"]}; a local queue of ${reservedPerSlot} Jobs per slot, ` +
-          `batched completions and failures, ${poolSize} connections; for groups, named queues ` +
-          "without batching and a connection per slot; deletes finished Jobs"
-      : `${VERSIONS["graphile-worker"]}; \`localQueue.size: ${localQueueSize}\`, ` +
-          `\`completeJobBatchDelay: ${batchDelayMs}\`, a refetch delay of ${refetchDelayMs} ms, ` +
-          `${poolSize} connections; deletes finished Jobs`;
-  },
   async open({ location, peersFolder, handlers, settings, observer, load }) {
     const { Logger, makeWorkerUtils, run } = peerLoader(peersFolder)("graphile-worker");
     const logger = new Logger(() => (level: string, message: string) => {
@@ -76,7 +58,8 @@ export const graphileWorker: Library = {
     };
     const workerFor = (slots: number): object => {
       if (load.steadyRole) return steadyWorker;
-      return load.handlerMs ? timedWorker(slots) : worker;
+      if (load.handlerMs) return timedWorker(slots);
+      return load.groups ? shared : worker;
     };
     const tasks = Object.entries(handlers).map(([name, handler]) => [
       name,

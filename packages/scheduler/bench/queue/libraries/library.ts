@@ -7,27 +7,20 @@ export interface Job {
   readonly priority?: number;
 }
 
-/** The group, and the index in the input, of Jobs whose handler never returns. */
-export const BLOCKED = { group: "blocked", index: -1 } as const;
-
 /** The message of the errors that a workload throws on purpose. */
 export const PLANNED_FAILURE = "planned failure";
 
-/** With a listener each, 32 such pools and the producer's fit in the server's 200 connections. */
+/** With a listener each, 32 such pools and the producer's fit in the server's 250 connections. */
 export const STEADY_POOL_SIZE = 5;
 
 /** The flow control that a workload uses. */
 export interface FlowLoad {
   /** How many groups there are, and how many Jobs each may run at a time. */
   readonly groups?: { readonly count: number; readonly limit: number } | undefined;
-  /** Adds handlers that have limits and no Jobs. */
-  readonly hasIdleLimits?: boolean | undefined;
   /** Each group runs its Jobs in the order of their enqueueing. */
   readonly isOrdered?: boolean | undefined;
   /** How many Jobs each handler may run at a time, over all processes. */
   readonly globalLimit?: number | undefined;
-  /** All handlers are in one queue, which has the limits. */
-  readonly sharesQueue?: boolean | undefined;
   /** Each group may start one Job a day. */
   readonly isRateLimited?: boolean | undefined;
   /** Adds handlers whose Jobs cannot run. Rate-limited ones may start one Job a day. */
@@ -91,11 +84,6 @@ export interface Library {
   readonly settings: Target["settings"];
   /** Whether it has the features that a load uses. Without this method it has all. */
   supports?(load: FlowLoad): boolean;
-  /** The configuration in words, for the results page. */
-  describe(
-    settings: Target["settings"],
-    use?: { readonly hasGroups?: boolean; readonly isTimed?: boolean; readonly isSteady?: boolean },
-  ): string;
   open(setup: Setup): Promise<Queue>;
 }
 

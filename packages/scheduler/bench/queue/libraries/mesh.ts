@@ -10,7 +10,6 @@ import type {
 } from "@mesh/scheduler";
 import pg from "pg";
 import {
-  BLOCKED,
   type FlowLoad,
   isEmpty,
   isPostgres,
@@ -27,7 +26,6 @@ type AnyBuild = Pick<Scheduler, "enqueue" | "start" | "counts"> & {
   enqueueMany?(jobs: readonly Job[]): Promise<unknown>;
 };
 
-const SHARED = "shared";
 const DAILY = { starts: 1, perSeconds: 86_400 };
 
 /** The open PostgreSQL connections of the stores in this process. */
@@ -37,14 +35,10 @@ export const mesh: Library = {
   title: "Mesh",
   storage: "postgres",
   settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE },
-  describe: ({ poolSize, steadyPoolSize }, use) =>
-    `default options, an \`onEvent\` listener and ` +
-    `${use?.isSteady ? steadyPoolSize : poolSize} connections; keeps finished Jobs`,
   async open(setup) {
     let succeeded = 0;
     const scheduler = await openScheduler(setup, {
       work: workOf(setup),
-      ...(setup.load.sharesQueue && { queues: { [SHARED]: limitsOf(setup.load) ?? {} } }),
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
         else if (!event.message.includes(PLANNED_FAILURE))
@@ -74,11 +68,7 @@ export const mesh: Library = {
         // The query may scan every finished Job, so it only confirms what the events report.
         if (succeeded < count) return false;
         if (!isPostgres(setup.location)) return true;
-        const scope = setup.load.groups ? `and group_key not like '%/${BLOCKED.group}'` : "";
-        return isEmpty(
-          setup.observer,
-          `select from mesh.jobs where status <> 'succeeded' ${scope}`,
-        );
+        return isEmpty(setup.observer, "select from mesh.jobs where status <> 'succeeded'");
       },
     };
   },
@@ -86,25 +76,17 @@ export const mesh: Library = {
 
 export const meshSqlite: Library = {
   ...mesh,
-  title: "Mesh, SQLite",
   storage: "sqlite",
   settings: {},
-  describe: () => "a file with default options, which sync every commit; keeps finished Jobs",
-};
-
-const IDLE_HANDLERS: JobHandlers = {
-  limited: { concurrency: { global: 2, perGroup: 1 }, handler() {} },
-  metered: { rateLimit: { starts: 10, perSeconds: 1 }, handler() {} },
-  ordered: { ordered: true, handler() {} },
 };
 
 /** A definition is a plain object: `defineWork` only infers its types. */
 export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
-  const limits = load.sharesQueue ? { queue: SHARED } : limitsOf(load);
+  const limits = limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
     const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<void> =>
-      input.index === BLOCKED.index ? new Promise(() => {}) : run(input, attempt);
-    return [name, limits || load.hasIdleLimits ? { handler, ...limits } : handler];
+      run(input, attempt);
+    return [name, limits ? { handler, ...limits } : handler];
   });
   const { count = 0, isRateLimited = false } = load.blockedHandlers ?? {};
   for (let index = 0; index < count; index += 1) {
@@ -113,7 +95,7 @@ export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): Jo
       { handler: async () => {}, ...(isRateLimited && { rateLimit: DAILY }) },
     ]);
   }
-  return { ...Object.fromEntries(work), ...(load.hasIdleLimits && IDLE_HANDLERS) };
+  return Object.fromEntries(work);
 }
 
 export function blockedWork(index: number): string {

@@ -1,4 +1,4 @@
-import { peerLoader, VERSIONS } from "../peers.ts";
+import { peerLoader } from "../peers.ts";
 import { forEachIndex } from "../tasks/load.ts";
 import {
   abort,
@@ -24,30 +24,6 @@ export const pgBoss: Library = {
     steadyPoolSize: STEADY_POOL_SIZE,
     steadyBatchSize: 10,
     steadyLocalConcurrency: 1,
-  },
-  describe(settings, load) {
-    if (load?.isSteady) {
-      return (
-        `${VERSIONS["pg-boss"]}; a queue per handler with \`notify\`, \`useListenNotify\`, ` +
-        `\`batchSize: ${settings.steadyBatchSize}\`, \`burstWhenBatchFull\`, ` +
-        `\`localConcurrency: ${settings.steadyLocalConcurrency}\`, \`schedule: false\`, ` +
-        `${settings.steadyPoolSize} connections; for limits, \`groupConcurrency\`; keeps finished Jobs`
-      );
-    }
-    if (load?.isTimed) {
-      return (
-        `${VERSIONS["pg-boss"]}; one queue, \`perJobResults\`, \`notifyWorker\` after every batch, ` +
-        `${settings.poolSize} connections; two fetchers reserve ${settings.reservedPerSlot} Jobs per slot; ` +
-        "for limits, one fetcher with `groupConcurrency` or `key_strict_fifo`; keeps finished Jobs"
-      );
-    }
-    const { batchSize, localConcurrency } = fetchOptions(settings, load?.hasGroups === true);
-    return (
-      `${VERSIONS["pg-boss"]}; one queue, ${load?.hasGroups ? "`groupConcurrency`, " : ""}` +
-      `\`batchSize: ${batchSize}\`, \`localConcurrency: ${localConcurrency}\`, ` +
-      `\`burstWhenBatchFull\`, polling every 0.5 s, ${settings.poolSize} connections; ` +
-      "the batch handlers share the concurrency; keeps finished Jobs"
-    );
   },
   async open(setup) {
     if (setup.load.steadyRole) return openSteady(setup);

@@ -25,7 +25,7 @@ interface Measured {
 
 export const dashboard: Section = {
   name: "dashboard",
-  title: "Dashboard",
+  headings: ["## Dashboard"],
   workloads: STORES.map(({ name }) => name),
   async run(bench) {
     const stores: Measured[] = [];

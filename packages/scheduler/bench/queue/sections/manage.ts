@@ -11,7 +11,7 @@ const STORES = [
 
 export const manage: Section = {
   name: "manage",
-  title: "Counting and listing Jobs",
+  headings: ["## Counting and listing Jobs"],
   workloads: STORES.map(({ name }) => name),
   async run(bench) {
     const stores = STORES.filter(({ name }) => bench.workloads.includes(name));

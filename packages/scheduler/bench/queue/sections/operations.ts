@@ -22,16 +22,6 @@ interface Workload {
 
 const WORKLOADS: readonly Workload[] = [
   {
-    name: "pickup",
-    runs: 1,
-    rows: {
-      p50: "enqueue to start in another process at 200 Jobs per second: p50, ms",
-      p99: "the same: p99, ms",
-      startup: "the same: slowest in the first second after both processes start, ms",
-    },
-    measure: (bench, _store, location) => runScript(bench, "latency.mjs", location),
-  },
-  {
     name: "due",
     rows: { seconds: "10 000 schedules due in the same minute: seconds to create all runs" },
     measure: (bench, store, location) =>
@@ -71,7 +61,7 @@ const WORKLOADS: readonly Workload[] = [
 
 export const operations: Section = {
   name: "operations",
-  title: "Latency, schedules and catch-up",
+  headings: ["## Schedules and catch-up"],
   workloads: WORKLOADS.map(({ name }) => name),
   async run(bench) {
     const figures: string[][] = [];
@@ -94,7 +84,6 @@ export const operations: Section = {
     return [
       table(["benchmark", "SQLite", "PostgreSQL"], figures),
       "",
-      "The percentiles are of one run's 2 000 Jobs after its first second, in which connections open and statements are compiled.",
       "Idle CPU use comes from one run of 30 s.",
       "Stored bytes include the Job, the ledger, indexes and space that is not yet reclaimed.",
     ];

@@ -1,15 +1,7 @@
 import { libraryNamed } from "../libraries/catalog.ts";
-import {
-  type Bench,
-  type Case,
-  figure,
-  interleave,
-  type Results,
-  runTask,
-  type Section,
-} from "../measure.ts";
+import { type Bench, type Case, figure, interleave, runTask, type Section } from "../measure.ts";
 import { install, VERSIONS } from "../peers.ts";
-import { summary, table } from "../report.ts";
+import { formatNumber, median, summary, table } from "../report.ts";
 import { withStorage } from "../storage.ts";
 import { TENANTS } from "../tasks/arrivals.ts";
 import type { Steady } from "../tasks/steady.ts";
@@ -31,6 +23,8 @@ interface Row {
   readonly name: string;
   readonly title: string;
   readonly load: Partial<Steady>;
+  /** The row runs only when results are printed instead of published. */
+  readonly isExtra?: boolean;
 }
 
 const ROWS: readonly Row[] = [
@@ -39,30 +33,38 @@ const ROWS: readonly Row[] = [
   { name: "ordinary-32", title: "32 workers", load: { workers: 32 } },
   {
     name: "ordinary-tenants",
-    title: `${TENANTS} tenants, one at a time each`,
+    title: `${TENANTS} tenants`,
     load: { groups: { count: TENANTS, limit: 1 } },
   },
-  { name: "ordinary-limited", title: "a global limit of 8 per handler", load: { globalLimit: 8 } },
-  { name: "ordinary-busy", title: "200 Jobs a second", load: { jobsPerSecond: 200 } },
-  { name: "ordinary-idle", title: "idle (per second, all workers)", load: { jobsPerSecond: 0 } },
+  {
+    name: "ordinary-limited",
+    title: "a global limit of 8 per handler",
+    load: { globalLimit: 8 },
+    isExtra: true,
+  },
+  {
+    name: "ordinary-busy",
+    title: "200 Jobs a second",
+    load: { jobsPerSecond: 200 },
+    isExtra: true,
+  },
+  { name: "ordinary-idle", title: "idle, per second", load: { jobsPerSecond: 0 } },
 ];
 
-const FIGURES = {
-  statements: "Statements per Job",
-  databaseCpuMs: "Database processor time per Job, ms",
-  medianWaitMs: "Median wait, ms",
-  p99WaitMs: "p99 wait, ms",
-};
+const WAIT_HEADING = "## How long does a Job wait?";
+const SNAPSHOT_JOBS_PER_SECOND = 100;
 
 export const ordinary: Section = {
   name: "ordinary",
-  title: "An ordinary day",
+  headings: ["## What will it cost my database?", WAIT_HEADING],
   workloads: ROWS.map(({ name }) => name),
   libraries: LIBRARIES,
   flags: ({ ordinaryTiming: { warmUpSeconds, windowSeconds } }) =>
     `--warm-up ${warmUpSeconds} --window ${windowSeconds}`,
   async run(bench) {
-    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
+    const rows = ROWS.filter(
+      ({ name, isExtra }) => bench.workloads.includes(name) && !(isExtra && bench.writesPage),
+    );
     const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
     if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
     const cases = rows.flatMap((row) =>
@@ -71,15 +73,64 @@ export const ordinary: Section = {
         .map((library) => caseOf(bench, row, library)),
     );
     const results = await interleave(cases, bench.runs);
-    const settings = libraries.map((name) => {
-      const { title, describe } = libraryNamed(name);
-      return [title, describe(bench.settings[name] ?? {}, { isSteady: true })];
-    });
+    const figures = (title: string, field: string): string =>
+      table(
+        [title, ...libraries.map((name) => libraryNamed(name).title)],
+        rows.flatMap((row) => {
+          const columns = libraries.map((library) => results(caseName(row, library)));
+          const hasFigure = columns.flat().every((sample) => field in sample);
+          return hasFigure ? [[row.title, ...columns.map((samples) => cell(samples, field))]] : [];
+        }),
+      );
     return [
-      ...method(bench),
+      "On an ordinary day the queue is nearly empty.",
+      `Here ${BASE.jobsPerSecond} Jobs a second arrive at random for ${BASE.handlers} handlers that take ${BASE.handlerMs} ms on average.`,
+      `The workers, ${BASE.workers} unless stated, share one process; each has ${BASE.slotsPerWorker} slots and its own pool.`,
+      "A tenant runs one Job at a time.",
+      "Costs include the enqueue and background work, but a short window can miss rare upkeep, such as the 30 s poll of pg-boss.",
       "",
-      ...report(results, rows, libraries),
-      table(["library", "settings"], settings),
+      figures("statements per Job", "statements"),
+      "",
+      figures("PostgreSQL CPU per Job, ms", "databaseCpuMs"),
+      "",
+      WAIT_HEADING,
+      "",
+      "In the same runs, a wait lasts from the enqueue call to the start of the handler.",
+      `A run measures ${BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds} Jobs, so p99 is approximate.`,
+      "",
+      figures("median, ms", "medianWaitMs"),
+      "",
+      figures("p99, ms", "p99WaitMs"),
+      ...(cases.some(({ name }) => fellBehind(results(name)))
+        ? [
+            "",
+            `† Over ${MAX_BACKLOG_SHARE * 100}% of the Jobs were still waiting when a window ended, which understates their cost.`,
+          ]
+        : []),
+    ];
+  },
+};
+
+export const snapshot: Section = {
+  name: "snapshot",
+  headings: ["### A long transaction"],
+  workloads: ["snapshot"],
+  flags: ({ snapshotSeconds }) => `--snapshot ${snapshotSeconds}`,
+  async run(bench) {
+    const windowSeconds = bench.snapshotSeconds / 10;
+    const load = {
+      jobsPerSecond: SNAPSHOT_JOBS_PER_SECOND,
+      holdsSnapshot: true,
+      warmUpSeconds: bench.snapshotSeconds - windowSeconds,
+      windowSeconds,
+    };
+    const held = caseOf(bench, { name: "snapshot", title: "snapshot", load }, "mesh");
+    const samples = (await interleave([held], bench.runs))(held.name);
+    const value = (field: string): string => formatNumber(median(samples, field));
+    return [
+      `A snapshot blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
+      `In the last ${windowSeconds} s, the median wait is ${value("medianWaitMs")} ms, p99 is ${value("p99WaitMs")} ms, and a Job costs ${value("databaseCpuMs")} ms of PostgreSQL CPU.`,
+      `The backlog at the end is ${value("backlog")}.`,
     ];
   },
 };
@@ -96,38 +147,12 @@ function caseOf(bench: Bench, row: Row, library: string): Case {
   };
 }
 
-function report(results: Results, rows: readonly Row[], libraries: readonly string[]): string[] {
-  const header = ["workload", ...libraries.map((name) => libraryNamed(name).title)];
-  return Object.entries(FIGURES).flatMap(([field, heading]) => {
-    const lines = rows.flatMap((row) => {
-      const columns = libraries.map((library) => results(caseName(row, library)));
-      const hasFigure = columns.flat().every((sample) => field in sample);
-      return hasFigure ? [[row.title, ...columns.map((samples) => cell(samples, field))]] : [];
-    });
-    return lines.length > 0 ? [`### ${heading}`, "", table(header, lines), ""] : [];
-  });
-}
-
 function cell(samples: readonly Sample[], field: string): string {
-  const fellBehind = samples.some(
-    (sample) => figure(sample, "backlog") > figure(sample, "jobs") * MAX_BACKLOG_SHARE,
-  );
-  return `${summary(samples, field)}${fellBehind ? " †" : ""}`;
+  return `${summary(samples, field)}${fellBehind(samples) ? " †" : ""}`;
 }
 
-function method({ ordinaryTiming: { warmUpSeconds, windowSeconds }, runs }: Bench): string[] {
-  return [
-    `Unless a row says otherwise, ${BASE.jobsPerSecond} Jobs a second arrive at random for ${BASE.workers} workers.`,
-    `Each worker has ${BASE.slotsPerWorker} slots, its own pool and the same ${BASE.handlers} handlers, which take ${BASE.handlerMs} ms on average.`,
-    "The workers share one process, and another process enqueues the same seeded arrivals in every run.",
-    `A run measures ${windowSeconds} s after a warm-up of ${warmUpSeconds} s, and fails unless every Job starts once.`,
-    `Runs per figure: ${runs} for every library.`,
-    "Statements are the top-level calls in `pg_stat_statements`, and processor time is that of all PostgreSQL processes.",
-    "Both include the enqueue and all background work in the window.",
-    "A wait lasts from the call of enqueue to the start of the handler.",
-    "A dash means that the library lacks the feature.",
-    `† means that over ${MAX_BACKLOG_SHARE * 100} % of the Jobs were still waiting when a window ended, which understates their cost.`,
-  ];
+function fellBehind(samples: readonly Sample[]): boolean {
+  return samples.some((one) => figure(one, "backlog") > figure(one, "jobs") * MAX_BACKLOG_SHARE);
 }
 
 function caseName(row: Row, library: string): string {

@@ -11,7 +11,7 @@ const ROWS = [
 
 export const transactions: Section = {
   name: "transactions",
-  title: "Enqueue in the caller's transaction",
+  headings: ["## Enqueue in the caller's transaction"],
   workloads: ["transactions"],
   async run(bench) {
     // One commit per Job is several times slower than the batched workloads.

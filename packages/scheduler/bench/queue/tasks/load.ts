@@ -1,18 +1,18 @@
 // The Jobs that every library gets, and the check that each ran once.
-import { BLOCKED, type FlowLoad, type Handler, type Job } from "../libraries/library.ts";
+import type { FlowLoad, Handler, Job } from "../libraries/library.ts";
 
 export const CALLERS = 32;
 export const BULK_SIZE = 1000;
 /** Pads the JSON of an input to about 200 bytes. */
 const TEXT = "x".repeat(175);
+/** A prime, so that priorities do not follow the order of the rows. */
+const PRIORITY_STEP = 7919;
 
 export interface Load extends FlowLoad {
   readonly jobs: number;
   readonly handlers?: number | undefined;
   /** How many priorities the Jobs cycle through. */
   readonly priorities?: number | undefined;
-  /** Puts all Jobs in the blocked group. */
-  readonly isBlocked?: boolean | undefined;
 }
 
 export interface Tally {
@@ -26,15 +26,13 @@ export interface Tally {
 
 export function jobAt(
   index: number,
-  { handlers = 1, groups, priorities, isBlocked, sharesQueue }: Omit<Load, "jobs"> = {},
+  { handlers = 1, groups, priorities }: Omit<Load, "jobs"> = {},
 ): Job {
-  // In a shared queue, each group has Jobs of every handler.
-  const shift = sharesQueue ? Math.floor(index / Math.max(groups?.count ?? 0, handlers)) : 0;
-  const work = `work${(index + shift) % handlers}`;
-  const input = { index: isBlocked ? BLOCKED.index : index, text: TEXT };
-  const group = isBlocked ? BLOCKED.group : groups && `tenant-${index % groups.count}`;
+  const work = `work${index % handlers}`;
+  const input = { index, text: TEXT };
+  const group = groups && `tenant-${index % groups.count}`;
   const job = group === undefined ? { work, input } : { work, input, group };
-  return priorities ? { ...job, priority: 1 + (index % priorities) } : job;
+  return priorities ? { ...job, priority: 1 + ((index * PRIORITY_STEP) % priorities) } : job;
 }
 
 export function handlersFor(

@@ -1,5 +1,6 @@
-// Seeds Jobs that a Mesh worker must pass over or delete, through the public API.
+// Seeds Jobs that a Mesh worker must pass over or delete.
 import type { EnqueuedJob, JobHandlers, Scheduler } from "@mesh/scheduler";
+import pg from "pg";
 import type { Target } from "../libraries/library.ts";
 import { blockedWork, openScheduler, workOf } from "../libraries/mesh.ts";
 import { CALLERS, forEachIndex, handlersFor, jobAt, type Load } from "./load.ts";
@@ -7,10 +8,22 @@ import type { Sample } from "./stopwatch.ts";
 
 export const TTL_SECONDS = 3600;
 const BATCH_SIZE = 5000;
-const GROUPS_PER_STEP = 1000;
 const DAY_MS = 86_400_000;
-const HANDLERS_PER_SEEDER = 10;
 const JOBS_PER_BLOCKED_HANDLER = 3;
+
+/** Multiplies the only Job, which is several times faster than enqueuing and running each. */
+const COPY_JOB = `
+  insert into mesh.jobs (
+    namespace, id, version, work, status, spec, run, lane, worker,
+    created_at, due_at, wake_at, claimed_at, ended_at
+  )
+  select namespace, id || lpad(n::text, 8, '0'), version, work, status, spec, run, lane, worker,
+         created_at, due_at + n, wake_at + n, claimed_at, ended_at
+  from mesh.jobs, generate_series(2, $1::integer) as n`;
+
+const FREEZE_STATISTICS = `
+  alter table mesh.jobs set (autovacuum_enabled = off);
+  alter table mesh.turns set (autovacuum_enabled = off)`;
 
 export interface Obstacle {
   readonly name:
@@ -19,49 +32,32 @@ export interface Obstacle {
     | "ordered-groups"
     | "paused-groups"
     | "rate-limited-groups"
-    | "delayed-jobs";
+    | "delayed-jobs"
+    | "finished-jobs"
+    | "stale-statistics";
   readonly count: number;
-  /** Bounds the seeding of groups that take a call or an attempt each. */
-  readonly seconds: number;
 }
 
-/** Returns the `count` of handlers, groups or Jobs that are now blocked. */
+/** Returns the `count` of handlers, groups or Jobs that a worker must now pass over. */
 export async function seedObstacle(
   target: Target,
   load: Load,
-  { name, count, seconds }: Obstacle,
+  { name, count }: Obstacle,
 ): Promise<Sample> {
   const handlers = workOf({ handlers: handlersFor(load), load });
   const scheduler = await openSeeder(target, handlers);
+  const sql = new pg.Pool({ connectionString: target.location });
   const { work, input } = jobAt(0);
   const startAt = Date.now() + DAY_MS;
   const inGroup = (index: number): EnqueuedJob => ({ work, input, group: `blocked-${index}` });
   const ofHandler = (index: number): EnqueuedJob => ({ work: blockedWork(index % count), input });
-  const withinTime = async (block: (first: number, length: number) => unknown): Promise<Sample> => {
-    const deadline = performance.now() + seconds * 1000;
-    let blocked = 0;
-    while (blocked < count && performance.now() < deadline) {
-      const length = Math.min(GROUPS_PER_STEP, count - blocked);
-      await block(blocked, length);
-      blocked += length;
-    }
-    await enqueueAll(scheduler, blocked, inGroup);
-    return { count: blocked };
-  };
   switch (name) {
     case "paused-handlers":
       await forEachIndex(count, CALLERS, (index) => scheduler.pauseWork(blockedWork(index)));
       await enqueueAll(scheduler, count * JOBS_PER_BLOCKED_HANDLER, ofHandler);
       return { count };
     case "rate-limited-handlers":
-      // A few handlers at a time, so that seeding also works in a build that is slow with many.
-      for (let first = 0; first < count; first += HANDLERS_PER_SEEDER) {
-        const length = Math.min(HANDLERS_PER_SEEDER, count - first);
-        const names = Array.from({ length }, (_, index) => blockedWork(first + index));
-        const some = Object.entries(handlers).filter(([key]) => names.includes(key));
-        const seeder = await openSeeder(target, Object.fromEntries(some));
-        await runAll(seeder, length, (index) => ofHandler(first + index));
-      }
+      await runAll(scheduler, count, ofHandler);
       await enqueueAll(scheduler, count * JOBS_PER_BLOCKED_HANDLER, ofHandler);
       return { count };
     case "ordered-groups":
@@ -69,17 +65,26 @@ export async function seedObstacle(
       await enqueueAll(scheduler, count, inGroup);
       return { count };
     case "paused-groups":
-      return withinTime((first, length) =>
-        forEachIndex(length, CALLERS, (index) =>
-          scheduler.pauseWork(work, { group: inGroup(first + index).group }),
-        ),
+      await forEachIndex(count, CALLERS, (index) =>
+        scheduler.pauseWork(work, { group: inGroup(index).group }),
       );
+      await enqueueAll(scheduler, count, inGroup);
+      return { count };
     case "rate-limited-groups":
-      return withinTime((first, length) =>
-        runAll(scheduler, length, (index) => inGroup(first + index)),
-      );
+      await runAll(scheduler, count, inGroup);
+      await enqueueAll(scheduler, count, inGroup);
+      return { count };
     case "delayed-jobs":
-      await enqueueAll(scheduler, count, (index) => ({ work, input, startAt: startAt + index }));
+      await scheduler.enqueue({ work, input, startAt });
+      await sql.query(COPY_JOB, [count]);
+      return { count };
+    case "finished-jobs":
+      await runAll(scheduler, 1, jobAt);
+      await sql.query(COPY_JOB, [count]);
+      return { count };
+    case "stale-statistics":
+      await sql.query(FREEZE_STATISTICS);
+      await sql.query("vacuum analyze");
       return { count };
   }
 }

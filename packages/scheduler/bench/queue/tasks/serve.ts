@@ -34,8 +34,6 @@ export interface Reading {
   readonly succeeded: number;
   /** The succeeded Jobs in the database at the last `count`. */
   readonly stored: number;
-  /** The processes that did not start, because their build has no `prefetch` option. */
-  readonly refusals: number;
 }
 
 export async function serve({ target, task, profileFile }: Assignment<Serve>): Promise<Sample> {
@@ -44,18 +42,14 @@ export async function serve({ target, task, profileFile }: Assignment<Serve>): P
   const queue = await openQueue(target, task, handler);
   const commands = on(process, "message") as AsyncIterable<[Command]>;
   let stored = 0;
-  let refusals = 0;
-  const reply = (): unknown => process.send?.({ ...read(), stored, refusals } satisfies Reading);
+  const reply = (): unknown => process.send?.({ ...read(), stored } satisfies Reading);
   reply();
   let stop: Stop | undefined;
   for await (const [command] of commands) {
     if (command === "start") {
       if (profileFile) stop = await startStopwatch(profileFile);
       const slots = ownSlots(task);
-      await queue.start(slots.length, startOptions(task, slots)).catch((error) => {
-        if (task.prefetch === undefined || !String(error).includes("prefetch")) throw error;
-        refusals += 1;
-      });
+      await queue.start(slots.length, startOptions(task, slots));
     }
     if (command === "flush") await queue.flushStatistics?.();
     if (command === "count") stored = (await queue.countSucceeded?.()) ?? Number.NaN;
@@ -67,7 +61,7 @@ export async function serve({ target, task, profileFile }: Assignment<Serve>): P
 
 function createMeter({ handlerMs, failEvery, journal }: Serve): {
   handler: Handler;
-  read(): Omit<Reading, "stored" | "refusals">;
+  read(): Omit<Reading, "stored">;
 } {
   const file = journal === undefined ? undefined : openSync(journal, "a");
   let running = 0;

@@ -2,6 +2,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import pg from "pg";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Handler, type Job } from "../libraries/library.ts";
 import { type Arrival, planArrivals, summarizeWaits, type Traffic } from "./arrivals.ts";
@@ -16,6 +17,8 @@ const START_TIMEOUT_MS = 35_000;
 export interface Steady extends Traffic {
   readonly workers: number;
   readonly slotsPerWorker: number;
+  /** Opens a snapshot before the warm-up, so that it is old when the window begins. */
+  readonly holdsSnapshot?: boolean;
 }
 
 interface Start {
@@ -48,10 +51,14 @@ export async function produceSteadily(assignment: Assignment<Steady>): Promise<S
     await sleepUntil(beganAt + seconds * 1000);
   };
 
+  if (task.holdsSnapshot) await holdSnapshot(target.location);
   await produce(warmUp, task.warmUpSeconds);
   const cost = await measureCost(() => produce(window, task.windowSeconds));
   const backlog = jobs - tally.count();
-  if (backlog > 0) await Promise.race([tally.finished, sleep(START_TIMEOUT_MS)]);
+  for (let started = -1; tally.count() < jobs && tally.count() > started; ) {
+    started = tally.count();
+    await Promise.race([tally.finished, sleep(START_TIMEOUT_MS)]);
+  }
   await stopWorkers();
   tally.verify(false);
   const units = window.length || task.windowSeconds;
@@ -107,6 +114,14 @@ async function forkWorkers(
     child.send("stop");
     await once(child, "exit");
   };
+}
+
+/** Prevents the removal of dead rows until this process exits, as a long report or dump does. */
+async function holdSnapshot(connectionString: string): Promise<void> {
+  const client = new pg.Client({ connectionString });
+  await client.connect();
+  await client.query("begin isolation level repeatable read");
+  await client.query("select pg_current_xact_id()");
 }
 
 /** Unlike `performance.now()`, this clock has the same origin in every process. */

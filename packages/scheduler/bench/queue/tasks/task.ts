@@ -8,7 +8,6 @@ export interface Work extends Load {
   readonly concurrency: number;
   /** Who enqueues during the run. Without a producer the Jobs are already stored. */
   readonly producer?: "same process" | "other process" | undefined;
-  readonly holdsSnapshot?: boolean | undefined;
   readonly cutoffSeconds?: number | undefined;
 }
 

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { openQueue } from "../libraries/catalog.ts";
-import { abort, isPostgres, type Queue } from "../libraries/library.ts";
-import { holdSnapshot } from "../snapshot.ts";
+import { abort, type Queue } from "../libraries/library.ts";
 import { enqueueOneByOne, forkProducer } from "./enqueue.ts";
 import { createTally, type Tally } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
@@ -16,7 +15,6 @@ export async function work(assignment: Assignment<Work>): Promise<Sample> {
   const { target, task, profileFile } = assignment;
   const tally = createTally(task.jobs);
   const queue = await openQueue(target, task, tally.handler);
-  if (task.holdsSnapshot && isPostgres(target.location)) await holdSnapshot(target.location);
   const begin = await prepare(queue, assignment);
 
   const stop = await startStopwatch(profileFile);
@@ -24,7 +22,7 @@ export async function work(assignment: Assignment<Work>): Promise<Sample> {
   begin();
   const cutoff = task.cutoffSeconds === undefined ? [] : [sleep(task.cutoffSeconds * 1000)];
   await Promise.race([tally.finished, ...cutoff]);
-  // A partial run overweights warm-up, so a peer that is fast enough to finish soon does finish.
+  // A partial run overweights warm-up, so one that is fast enough to finish soon does finish.
   if (tally.count() >= task.jobs / 4) await tally.finished;
   const count = tally.count();
   const isCutOff = count < task.jobs;
@@ -32,7 +30,6 @@ export async function work(assignment: Assignment<Work>): Promise<Sample> {
 
   await sleep(LINGER_MS);
   tally.verify(isCutOff);
-  if (count === 0) throw new Error("no Job ran before the cutoff; raise --cutoff");
   return isCutOff ? { ...sample, cutOffAt: count } : sample;
 }
 

@@ -1,0 +1,56 @@
+// The results pages: their sections in order, and the method that those share.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Section } from "./measure.ts";
+import { ROOT } from "./options.ts";
+import { SQLITE_VERSIONS, VERSIONS } from "./peers.ts";
+import { updatePage } from "./report.ts";
+import { backlog } from "./sections/backlog.ts";
+import { badDays } from "./sections/bad-days.ts";
+import { dashboard } from "./sections/dashboard.ts";
+import { empty, sqlite } from "./sections/empty.ts";
+import { manage } from "./sections/manage.ts";
+import { operations } from "./sections/operations.ts";
+import { ordinary, snapshot } from "./sections/ordinary.ts";
+import { transactions } from "./sections/transactions.ts";
+
+const PAGES = [
+  {
+    file: "scheduler.md",
+    sections: [ordinary, backlog, empty, sqlite, badDays, snapshot],
+    introduction: `# Benchmarks of \`@mesh/scheduler\`
+
+\`npm run bench -w @mesh/scheduler -- FLAGS\` repeats a measurement; it needs PostgreSQL and Redis installed.
+[Transactions, the dashboard and schedules](scheduler-operations.md) have their own page.
+
+Every library gets the same Jobs and the same number of interleaved runs, in fresh processes on the database's machine.
+A figure is the median, with the range in parentheses; a dash marks a missing feature.
+Runs are short, so small differences can be noise.
+
+Mesh has its default options.
+The peers are tuned for each workload in \`packages/scheduler/bench/queue/libraries\`: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} on Redis, and plainjob ${SQLITE_VERSIONS.plainjob}.
+PostgreSQL and SQLite sync every commit; Redis does not.
+Only graphile-worker deletes finished Jobs.`,
+  },
+  {
+    file: "scheduler-operations.md",
+    sections: [transactions, manage, dashboard, operations],
+    introduction: `# Benchmarks of transactions, the dashboard and schedules
+
+\`npm run bench -w @mesh/scheduler -- FLAGS\` repeats a measurement.
+The method is that of the [scheduler's benchmarks](scheduler.md).`,
+  },
+];
+
+export const SECTIONS: readonly Section[] = PAGES.flatMap(({ sections }) => sections);
+
+/** Replaces a section's part of its page. */
+export function publish(section: Section, text: string): void {
+  for (const { file, sections, introduction } of PAGES) {
+    if (!sections.includes(section)) continue;
+    const path = join(ROOT, "docs/reference/benchmarks", file);
+    const layout = { introduction, headings: sections.flatMap(({ headings }) => headings) };
+    writeFileSync(path, updatePage(readFileSync(path, "utf8"), text, layout));
+    console.error(`updated ${section.name} in ${path}`);
+  }
+}
