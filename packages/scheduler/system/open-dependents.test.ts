@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { passTime } from "../src/jobs/maintenance.ts";
 import { runtimeOf } from "../src/service/runtime.ts";
-import { outcomeHoldOf } from "../src/stores/postgres/dialect.ts";
+import { outcomeHoldOf } from "../src/stores/sql/postgres-dialect.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 async function openTransaction(isolation: string) {

@@ -78,20 +78,14 @@ export async function declareHandlers(runtime: Runtime, self: Listed): Promise<v
 export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instant> {
   const { store, definitions, emit } = runtime;
   let ranAt = performance.now();
-  let ownedBefore = new Set<string>();
   return async () => {
     const waitMs = ranAt + RECONCILE_MS - performance.now();
     if (waitMs > 0) return store.now() + Math.ceil(waitMs);
-    // Release 9348852 declares just before it lists itself, and never again. To leave it that time,
-    // a record is only overwritten if two passes in a row decide so.
-    const confirmed = ownedBefore;
-    ownedBefore = new Set();
     let nextAt = store.now() + self.leaseMs / 3;
     await definitions?.declare(emit, async (names) => {
       const { owned, until } = await readOwnership(runtime, self, { names, isStarting: false });
-      ownedBefore = new Set(owned.filter((work) => !confirmed.has(work)));
-      nextAt = ownedBefore.size > 0 ? store.now() : Math.min(nextAt, until);
-      return owned.filter((work) => confirmed.has(work));
+      nextAt = Math.min(nextAt, until);
+      return owned;
     });
     // Only after a success: a pass that returns early must not end an outage.
     ranAt = performance.now();

@@ -172,9 +172,12 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   }
 }
 
-/** Makes all queues due, in this worker's turn of the rotation. */
+/** Makes the queues due, in this worker's turn. Many paused ones are each polled less often. */
 export function poll({ all, clock }: Queues): void {
+  const isPaused = ({ report }: Queue): boolean => report?.state === "paused";
+  const pausedMs = spaced(0, [...all.values()].filter(isPaused).length);
   for (const queue of all.values()) {
+    if (isPaused(queue) && clock.elapsed() < queue.reportedAt + pausedMs) continue;
     queue.dueAt = Math.min(queue.dueAt, clock.elapsed());
     queue.hasLostRace = false;
   }
@@ -230,7 +233,7 @@ export function endClaim(
       rotation.hasPeers() &&
       !report.hasProcessLimit &&
       state !== "full" &&
-      (nextAt - receivedAt > 2 * POLL_TURN_MS || queue.hasLostRace);
+      (queue.hasLostRace || (state !== "paused" && nextAt - receivedAt > 2 * POLL_TURN_MS));
     if (leavesTimer && !isLocked) continue;
     const pollMs = rotation.isShared ? undefined : POLL_MS[state];
     const waitMs = isLocked

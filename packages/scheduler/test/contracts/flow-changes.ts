@@ -122,24 +122,6 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       await eventually(limit).toBe(2);
     });
 
-    it("leaves time for a worker that declares before it is listed, as release 9348852 does", async () => {
-      const { store, flow, limit, list } = await setUp();
-      let checks: number | undefined;
-      const workers = async () => {
-        const found = await flow.workers();
-        if (checks !== undefined && checks++ === 0) await list("previous", HOUR_MS);
-        return found;
-      };
-      const polling = { ...withFlow(store, { workers }), onNews: () => () => {} };
-      await started({ a: atMost(2) }, { store: polling, leaseSeconds: 1 });
-      checks = 0;
-      await flow.saveHandlers([{ work: "a" }]);
-      await eventually(() => checks).toBeGreaterThan(2);
-      expect(await limit()).toBeUndefined();
-      await list("previous", -1);
-      await eventually(limit).toBe(2);
-    });
-
     it("settles on the worker listed last when several start in one millisecond", async () => {
       const { store, flow, limit } = await setUp();
       let [reads, writes] = [0, 0];

@@ -6,7 +6,7 @@ import { NEW_EDGE } from "../sql/job-data-statements.ts";
 import { isFresh } from "../sql/job-rows.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { insertRows } from "../sql/jobs.ts";
-import { GUARD, MAIN_QUERY } from "./dialect.ts";
+import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 
 /** Enqueues in transactions of the caller. */
 export function callerEnqueue(

@@ -2,7 +2,7 @@ import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
-import { outcomeHoldOf } from "./dialect.ts";
+import { outcomeHoldOf } from "../sql/postgres-dialect.ts";
 import { sqlStateOf } from "./errors.ts";
 
 const START = Number.MIN_SAFE_INTEGER;

@@ -1,7 +1,7 @@
 import { StoreError } from "../../model/errors.ts";
 import type { Row, Run, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
-import { PINNED_PLAN } from "./dialect.ts";
+import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, pipelineOf, type Result, sendPipeline } from "./pipeline.ts";

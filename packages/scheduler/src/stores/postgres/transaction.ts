@@ -11,7 +11,7 @@ import { randomInt } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
 import { type Row, type Run, type Statement, transactionEnded } from "../database.ts";
 import { isRows, storable } from "../sql/builder.ts";
-import { GUARD, MAIN_QUERY } from "./dialect.ts";
+import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
 
 /** Sends statements for one call. */

@@ -6,7 +6,7 @@ import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */
 const KEEP_STARTS_MS = 60_000;
-/** An expired listing tells claims that its worker may have left reservations behind. */
+/** An expired listing tells release 2726143 that its worker may have left reservations behind. */
 const KEEP_LISTINGS_MS = 600_000;
 
 export const UNIQUE_KEY: Columns = [

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
-import { ROUTINES_VERSION } from "../../../src/stores/postgres/migrations/routine-version.ts";
-import { routines } from "../../../src/stores/postgres/migrations/routines.ts";
+import { ROUTINES_VERSION, routines } from "../../../src/stores/postgres/migrations/routines.ts";
 
 it("a change of a routine has a new version, without which no existing schema would get it", () => {
   const text = routines('"mesh"').statements.join(";").replace(/--.*/g, "").replace(/\s+/g, " ");

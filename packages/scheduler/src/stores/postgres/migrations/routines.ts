@@ -4,7 +4,7 @@
 // also serve the previous release.
 
 import { jobStatements } from "../../sql/job-statements.ts";
-import { GUARD, PINNED_PLAN, postgresDialect } from "../dialect.ts";
+import { GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
 import {
   namesOwnSchema,

@@ -1,7 +1,7 @@
 import type { Columns } from "../database.ts";
-import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "../sql/dialect.ts";
-import { JOB_INSERT, WORK } from "../sql/job-rows.ts";
-import { where } from "../sql/lists.ts";
+import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
+import { JOB_INSERT, WORK } from "./job-rows.ts";
+import { where } from "./lists.ts";
 
 /** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
 export const GUARD = "/* guard */";
