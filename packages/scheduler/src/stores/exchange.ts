@@ -98,7 +98,7 @@ export interface ReservedJob {
  * - `backlog`: it filled its share.
  * - `locked`: another process was claiming from it.
  * - `drained`: no other Job is due.
- * - `waiting`: the other Jobs wait for their group or debounce key. A new Job may start.
+ * - `waiting`: any other Jobs wait for their group, key or worker. A new Job may start.
  * - `full`: it is at a concurrency limit, until an attempt ends.
  * - `paused`: a pause or its rate limit stops it until `nextAt`.
  */

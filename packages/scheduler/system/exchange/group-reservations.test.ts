@@ -37,10 +37,10 @@ const ofAllGroups = (...inputs: string[]) => inputs.flatMap((input) => Array(GRO
 it.each([
   ["perGroup: 1", { concurrency: { perGroup: 1 } }],
   ["ordered", { ordered: true }],
-])("with %s a full or empty group has no turn", async (_, limits) => {
+])("with %s a full group has no turn", async (_, limits) => {
   const { add, claim, turns } = await setUp(limits);
   await add(["first", "second"]);
-  for (const inputs of [["first"], ["second"], []]) {
+  for (const inputs of [["first"], ["second"]]) {
     expect(await claim()).toEqual(ofAllGroups(...inputs));
     expect(await turns()).toEqual([]);
   }

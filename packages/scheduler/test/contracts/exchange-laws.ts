@@ -177,6 +177,21 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
     );
   });
 
+  it(`on ${name} an expired reservation does not wait for a live one in its group`, async () => {
+    const { store, clock } = await openStore();
+    const queue = newQueue({}, 1);
+    const world = await claimWorld(store, clock, [queue]);
+    onTestFinished(world.close);
+    for (const priority of [0, 1]) {
+      await world.enqueue(queue, [{ work: queue.name, group: "g", priority }]);
+      await world.fill({ id: "dead", works: queue.works }, { slots: 1, ahead: 1 });
+      await world.fill({ id: "idle", works: queue.works }, { slots: 5 });
+      await world.wait(600);
+    }
+    // This fails if a Job could start beside the free slots.
+    await world.fill({ id: "idle", works: queue.works }, { slots: 5 });
+  });
+
   // A turn that finds no Job to start gives its share to the others, so here every group has Jobs.
   // None ends: on PostgreSQL an end adds a turn, and a group's adjacent turns are served together.
   it(`on ${name} no queue or group with a backlog gets more than one turn ahead`, async () => {

@@ -49,6 +49,7 @@ interface Report {
     readonly next_at: Instant | null;
     readonly limits: FlowLimits | null;
     readonly has_debounce: boolean;
+    readonly per_group: number | null;
     readonly members: readonly string[] | null;
     readonly left_for: LeftFor;
   })[];
@@ -183,9 +184,11 @@ function reportsOf({ request, now }: Claim, { queues }: Report): readonly QueueR
   const queueOf = queueNames(request.queues);
   const ended = new Set(request.writes.map(({ before }) => before.worker && queueOf(before.work)));
   return queues.map(({ name, state, prefetch, limits, next_at, ...found }, i) => {
+    // A blocked group has no turn, so the claim does not know whether there is one.
+    const mayWait = found.has_debounce || found.per_group !== null;
     const report = {
       name,
-      state,
+      state: state === "drained" && mayWait ? "waiting" : state,
       prefetch,
       nextAt: next_at === null || next_at === FOREVER ? Infinity : next_at,
       isLimited: limits !== null || found.has_debounce,

@@ -22,6 +22,7 @@ declare
   free int[] := array[r.slots, r.ahead];
   open_queues int[];
   kind int;
+  has_more boolean;
 begin
   -- By a clock that is ahead, the reservations of live workers would look expired.
   if r.is_clock_real then
@@ -37,8 +38,11 @@ begin
     end loop;
     exit when open_queues = array[0, 0];
 
+    has_more := false;
     for i in 1..cardinality(queues) loop
       q := queues[i];
+      q.picked := '{}';
+      queues[i] := q;
       continue when not q.is_open;
       kind := 1 + q.may_reserve::int;
       q.bytes_left := case when q.may_reserve then r.ahead_bytes end;
@@ -51,17 +55,16 @@ begin
       free[kind] := free[kind] - cardinality(q.picked);
       r.ahead_bytes := coalesce(q.bytes_left, r.ahead_bytes);
       queues[i] := q;
+      has_more := has_more or q.is_open;
     end loop;
     return query select * from mesh.hold_jobs(queues, r);
+    exit when not has_more;
   end loop;
 
   if jsonb_path_match(request, '$.queues[*].successors > 0') then
     return query select * from mesh.hold_jobs(mesh.pick_successors(queues, r), r);
   end if;
-  return next mesh.report_row(json_build_object('at', began_at, 'queues', (
-    select json_agg(reports) from (
-      select name, state, next_at, limits, prefetch, has_debounce, members, left_for
-      from unnest(queues)) reports)));
+  return next mesh.report_row(json_build_object('at', began_at, 'queues', queues));
 end $$;
 
 -- Step 1. Reads the first Jobs and turns of all open queues, and closes those with nothing due.
@@ -72,14 +75,11 @@ language plpgsql as $$
 declare
   q mesh.queue_claim;
   facts record;
+  few_turns constant int := 4;
 begin
   for facts in
     select asked.ordinality as position, h.work is not null as is_declared,
-      coalesce(h.override, h.limits)::jsonb as limits, queue.members, heads.*,
-      (select ready_at from mesh.turns
-        where work = asked.name and ready_at >= 0 and group_key <> ''
-          and coalesce(only_for && asked.works, true)
-        order by ready_at, seq limit 1) as turn_at,
+      coalesce(h.override, h.limits)::jsonb as limits, queue.members, heads.*, turns.*,
       (select ready_at from mesh.turns
         where work = asked.name and ready_at > 0
         order by ready_at, seq limit 1) as timed_turn_at
@@ -90,9 +90,9 @@ begin
       when h.queue is null then array[asked.name] end as members offset 0) queue
     cross join lateral (
       select array_agg(name) filter (where name = any(asked.works)) as works,
-        min(least(fifo_at, sorted[1], delayed_at)) filter (where name = any(asked.works)) as own_at,
-        min(least(fifo_at, sorted[1])) as ungrouped_at, min(delayed_at) as delayed_at,
-        bool_or(sorted is not null) as has_sorted, bool_or(has_debounce) as has_debounce,
+        min(least(fifo_at, sorted_at, delayed_at)) filter (where name = any(asked.works)) as own_at,
+        min(least(fifo_at, sorted_at)) as ungrouped_at, min(delayed_at) as delayed_at,
+        min(fifo_at) as fifo_at, bool_or(has_debounce) as has_debounce,
         max(paused_until) as paused_until
       from unnest(queue.members) name, lateral (select
         (select due_at from mesh.jobs
@@ -101,10 +101,10 @@ begin
         (select due_at from mesh.jobs
           where work = name and lane = 'delayed' and due_at is not null and worker is null
           order by due_at, seq limit 1) as delayed_at,
-        -- The Jobs without a group sort first. Any other Job gives an array without a time.
-        (select array[case when group_key = '' then due_at end] from mesh.jobs
-          where work = name and lane = 'sorted' and due_at is not null and worker is null
-          order by group_key, priority desc, due_at, seq limit 1) as sorted,
+        (select due_at from mesh.jobs
+          where work = name and lane = 'sorted' and group_key = ''
+            and due_at is not null and worker is null
+          order by priority desc, due_at, seq limit 1) as sorted_at,
         (select true from mesh.jobs
           where work = name and debounce_key is not null
             and coalesce(due_at, lease_expires_at) is not null
@@ -112,6 +112,18 @@ begin
         (select until_at from mesh.work_pauses
           where work = name and group_key = '' and until_at > r.now) as paused_until
         offset 0) handler) heads
+    -- An ended attempt leaves a turn. A few such turns without a Job are not worth a write.
+    cross join lateral (
+      select min(seq) as turn_seq, count(*) = few_turns or bool_or((
+          select true from unnest(queue.members) name, lateral (select from mesh.jobs
+            where work = name and lane = 'sorted' and group_key = ready.group_key
+              and due_at is not null and worker is null
+            order by priority desc limit 1) waiting
+          limit 1)) as has_turns
+      from (select group_key, seq from mesh.turns
+        where work = asked.name and ready_at = 0 and group_key <> ''
+          and coalesce(only_for && asked.works, true)
+        order by seq limit few_turns) ready) turns
     where asked.is_open
   loop
     q := queues[facts.position];
@@ -123,22 +135,24 @@ begin
     q.per_group := case when q.is_ordered then 1
       else (q.limits #> '{concurrency,perGroup}')::int end;
     q.has_debounce := facts.has_debounce is true;
-    q.has_ungrouped := (facts.ungrouped_at <= r.now) is true;
-    q.has_turns := (facts.turn_at = 0) is true;
+    q.ungrouped_at := facts.ungrouped_at;
+    q.fifo_at := facts.fifo_at;
+    q.turn_seq := facts.turn_seq;
+    q.has_turns := facts.has_turns is true;
     q.timer_at := least(facts.delayed_at, facts.timed_turn_at);
     q.prefetch := mesh.prefetch_of(q.limits, q.has_debounce or facts.paused_until is not null);
     q.may_reserve := q.may_reserve and q.prefetch = 'any';
     q.picked := '{}';
-    q.next_at := least(facts.own_at, facts.turn_at);
+    q.next_at := least(facts.own_at, facts.timed_turn_at);
     q.is_open := false;
     -- Without handlers, they have moved to another queue and the worker has yet to learn of that.
     if facts.paused_until is not null or q.works is null then
       q.state := 'paused';
       q.next_at := facts.paused_until;
-    elsif q.next_at <= r.now then
+    elsif q.has_turns or q.next_at <= r.now then
       q.is_open := true;
     else
-      q.state := case when facts.has_sorted then 'waiting' else 'drained' end;
+      q.state := 'drained';
     end if;
     queues[facts.position] := q;
   end loop;
@@ -181,10 +195,10 @@ begin
     q.state := 'waiting';
     q.next_at := null;
   else
-    -- What looked due is reserved, locked by another transaction, or waits for its debounce key.
-    q.state := case when q.has_debounce then 'waiting' else 'drained' end;
-    q.next_at := least((mesh.next_start(q, r, '', q.works)).free_at, q.timer_at,
-      case when q.has_turns then r.now end);
+    -- If this time has already come, another transaction has locked a due Job.
+    q.state := 'drained';
+    q.next_at := least(q.timer_at, case when q.has_turns then r.now end,
+      case when q.ungrouped_at is not null then (mesh.next_start(q, r, '', q.works)).free_at end);
   end if;
 end $$;
 

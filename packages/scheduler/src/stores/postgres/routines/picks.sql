@@ -5,7 +5,7 @@
 -- ordered by due time. Any other is in delayed until it is due, and then in sorted, ordered by
 -- group and priority. So no scan passes the Jobs of tomorrow.
 
--- Picks up to quota Jobs, and opens the queue for another round if it has made progress.
+-- Picks up to quota Jobs, and opens the queue for another round if it may have more.
 create or replace function mesh.pick_queue(
   inout q mesh.queue_claim, r mesh.claim_request, quota int)
 language plpgsql as $$
@@ -21,8 +21,8 @@ begin
     ungrouped.group_key := '';
     ungrouped.wanted := quota;
     q := mesh.pick_jobs(q, r, array[ungrouped]);
+    q.is_open := q.is_open or cardinality(q.picked) = quota or (q.bytes_left <= 0) is true;
   end if;
-  q.is_open := q.is_open or q.picked <> '{}';
 end $$;
 
 -- Picks Jobs that will start only in slots that their queue already has, so no limit applies.
@@ -62,13 +62,13 @@ begin
     where work = member and lane = 'delayed' and due_at <= r.now and worker is null
     order by due_at, seq limit max_rows for update skip locked) due));
   q.is_open := found;
-  q.has_ungrouped := q.has_ungrouped or found;
+  q.ungrouped_at := least(q.ungrouped_at, case when found then r.now end);
   update mesh.turns set ready_at = 0, seq = default, xid = default
   where ctid = any(array(select ctid from mesh.turns
     where work = q.name and ready_at between 1 and r.now
     order by ready_at, seq limit max_rows));
   q.is_open := q.is_open or found;
-  q.has_turns := (select true from mesh.turns
+  q.has_turns := q.has_turns or (select true from mesh.turns
     where work = q.name and ready_at = 0 and group_key <> '' order by seq limit 1) is true;
 end $$;
 
@@ -130,7 +130,8 @@ begin
         case when name = any(q.works) then t.wanted else q.other_slots end) as count) most,
       lateral (
         select * from (select ctid, priority, due_at, seq, octet_length(spec) as size from mesh.jobs
-          where work = name and lane = 'fifo' and t.group_key = '' and due_at <= r.now
+          where work = name and lane = 'fifo' and t.group_key = ''
+            and due_at between q.fifo_at and r.now
             and worker is null and coalesce(reserved_until <= r.expired_by, true)
           order by due_at, seq limit most.count for update skip locked) fifo
         union all
@@ -164,7 +165,7 @@ begin
   from unnest(handlers) name, lateral (
     with fifo as not materialized (select due_at, reserved_until from mesh.jobs
       where work = name and lane = 'fifo' and of_group = ''
-        and due_at is not null and worker is null and ctid <> all(q.picked)
+        and due_at >= q.fifo_at and worker is null and ctid <> all(q.picked)
       order by due_at, seq),
     sorted as not materialized (select due_at, reserved_until from mesh.jobs
       where work = name and lane = 'sorted' and group_key = of_group

@@ -21,17 +21,21 @@ declare
   turns mesh.group_turn[];
 begin
   -- No trigger gives a turn to the Jobs without a group.
-  if q.has_ungrouped and (mesh.next_start(q, r, '', q.works || q.other_works)).free_at <= r.now then
+  if q.ungrouped_at <= r.now
+    and (mesh.next_start(q, r, '', q.works || q.other_works)).free_at <= r.now
+  then
     insert into mesh.turns (work, group_key)
     select q.name, '' where (select true from mesh.turns
       where work = q.name and group_key = '' order by seq limit 1) is null;
+    q.turn_seq := null;
   end if;
 
   select coalesce(array_agg(group_key order by seq), '{}'), sum(row_count) >= page_size
   into groups, is_page_full
   from (select group_key, min(seq) as seq, count(*) as row_count
     from ((select group_key, seq from mesh.turns
-        where work = q.name and ready_at = 0 and coalesce(only_for && q.works, true)
+        where work = q.name and ready_at = 0 and seq >= coalesce(q.turn_seq, 0)
+          and coalesce(only_for && q.works, true)
         order by seq limit page_size)
       union all
       -- The groups of other workers for which a limit of the whole queue must leave room.
@@ -50,6 +54,7 @@ begin
   parts := array_fill(part, array[cardinality(groups) - remainder])
     || array_fill(part + 1, array[remainder]);
 
+  q.has_turns := false;
   -- Each batch has as many groups as Jobs are missing.
   while visited < cardinality(groups) loop
     batch_end := visited + quota - cardinality(q.picked);
@@ -60,6 +65,9 @@ begin
     q := mesh.end_turns(q, r, turns, is_page_full);
     visited := batch_end;
   end loop;
+  -- Another round is of use if this one has made progress, and groups are still ready.
+  q.has_turns := q.has_turns or is_page_full is true or visited < cardinality(groups);
+  q.is_open := (q.is_open or q.picked <> '{}') and (q.has_turns or q.timer_at <= r.now) is true;
 end $$;
 
 -- Decides when each group has its next turn: at the back of the ready ones, at a time, or only when
@@ -82,6 +90,7 @@ begin
       next_turn_at := turn.blocked_until;
     elsif taken > 0 and q.has_left_head[i] then
       perform mesh.keep_turn(turn.addresses, handlers => null);
+      q.has_turns := true;
       continue;
     elsif taken = turn.wanted then
       next_turn_at := 0;
@@ -93,6 +102,7 @@ begin
           q.is_open := mesh.keep_turn(turn.addresses, upcoming.waiting_works) or q.is_open;
           continue;
         end if;
+        q.has_turns := q.has_turns or upcoming.waiting_works && q.works;
         continue when not is_page_full or q.has_left_head[i] or q.room = 0 or q.bytes_left <= 0;
       end if;
       -- No trigger fires when a reservation expires.
@@ -102,6 +112,8 @@ begin
     end if;
     ended := ended || turn.addresses;
     next_turns[i] := next_turn_at;
+    q.has_turns := q.has_turns or (next_turn_at = 0) is true;
+    q.timer_at := least(q.timer_at, nullif(next_turn_at, 0));
     q.is_open := q.is_open or next_turn_at is distinct from 0 or cardinality(turn.addresses) > 1;
   end loop;
 

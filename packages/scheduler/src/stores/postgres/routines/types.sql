@@ -38,7 +38,12 @@ create type mesh.queue_claim as (
   per_group int,
   prefetch text,
   has_debounce boolean,
-  has_ungrouped boolean,
+  -- When the first Job without a group is due.
+  ungrouped_at bigint,
+  -- The first Job of the lane fifo and the first turn of a group. The pick starts there, so that
+  -- the dead rows of an old snapshot are passed only once.
+  fifo_at bigint,
+  turn_seq bigint,
   has_turns boolean,
   -- When the next delayed Job or timed turn is due.
   timer_at bigint,
@@ -50,7 +55,7 @@ create type mesh.queue_claim as (
   other_works text[],
   other_slots int,
 
-  -- The progress of the claim. An open queue is read again in the next round.
+  -- The progress of the claim. An open queue may have more, and is read again in the next round.
   is_open boolean,
   has_lock boolean,
   bytes_left bigint,
