@@ -1,7 +1,7 @@
 import type { Columns, Database, Run } from "../stores/database.ts";
-import { postgresDialect } from "../stores/postgres/dialect.ts";
 import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/builder.ts";
 import type { SqlDialect } from "../stores/sql/dialect.ts";
+import { postgresDialect } from "../stores/sql/postgres-dialect.ts";
 import { SQLITE_DIALECT } from "../stores/sqlite/dialect.ts";
 
 // The statements of `@mesh/scheduler/control-plane` that `Store` does not cover.

@@ -15,7 +15,7 @@ import { type Loop, startLoop } from "./loop.ts";
 /** One member polls in each slot. A dead one doubles the gap, which must stay under two seconds. */
 export const POLL_TURN_MS = 900;
 /** One member does the upkeep for so many slots. Members repeat their announcements as often. */
-const UPKEEP_SLOTS = 12;
+const UPKEEP_SLOTS = 11;
 const UPKEEP_TURN_MS = UPKEEP_SLOTS * POLL_TURN_MS;
 const MEMBERSHIP_MS = 1.5 * UPKEEP_TURN_MS;
 

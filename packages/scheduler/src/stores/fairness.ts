@@ -7,7 +7,7 @@ import { EVERY_WORKER } from "./notifications.ts";
 // room that stays unused is taken after all. A queue's cursor remembers since when it was left.
 
 /** How long room stays free for another worker. */
-const OFFER_MS = 500;
+export const OFFER_MS = 500;
 /** After an offer that was not taken, none is made for this long. */
 const OVERTAKE_MS = 5_000;
 /** In place of a handler: the room beyond the worker's share. */
@@ -90,8 +90,13 @@ export function withOffers(report: QueueReport, claimed: Claimed): QueueReport {
   return { ...report, nextAt, cursor, wakes: wakesAll ? [...members, EVERY_WORKER] : wakes };
 }
 
-const cursorOf = ({ cursor }: QueueRequest): Cursor =>
-  (cursor as Cursor | undefined) ?? FIRST_CURSOR;
+/** Whether the worker may yet take room that it has left to others. */
+export const hasOpenOffer = (report: QueueReport): boolean =>
+  [...cursorOf(report).offers.values()].some(({ declinedAt }) => declinedAt === undefined);
+
+// A caller's own exchange can return any cursor.
+const cursorOf = ({ cursor }: QueueRequest | QueueReport): Cursor =>
+  (cursor as Cursor | undefined)?.offers instanceof Map ? (cursor as Cursor) : FIRST_CURSOR;
 
 const isDeclined = ({ declinedAt = Infinity }: Offer, now: Instant): boolean =>
   isWithin(now, declinedAt, OVERTAKE_MS);

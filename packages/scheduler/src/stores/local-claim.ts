@@ -2,6 +2,7 @@ import { decideStarts, type StartDecision } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
+import type { JobRecord } from "../model/records.ts";
 import type {
   ExchangeRequest,
   ExchangeResult,
@@ -48,6 +49,8 @@ export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction,
   readonly canReserve: boolean;
   /** The listed workers that are alive. */
   workers(): Promise<readonly Pick<WorkerRecord, "id" | "works" | "concurrency">[]>;
+  /** The leases of all queues. */
+  leases(): Promise<readonly Pick<JobRecord, "work" | "worker">[]>;
   /** Moves turns whose time has come to the back of the ready ones. */
   promoteTurns(limit: number): Promise<void>;
   /** Returns the Jobs by `seq`. Without a worker, it reserves them. */
@@ -190,13 +193,12 @@ async function countRoom(
   const lacked = tx.members.filter((work) => !works.includes(work) && !overtaken.includes(work));
   const isContended = global !== undefined || (state.limits !== undefined && lacked.length > 0);
   const workers = isContended ? await tx.workers() : [];
-  const slotsOfOthers = (handlers: readonly string[]): number =>
-    sumOf(workers, ({ id, works, concurrency }) =>
-      id !== worker && handlers.some((work) => works.includes(work)) ? concurrency : 0,
-    );
+  const othersWith = (handlers: readonly string[]): typeof workers =>
+    workers.filter(({ id, works }) => id !== worker && handlers.some((one) => works.includes(one)));
+  const others = await countOtherSlots(tx, othersWith(lacked), limits.concurrency?.perProcess);
 
   const ownSlots = workers.find(({ id }) => id === worker)?.concurrency;
-  const peerSlots = slotsOfOthers(works);
+  const peerSlots = sumOf(othersWith(works), ({ concurrency }) => concurrency);
   const share =
     global && ownSlots && peerSlots && shareUsed !== undefined
       ? Math.ceil((global * ownSlots) / (ownSlots + peerSlots)) - shareUsed - jobs.length
@@ -205,11 +207,30 @@ async function countRoom(
   const room = {
     count: decideStarts({ limits: { ...limits, concurrency: { global } }, handler, now }).count,
     bytes: reserves(queue) ? free.bytes : Infinity,
-    otherWorks: lacked.filter((work) => slotsOfOthers([work]) > 0),
-    otherSlots: slotsOfOthers(lacked),
+    otherWorks: lacked.filter((work) => others.some(({ works }) => works.includes(work))),
+    otherSlots: sumOf(others, ({ slots }) => slots),
     leftFor,
   };
   return { allowed: decideStarts({ limits, handler, runningInProcess, now }), share, room };
+}
+
+/**
+ * The workers that have free slots for the queue. A full one counts as one slot if it runs nothing
+ * of this queue, so that it finds room when one of its other attempts ends.
+ */
+async function countOtherSlots(
+  tx: QueueTransaction,
+  workers: Awaited<ReturnType<QueueTransaction["workers"]>>,
+  perProcess = Infinity,
+): Promise<readonly { readonly works: readonly string[]; readonly slots: number }[]> {
+  const leases = groupBy(workers.length > 0 ? await tx.leases() : [], ({ worker = "" }) => worker);
+  return workers.flatMap(({ id, works, concurrency }) => {
+    const own = leases.get(id) ?? [];
+    const inQueue = own.filter(({ work }) => tx.members.includes(work)).length;
+    const free = Math.min(concurrency - own.length, perProcess - inQueue);
+    const slots = Math.max(free, Number(inQueue === 0));
+    return slots > 0 ? { works, slots } : [];
+  });
 }
 
 /** Leases or reserves the picked Jobs, and counts them against the rate limit. */

@@ -140,6 +140,9 @@ export function abortExpired(worker: WorkerState): void {
   const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
   for (const attempt of worker.running) {
     if (attempt.leaseEndsAt <= nextCheckAt) abort(worker, attempt, "leaseLost");
+    // A reservation ends before the next heartbeat, as when a result waits for a connection.
+    const isEnding = attempt.leaseEndsAt - nextCheckAt < holdMs(worker, attempt) / 2;
+    if (isEnding && !attempt.hasLease) worker.renewSoon();
   }
 }
 

@@ -72,7 +72,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     characters += change * record.spec.length;
   };
   const warn = (error: Error): void => {
-    const message = `prefetched Jobs wait for their lease to end, because ${error.message}`;
+    const message = `prefetched Jobs wait for their reservation to end, because ${error.message}`;
     runtime.emit({ type: "store.warning", at: store.now(), code: "prefetchFailed", message });
   };
   const track = (write: Promise<unknown>): void => {

@@ -19,9 +19,11 @@ const RESERVATIONS_PER_LEASE = 6;
 export const reservationMs = (leaseMs: number): number =>
   Math.min(leaseMs, Math.max(MIN_RESERVATION_MS, Math.ceil(leaseMs / RESERVATIONS_PER_LEASE)));
 
-/** The full length of the lease or reservation under which the attempt runs. */
-export const holdMs = ({ leaseMs }: WorkerState, { hasLease }: Running): number =>
-  hasLease ? leaseMs : reservationMs(leaseMs);
+/** The length of the attempt's lease, or what was left of its reservation when it started. */
+export function holdMs({ leaseMs }: WorkerState, { hasLease, record }: Running): number {
+  const { reservedUntil = Infinity, claimedAt = 0 } = record;
+  return hasLease ? leaseMs : Math.min(leaseMs, reservedUntil - claimedAt);
+}
 
 /** Whether so many results wait to be stored that no more Jobs start. */
 export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>

@@ -9,6 +9,7 @@ import { type Rotation, startRotation } from "../runtime/rotation.ts";
 import { turns } from "../runtime/turns.ts";
 import { ownExchange } from "../stores/claims.ts";
 import type { QueueReport, ServedQueue } from "../stores/exchange.ts";
+import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
@@ -177,14 +178,19 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     listed,
     async idle() {
       await Promise.all([inTurn(reclaimer(worker)), listed]);
+      let offerWaits = 0;
       while (!worker.isStopped) {
         await Promise.race([allStored(worker), aborted.then(() => stopped)]);
         if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
         for (const work of worker.works) worker.wakeQueue(work);
         await Promise.race([exchanger.quiet(), aborted]);
+        if (worker.countStarted > before) offerWaits = 0;
         if (worker.countStarted > before || worker.busy > 0) continue;
-        if (!hasLockedJobs(worker.queues) && !prefetch.holdsJobs()) return;
+        const awaitsOffer =
+          [...worker.queues.all.values()].some(({ report }) => report && hasOpenOffer(report)) &&
+          offerWaits++ * LOCKED_MS < 2 * OFFER_MS;
+        if (!awaitsOffer && !hasLockedJobs(worker.queues) && !prefetch.holdsJobs()) return;
         await sleep(clock, LOCKED_MS);
       }
     },
@@ -235,7 +241,7 @@ function warnOfUnreachableLimits(worker: WorkerState, added?: readonly string[])
   }
 }
 
-/** When `idle` asks again for a Job that is due, but locked or still reserved. */
+/** When `idle` asks again for a Job that is due, but locked, reserved or left to others. */
 const LOCKED_MS = 50;
 const WOKEN_GROUPS = 200;
 /** Waking groups gets one part in this many of the time. */

@@ -70,7 +70,7 @@ async function worldOf(storeAt: StoreAt, limits: FlowLimits = {}) {
 type Worker = Awaited<ReturnType<typeof listedWorker>>;
 
 async function listedWorker(store: Store, id: string, work: string, concurrency: number) {
-  const works = [work];
+  const works = work.split(" ");
   const held: JobRecord[] = [];
   let report: QueueReport | undefined;
   const listing = { id, works, concurrency, host: "test", pid: 1, startedAt: START, seenAt: START };
@@ -183,6 +183,39 @@ function offers(storeAt: StoreAt): void {
     const [own] = [await worker("a"), await worker("b")];
     await enqueue("b1 a2");
     expect(await own.claim()).toEqual(["a2"]);
+  });
+
+  it.each([
+    { works: "b", concurrency: 1, perProcess: undefined, expected: 4 },
+    { works: "b c", concurrency: 2, perProcess: undefined, expected: 3 },
+    { works: "b", concurrency: 10, perProcess: 1, expected: 1 },
+  ])("is at most its free slots: %j", async ({ works, concurrency, perProcess, expected }) => {
+    const limits = { concurrency: { global: 5, perProcess } };
+    const { enqueue, crowd, worker } = await worldOf(storeAt, limits);
+    const [own, other] = [await worker("a"), await worker(works, concurrency)];
+    await crowd(() => ({ work: "b" }));
+    await enqueue("a1 a2 a3 a4 a5");
+    await other.claim({ slots: 1 });
+    expect(await own.settle()).toHaveLength(expected);
+  });
+
+  it("is taken by runDue too", async () => {
+    const { enqueue, worker, store, clock } = await worldOf(storeAt, ONE_SLOT);
+    await worker("b");
+    await enqueue("b1 a2 a3");
+    const queues = store.queues as QueueStore;
+    const exchange: QueueStore["exchange"] = (request) => {
+      clock.now += OFFER_MS / 10;
+      return queues.exchange(request);
+    };
+    const scheduler = createScheduler({
+      store: { ...store, queues: { ...queues, exchange } },
+      queues: { q: ONE_SLOT },
+      work: { a: { queue: "q", handler() {} } },
+      onEvent() {},
+    });
+    onTestFinished(() => scheduler.stop());
+    expect(await scheduler.runDue()).toMatchObject({ count: 2 });
   });
 
   it.each([false, true])("is at most its concurrency (in groups: %s)", async (hasGroups) => {

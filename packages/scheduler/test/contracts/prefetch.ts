@@ -130,6 +130,28 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       expect(minutes).toEqual({ reserved: new Set([10]), leased: new Set([60]) });
     });
 
+    it("renews a reservation whose result cannot be stored, without a heartbeat", async () => {
+      const { store, allSucceed } = await backlog(300);
+      const queues = store.queues as QueueStore;
+      const renewal = gate();
+      let lateRenewals = 0;
+      const exchange: Exchange = async (request) => {
+        if (request.writes.some(({ before }) => before.reservedUntil)) await renewal.opened;
+        return queues.exchange(request);
+      };
+      const keepJobs: Store["keepJobs"] = (jobs, leaseMs) => {
+        const ends = jobs.flatMap(({ reservedUntil }) => reservedUntil ?? []);
+        lateRenewals += ends.filter((at) => at <= store.now()).length;
+        if (ends.length > 0) renewal.open();
+        return store.keepJobs(jobs, leaseMs);
+      };
+      const slow = { ...store, keepJobs, queues: { ...queues, exchange } };
+      await started({ a() {} }, { store: slow, leaseSeconds: 30 });
+      await renewal.opened;
+      await allSucceed();
+      expect(lateRenewals).toBe(0);
+    });
+
     it("releases prefetched Jobs when it stops", async () => {
       const { store, reserved, all } = await backlog(300);
       const { scheduler, open } = await stuckWorker(store, reserved);

@@ -71,11 +71,15 @@ export function memoryFlow(
   };
   const liveWorkers: FlowStore["workers"] = async () =>
     [...workers.values()].filter(({ expiresAt }) => expiresAt > now());
+  const leases: FlowStore["leases"] = async () =>
+    [...jobs.values()]
+      .filter(isLeased)
+      .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob);
   const transactionOf = ({ name, works }: ServedQueue, at: Instant): QueueTransaction => {
     const members = works ? membersOf(tables, name) : [name];
     const queue = { members, turns: turns.get(name) ?? new Set<string>() };
     turns.set(name, queue.turns);
-    return { ...tx, ...pickOperations(jobs, queue, at), workers: liveWorkers };
+    return { ...tx, ...pickOperations(jobs, queue, at), workers: liveWorkers, leases };
   };
   const saveRecords = async (change: RecordChange): Promise<void> => {
     await transact(async () => saveHandlers(tables, change(handlers), now()));
@@ -110,10 +114,7 @@ export function memoryFlow(
       pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),
       starts: async (work) =>
         [...starts].filter((one) => one.work === work && one.expiresAt > now()),
-      leases: async () =>
-        [...jobs.values()]
-          .filter(isLeased)
-          .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob),
+      leases,
       workers: liveWorkers,
       async saveWorker(worker) {
         workers.set(worker.id, worker);

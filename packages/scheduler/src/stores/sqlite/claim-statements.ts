@@ -77,9 +77,13 @@ export const CLAIM = {
   /** A shared queue has a record too, and Jobs may have named it before it was declared. */
   members: `select work from mesh_handlers h
     where queue = $1
-      and (not is_queue_only or exists (select 1 from mesh_jobs where work = h.work and ${WAITING}))`,
+      and (not is_queue_only
+        or exists (select 1 from mesh_jobs where work = h.work and ${WAITING}))`,
 
   workers: "select id, works, concurrency from mesh_workers where expires_at > $1",
+
+  leases: `select work, worker from mesh_jobs indexed by mesh_jobs_leases
+    where lease_expires_at is not null`,
 
   promoteTurns: `insert or replace into mesh_turns (work, group_key, ready_at)
     select work, group_key, 0 from mesh_turns
@@ -98,11 +102,12 @@ export const CLAIM = {
 
   reserve: hold("reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null"),
 
-  /** The first Job is free when its reservation ends, and the first unreserved one may be earlier. */
+  /** The first Job is free when its reservation ends. The first unreserved one may be earlier. */
   outlook: `select min(at) as at,
       exists (select 1 from mesh_turns where work = i."queue") as has_turns
     from (select (select ${FREE_AT} ${inLane("fifo")} order by due_at, rowid limit 1) as at
-      union all select (select due_at ${inLane("fifo")} and ${IS_UNRESERVED} order by due_at limit 1)
+      union all select (select due_at ${inLane("fifo")} and ${IS_UNRESERVED}
+        order by due_at limit 1)
       union all select (select due_at ${inLane("delayed")} order by due_at limit 1)
       union all select min(${FREE_AT}) ${sorted(WORKS, "''")} and ${IS_FIRST_OF_KEY}
       union all select min(ready_at) from mesh_turns

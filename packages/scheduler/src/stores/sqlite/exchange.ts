@@ -123,6 +123,7 @@ function pickOperations(
       (await send(CLAIM.workers, [now])).map(
         (row) => ({ ...row, works: JSON.parse(row.works as string) }) as WorkerRecord,
       ),
+    leases: () => select(send, CLAIM.leases, []),
     promoteTurns: async (limit) => void (await send(CLAIM.promoteTurns, named({ limit }))),
     addUngroupedTurn: async () => void (await send(CLAIM.addUngroupedTurn, named({}))),
     async turns(search) {

@@ -2,6 +2,7 @@
 -- @mesh/concurrency. No counter exists that could leak a slot: each claim counts the leases and
 -- recent starts again, under the lock of the queue.
 --
+-- Room is a number of Jobs. A limit that is not set gives null, which least() ignores.
 -- A new limit is one more term in count_room or count_group_room, and a decision in prefetch_of.
 
 -- Sets room and worker_room. If there is none, it also sets the state that says why.
@@ -29,10 +30,7 @@ begin
       where expires_at > r.now and jsonb_exists_any(works::jsonb, q.works)) - q.share_used;
   end if;
   if not q.works @> q.members then
-    select array_agg(distinct member), sum(concurrency) into q.other_works, q.other_slots
-    from unnest(q.members) member, mesh.workers
-    where member <> all(q.works || q.overtaken)
-      and id <> r.worker and expires_at > r.now and jsonb_exists(works::jsonb, member);
+    q := mesh.count_other_slots(q, r);
   end if;
   q.room := least(global_room, rate.room);
   q.worker_room := least(per_process - q.running, share_room);
@@ -56,7 +54,31 @@ begin
   end if;
 end $$;
 
--- The same for each of these groups. It reads their turns in the same snapshot, and only those rows
+-- Sets other_works and other_slots. A full worker counts as one slot if it runs nothing of this
+-- queue, so that it finds room when one of its other attempts ends.
+create or replace function mesh.count_other_slots(inout q mesh.queue_claim, r mesh.claim_request)
+language plpgsql as $$
+declare
+  lacked text[] := array(select member from unnest(q.members) member
+    where member <> all(q.works || q.overtaken));
+begin
+  with leases as materialized (
+    select worker, count(*) as in_all, count(*) filter (where work = any(q.members)) as in_queue
+    from (select work, worker from mesh.jobs where lease_expires_at is not null
+      order by work, lease_expires_at) leased
+    group by worker),
+  others as (
+    select works::jsonb, greatest((coalesce(in_queue, 0) = 0)::int, least(
+      concurrency - coalesce(in_all, 0),
+      (q.limits #> '{concurrency,perProcess}')::int - coalesce(in_queue, 0))) as slots
+    from mesh.workers left join leases on worker = id
+    where id <> r.worker and expires_at > r.now and jsonb_exists_any(works::jsonb, lacked))
+  select (select sum(slots) from others), array(select member from unnest(lacked) member
+    where exists (select from others where slots > 0 and jsonb_exists(works, member)))
+  into q.other_slots, q.other_works;
+end $$;
+
+-- Counts the room of each group. It reads their turns in the same snapshot, and only those rows
 -- are deleted later. So a row that commits meanwhile survives, and wakes its group again.
 create or replace function mesh.count_group_room(
   q mesh.queue_claim, r mesh.claim_request, groups text[], parts int[])

@@ -37,6 +37,7 @@ begin
     q := queues[i];
     q.picked := '{}';
     if q.successors > 0 and q.prefetch = 'successors' and q.state in ('full', 'backlog') then
+      -- Without limits claim_queue does not count, so the last count must be cleared.
       q.limits := null;
       q.room := null;
       q.worker_room := null;

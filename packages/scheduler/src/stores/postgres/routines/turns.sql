@@ -87,14 +87,18 @@ begin
     turn := turns[i];
     taken := q.taken[i];
     if turn.room <= 0 or turn.slots = taken then
+      -- It is blocked, or now full.
       next_turn_at := turn.blocked_until;
     elsif taken > 0 and q.has_left_head[i] then
+      -- The other worker must find it ahead too, or would leave the room in return.
       perform mesh.keep_turn(turn.addresses, handlers => null);
       q.has_turns := true;
       continue;
     elsif taken = turn.wanted then
+      -- It may have more.
       next_turn_at := 0;
     else
+      -- It had fewer Jobs than its part.
       upcoming := mesh.next_start(q, r, turn.group_key, q.members);
       -- A group that could have started a Job keeps its place, unless such groups fill the page.
       if taken = 0 and upcoming.free_at <= r.now then

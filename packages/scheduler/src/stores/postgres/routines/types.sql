@@ -51,7 +51,7 @@ create type mesh.queue_claim as (
   -- What count_room finds: how many Jobs may start anywhere, and in this worker. Null is no limit.
   room int,
   worker_room int,
-  -- The handlers that only other live workers have, and the slots of those workers.
+  -- The handlers that only other live workers have, and the free slots of those workers.
   other_works text[],
   other_slots int,
 
@@ -64,7 +64,9 @@ create type mesh.queue_claim as (
   taken int[],
   has_left_head boolean[],
 
-  -- The report: see QueueReport.
+  -- The report. The state says why no more Jobs were taken: backlog or skipped (no free slot),
+  -- drained (none is due), waiting (they are left to others), full (a concurrency limit), paused
+  -- (a pause or the rate limit) or locked. At next_at, time alone can change that.
   state text,
   next_at bigint,
   -- By handler, the seq of the first Job for which room was left. The key '' is for the share.
