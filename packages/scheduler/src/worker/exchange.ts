@@ -20,6 +20,7 @@ import {
   replaceQueues,
 } from "./queues.ts";
 import { hasTooManyUnstored, reservationMs } from "./reserved-jobs.ts";
+import { runningInProcess, siblingsOf } from "./siblings.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
@@ -176,7 +177,7 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     worker.busy -= promised;
     promised = 0;
   };
-  try {
+  const sendAndStart = async (): Promise<void> => {
     const result = await send(worker, plan);
     settle(worker, plan, result?.stored ?? []);
     if (result === undefined || asks.length === 0) return;
@@ -204,6 +205,12 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);
     if (result.failure !== undefined) throw result.failure.error;
     noteClaim(worker, late, clock.elapsed());
+  };
+  const { workers, inTurn } = siblingsOf(worker);
+  const takesTurns =
+    workers.size > 1 && asks.some(({ queue }) => queue.report?.hasProcessLimit ?? true);
+  try {
+    await (takesTurns ? inTurn(sendAndStart) : sendAndStart());
   } finally {
     freePromised();
     for (const { queue, successors } of asks) {
@@ -221,7 +228,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const { runtime, clock, queues, leaseMs } = worker;
   const { store } = runtime;
   const { writes, asks } = plan;
-  const countRunning = (name: string): number => queues.all.get(name)?.running ?? 0;
+  const countRunning = (name: string): number => runningInProcess(worker, name);
   const run =
     ownExchange(store) ?? exchangeOfMethods(store, [...queues.all.values()], countRunning);
   const started: readonly Running[] = worker.startedSuccessors
@@ -236,10 +243,10 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       writes: writes.map(({ write }) => write),
       handovers: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
       started: started.map(({ record }) => record),
-      queues: asks.map(({ queue: { name, works, running, report }, ...ask }) => ({
+      queues: asks.map(({ queue: { name, works, report }, ...ask }) => ({
         name,
         works,
-        running,
+        running: countRunning(name),
         cursor: report?.cursor,
         ...ask,
       })),

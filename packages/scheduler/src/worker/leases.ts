@@ -47,7 +47,8 @@ function detectBlocking(worker: WorkerState): number {
   const message =
     `the event loop was blocked for ${blockedMs / 1000} s while running ` +
     `${works.slice(0, 5).join(", ")}, so no heartbeat was sent and Jobs may run twice\n` +
-    `help: move synchronous work to a worker thread, or raise leaseSeconds (${leaseMs / 1000})`;
+    `help: move synchronous work to a worker thread, or raise leaseSeconds (${leaseMs / 1000})` +
+    (endangers(leaseMs) ? "" : ", or start with prefetch: false");
   runtime.emit({ type: "worker.blocked", at: runtime.store.now(), message });
   return now;
 }

@@ -25,6 +25,7 @@ import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
 import { findQueue, hasLockedJobs, newQueues, notify, poll } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
+import { siblingsOf } from "./siblings.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
 
@@ -112,6 +113,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     tickAt: clock.elapsed(),
     extension: { ms: 0, until: 0 },
   };
+  siblingsOf(worker).workers.add(worker);
   warnOfUnreachableLimits(worker);
   const prefetch = createPrefetch(worker);
   const exchanger = createExchanger(worker, prefetch);
@@ -159,6 +161,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const shutDown = async (): Promise<void> => {
     await abortAll(worker).finally(() => {
       for (const cancel of timers) cancel();
+      siblingsOf(worker).workers.delete(worker);
     });
     await Promise.all([renewals.stop(), beats.stop().then(presence.leave), rollups.stop()]);
   };

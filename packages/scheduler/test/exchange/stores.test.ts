@@ -49,3 +49,19 @@ it.each([0, 1, "false", null, {}])("start refuses prefetch: %j", async (prefetch
   });
   expect(await scheduler.workers()).toEqual([]);
 });
+
+it("start and runDue of one scheduler share perProcess", async () => {
+  let [running, most] = [0, 0];
+  const handler = async () => {
+    most = Math.max(most, ++running);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    running -= 1;
+  };
+  const work = { a: { concurrency: { perProcess: 2 }, handler } };
+  const scheduler = createScheduler({ store: sqliteStore(":memory:"), work, onEvent() {} });
+  onTestFinished(() => scheduler.stop());
+  const jobs = await scheduler.enqueueMany(Array(12).fill({ work: "a" }));
+  await Promise.all([scheduler.start(), scheduler.runDue(), scheduler.runDue()]);
+  for (const { id } of jobs) await scheduler.waitFor(id);
+  expect(most).toBe(2);
+});
