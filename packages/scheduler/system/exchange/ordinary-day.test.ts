@@ -6,18 +6,24 @@ import { createScheduler, type EnqueuedJob, type JobContext } from "../../src/in
 import { postgresStore } from "../../src/postgres.ts";
 import { gate, started } from "../../test/support/started.ts";
 import { waitUntil } from "../../test/support/time.ts";
-import { postgresFixture } from "../postgres-fixture.ts";
+import { startPgBouncer } from "../pgbouncer.ts";
+import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
 const IDLE_STATEMENTS_PER_SECOND = 3;
 
-async function cluster(size: number, { limits = {}, concurrency = 10 } = {}) {
+async function cluster(size: number, { limits = {}, concurrency = 10, url = serverUrl } = {}) {
   const { newPool, schema, admin } = postgresFixture();
   let statements = 0;
-  const newStore = () => {
-    const pool = newPool({ max: 4 }).on("connect", (client) => {
+  const countedPool = (connectionString: string) =>
+    newPool({ max: 4, connectionString }).on("connect", (client) => {
       (client as unknown as pg.Client).connection.on("commandComplete", () => statements++);
     });
-    return postgresStore(pool, { schema });
+  const newStore = () => {
+    const pool = countedPool(url);
+    return postgresStore(pool, {
+      schema,
+      listen: url === serverUrl ? pool : countedPool(serverUrl),
+    });
   };
   const ranOn: number[] = [];
   const held = gate();
@@ -78,6 +84,14 @@ describe.each([1, 16])("with %i workers", (size) => {
       expect(new Set(ranOn).size).toBeGreaterThan(size / 2);
     },
   );
+});
+
+it("a Job costs at most 8 statements behind PgBouncer, with a direct listener", async () => {
+  const { url, stop } = await startPgBouncer(serverUrl);
+  onTestFinished(stop);
+  const { oneByOne } = await cluster(8, { url });
+  await oneByOne(16);
+  expect(await oneByOne(160)).toBeLessThanOrEqual(8);
 });
 
 it("one notification fills all workers, because each full one passes its turn on", async () => {
