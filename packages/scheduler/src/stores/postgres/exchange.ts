@@ -2,6 +2,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
 import { groupBy, interleave } from "../../model/collections.ts";
+import { isLeased } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../../model/records.ts";
 import type { Row } from "../database.ts";
 import {
@@ -128,9 +129,17 @@ function storedOf(
 
 const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
+/** An attempt that started under a reservation may never have had a lease. */
+const endsLease = (write: JobWrite): boolean =>
+  isLeased(write.before) && write.before.reservedUntil === undefined && !isLeased(nextOf(write));
+
 /** A `claim_request` with a `queue_claim` for each queue: see `routines/types.sql`. */
 function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOptions): string {
   const { worker, slots, ahead, leaseMs, reservationMs = leaseMs } = request;
+  const queueOf = queueNames(request.queues);
+  const handovers = new Set(request.handovers);
+  const ends = request.writes.filter((write) => endsLease(write) && !handovers.has(write));
+  const freed = groupBy(ends, ({ before }) => queueOf(before.work));
   const queues = request.queues.map((queue) => {
     const { name, works, running, mayReserve, mayLease = true, successors = 0 } = queue;
     const { shareUsed, overtaken } = fairnessOf(queue, now);
@@ -142,6 +151,7 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
       may_lease: mayLease,
       may_reserve: mayReserve,
       successors,
+      freed: freed.get(name)?.length,
       share_used: shareUsed,
       overtaken,
       limits: lastLimits.get(name),
@@ -153,6 +163,7 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
   return JSON.stringify({
     worker,
     now,
+    sent_writes: request.writes.length,
     slots,
     ahead,
     ahead_bytes: request.aheadBytes,

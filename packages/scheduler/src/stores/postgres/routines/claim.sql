@@ -8,7 +8,7 @@
 
 -- Deals the free slots to the queues, and returns the Jobs and then a report. A queue may have less
 -- than its part, so the steps repeat. The rounds also bound the blocked groups that a claim passes.
-create or replace function mesh.claim(request jsonb)
+create or replace function mesh.claim(request jsonb, stored_writes int)
 returns setof mesh.exchange_row language plpgsql as $$
 declare
   max_rounds constant int := 8;
@@ -44,6 +44,8 @@ begin
       q.picked := '{}';
       queues[i] := q;
       continue when not q.is_open;
+      -- A result that was not stored has freed nothing.
+      q.freed := case when stored_writes = r.sent_writes then q.freed end;
       kind := 1 + q.may_reserve::int;
       q.bytes_left := case when q.may_reserve then r.ahead_bytes end;
       q := mesh.claim_queue(q, r,
@@ -167,7 +169,11 @@ begin
   if q.bytes_left <= 0 then
     quota := 0;
   end if;
-  if quota > 0 and (q.limits is not null or mesh.needs_lock(q, r)) then
+  -- Refilling the slots that this transaction has freed adds no lease, and so needs no lock.
+  -- Without this, four workers with ten limited queues lose half their time to the locks.
+  if q.freed > 0 and q.prefetch = 'successors' and not mesh.needs_lock(q, r) then
+    quota := least(quota, q.freed);
+  elsif quota > 0 and (q.limits is not null or mesh.needs_lock(q, r)) then
     q := mesh.lock_queue(q, r, may_wait);
     if not q.has_lock then
       q.state := 'locked';
@@ -186,10 +192,16 @@ begin
   if q.picked <> '{}' and q.limits -> 'rateLimit' is not null then
     perform mesh.record_starts(q, r);
   end if;
+  q.freed := q.freed - cardinality(q.picked);
   q.running := q.running + cardinality(q.picked);
   q.share_used := q.share_used + cardinality(q.picked);
 
-  if q.is_open then
+  -- At a global limit, another round could only count again.
+  if q.is_open and q.room = 0 and q.prefetch = 'successors' then
+    q.state := 'full';
+    q.next_at := null;
+    q.is_open := false;
+  elsif q.is_open then
     q.state := 'backlog';
   elsif q.left_for <> '{}' then
     q.state := 'waiting';

@@ -101,7 +101,8 @@ begin
   return next mesh.report_row(json_build_object('completed', coalesce(completed, '[]'),
     'updated', coalesce(updated, '[]'), 'leased', coalesce(leased, '[]')));
   if request is not null then
-    return query select * from mesh.claim(request);
+    return query select * from mesh.claim(request, stored_writes =>
+      coalesce(json_array_length(completed), 0) + coalesce(json_array_length(updated), 0));
   end if;
 end $$;
 

@@ -40,6 +40,7 @@ begin
       -- Without limits claim_queue does not count, so the last count must be cleared.
       q.limits := null;
       q.room := null;
+      q.freed := 0;
       q.worker_room := null;
       q.may_reserve := true;
       q.bytes_left := r.ahead_bytes;

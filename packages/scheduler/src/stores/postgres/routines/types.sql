@@ -3,6 +3,7 @@
 create type mesh.claim_request as (
   worker text,
   now bigint,
+  sent_writes int,
   -- The most Jobs to lease, the most to reserve, and the most bytes of input to reserve.
   slots int,
   ahead int,
@@ -26,6 +27,8 @@ create type mesh.queue_claim as (
   may_lease boolean,
   may_reserve boolean,
   successors int,
+  -- The leases that this exchange has ended, and that no successor has taken over.
+  freed int,
   -- Its attempts that count against its share of a global limit, or null to ignore the share.
   share_used int,
   -- Handlers for which no room is left, because their workers did not use it.
