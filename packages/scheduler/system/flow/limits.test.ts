@@ -170,15 +170,15 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
     await queue.expectRunning("a-3");
   });
 
-  it("idle groups leave no row but their Jobs", async () => {
+  it("1000 idle groups leave their Jobs and at most three turns", async () => {
     const rateLimit = { starts: 1, perSeconds: 0.2, perGroup: true };
     const queue = cluster({ ordered: true, rateLimit });
     queue.finishAll();
     await queue.start(2, { leaseSeconds: 3 });
     await expect.poll(() => queue.client.workers(), WAIT).toHaveLength(2);
-    // These have no group: job_counts gains a row per statement, and rollups one per interval.
+    // Whatever the groups, job_counts gains a row per statement, and rollups one per interval.
     const tables = `select tablename from pg_tables
-      where schemaname = $1 and tablename not in ('jobs', 'job_counts', 'rollups')`;
+      where schemaname = $1 and tablename not in ('jobs', 'job_counts', 'rollups', 'turns')`;
     const { rows } = await queue.admin.query(tables, [queue.schema]);
     const sizes = () =>
       Promise.all(rows.map(async ({ tablename }) => [tablename, await queue.count(tablename)]));
@@ -191,6 +191,8 @@ describe.skipIf(!serverUrl)("limits across stores", () => {
       `update ${queue.schema}.rate_starts set expires_at = expires_at - 60000`,
     );
     await expect.poll(sizes, WAIT).toEqual(before);
+    // A claim does not write only to delete the last few turns of a queue.
+    await expect.poll(() => queue.count("turns"), WAIT).toBeLessThan(4);
   });
 
   it("limits, order, rate and debounce hold behind PgBouncer in transaction mode", async () => {
