@@ -114,3 +114,17 @@ it("100 limited handlers run all their Jobs once, 20 ms from the database", asyn
   expect([calls, count("job.retried")]).toEqual([1_000, 0]);
   expect(requests()).toBeLessThan(1_000);
 });
+
+it("refills only the slots that it frees while another claim has the queue's lock", async () => {
+  const { admin, newPool, schema } = postgresFixture();
+  const store = postgresStore(newPool(), { schema });
+  const { enqueue, exchange } = await driverOf(store, { a: { concurrency: { global: 5 } } });
+  await enqueue(20, () => ({ work: "a" }));
+  const first = (await exchange(2)).jobs.map(({ record }) => record);
+  const other = await admin.connect();
+  onTestFinished(() => other.release(true));
+  await other.query("select pg_advisory_lock(hashtextextended($1, 0))", [`mesh:${schema}:a`]);
+  expect((await exchange(5, first)).jobs).toHaveLength(2);
+  // These results are already stored, so they free nothing.
+  expect(await exchange(5, first)).toMatchObject({ jobs: [], queues: [{ state: "locked" }] });
+});
