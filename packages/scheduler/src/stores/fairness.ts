@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { sumOf } from "../model/collections.ts";
 import type { QueueReport, QueueRequest } from "./exchange.ts";
 import { EVERY_WORKER } from "./notifications.ts";
 
@@ -46,6 +47,19 @@ export function fairnessOf(queue: QueueRequest, now: Instant): Fairness {
   const overtaken = [...offers].flatMap(([work, offer]) => (isDeclined(offer, now) ? work : []));
   const shareUsed = hasBacklog ? queue.running : 0;
   return { shareUsed: overtaken.includes(SHARE) ? undefined : shareUsed, overtaken };
+}
+
+interface Sharer {
+  readonly id: string;
+  readonly concurrency: number;
+}
+
+/** A worker's part of a global limit, at least one. Rounding running totals makes parts add up. */
+export function shareOf(global: number, own: Sharer, peers: readonly Sharer[]): number {
+  const slots = own.concurrency + sumOf(peers, ({ concurrency }) => concurrency);
+  const before = sumOf(peers, ({ id, concurrency }) => (id < own.id ? concurrency : 0));
+  const partOf = (count: number): number => Math.ceil((global * count) / slots);
+  return Math.max(1, partOf(before + own.concurrency) - partOf(before));
 }
 
 interface Claimed {

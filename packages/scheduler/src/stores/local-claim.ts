@@ -11,7 +11,7 @@ import type {
   ReservedJob,
   ServedQueue,
 } from "./exchange.ts";
-import { fairnessOf, SHARE, withOffers } from "./fairness.ts";
+import { fairnessOf, SHARE, shareOf, withOffers } from "./fairness.ts";
 import type { FlowTransaction, WorkerRecord } from "./flow.ts";
 import {
   type Candidate,
@@ -197,11 +197,11 @@ async function countRoom(
     workers.filter(({ id, works }) => id !== worker && handlers.some((one) => works.includes(one)));
   const others = await countOtherSlots(tx, othersWith(lacked), limits.concurrency?.perProcess);
 
-  const ownSlots = workers.find(({ id }) => id === worker)?.concurrency;
-  const peerSlots = sumOf(othersWith(works), ({ concurrency }) => concurrency);
+  const own = workers.find(({ id }) => id === worker);
+  const peers = othersWith(works);
   const share =
-    global && ownSlots && peerSlots && shareUsed !== undefined
-      ? Math.ceil((global * ownSlots) / (ownSlots + peerSlots)) - shareUsed - jobs.length
+    global && own?.concurrency && peers.length > 0 && shareUsed !== undefined
+      ? shareOf(global, own, peers) - shareUsed - jobs.length
       : Infinity;
   const runningInProcess = request.running + jobs.length;
   const room = {

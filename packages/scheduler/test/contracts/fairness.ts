@@ -238,6 +238,9 @@ function shares(storeAt: StoreAt): void {
     { slots: [10], expected: [6] },
     { slots: [10, 10, 10], expected: [2, 2, 2] },
     { slots: [20, 10], expected: [4, 2] },
+    { slots: [10, 10, 10, 10], expected: [2, 1, 2, 1] },
+    { slots: [10, 10, 10, 10, 10], expected: [2, 1, 1, 1, 1] },
+    { slots: [9, 9, 9, 9, 9, 9, 9], expected: [1, 1, 1, 1, 1, 1, 0] },
   ])("gives workers with $slots slots $expected", async ({ slots, expected }) => {
     const { worker } = await backlog();
     await worker("b");

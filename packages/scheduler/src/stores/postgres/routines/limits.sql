@@ -22,12 +22,16 @@ begin
     global_room := global - (select count(*) from unnest(q.members) member, lateral (
       select from mesh.jobs where work = member and lease_expires_at is not null
       order by lease_expires_at) leases);
-    -- Live workers share the limit in proportion to their slots.
+    -- Live workers share the limit in proportion to their slots. Rounding the running total, not
+    -- each share, makes the shares add up to the limit. None is less than one.
     share_room := (
-      select ceil(global::float8 * sum(concurrency) filter (where id = r.worker)
-        / nullif(sum(concurrency), 0))
-      from mesh.workers
-      where expires_at > r.now and jsonb_exists_any(works::jsonb, q.works)) - q.share_used;
+      select greatest(1,
+        ceil(global * slots_so_far / slots) - ceil(global * (slots_so_far - concurrency) / slots))
+      from (select id, concurrency, sum(concurrency) over ()::float8 as slots,
+          sum(concurrency) over (order by id collate "C") as slots_so_far
+        from mesh.workers
+        where expires_at > r.now and jsonb_exists_any(works::jsonb, q.works)) live
+      where id = r.worker and slots > 0) - q.share_used;
   end if;
   if not q.works @> q.members then
     q := mesh.count_other_slots(q, r);
