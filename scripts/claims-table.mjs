@@ -1,15 +1,24 @@
-// Reading and writing the table of claims; the ids in test titles are `[A53-01]`, `[C31-35]`.
+// Reading and writing the table of claims. A test counts for a claim if the table lists it, or if
+// its title has the claim's id, as in `[C31-35]`.
 const idPattern = /\b(?:A53|C31)-\d+\b/g;
 const titleIds = /\[((?:A53|C31)-\d+)\]/g;
 const row = /^\| ((?:A53|C31)-\d+) \| (.*) \|$/;
+const testRow = /^\| (\S+\.test\.ts) \| (.*) \| (.*) \|$/gm;
 
-/** The claims of a table with the columns id, claim, test, rules, where, in its order. */
+/**
+ * The claims of a table with the columns id, claim, test, rules, where, in its order. Each has
+ * the tests `listed` for it in a table with the columns file, title, claims.
+ */
 export function parseClaims(markdown) {
+  const testRows = [...markdown.matchAll(testRow)];
   return markdown.split("\n").flatMap((line) => {
     const match = row.exec(line);
     if (match === null) return [];
     const [claim, test, rules, where] = match[2].split(" | ");
-    return [{ id: match[1], claim, test, rules, where: where.split(", ") }];
+    const listed = testRows.flatMap(([, path, title, ids]) =>
+      ids.split(", ").includes(match[1]) ? [{ path, title }] : [],
+    );
+    return [{ id: match[1], claim, test, rules, where: where.split(", "), listed }];
   });
 }
 
@@ -20,19 +29,41 @@ export function unknownIds(claims, text) {
   return [...found].filter((id) => !known.has(id)).sort();
 }
 
+/** The listed tests whose title is no longer in their file; `read` returns a file's source. */
+export function lostTests(claims, read) {
+  return claims.flatMap(({ id, listed }) =>
+    listed
+      .filter(({ path, title }) => !read(path).includes(`"${title}"`))
+      .map((test) => ({ id, ...test })),
+  );
+}
+
+/** Matches a title as it is reported, after `each` has filled in `%s` or `$name`. */
+function titlePattern(title) {
+  const literals = title.split(/%[sdij]|\$\w+/);
+  return new RegExp(literals.map((text) => text.replace(/\W/g, "\\$&")).join(".*"));
+}
+
 /** The workspace of a test file. Never "docs": no test verifies what the manual says. */
 export function partOf(path) {
   return /^(?:packages|apps)\/([^/]+)\//.exec(path)?.[1] ?? "scripts";
 }
 
 /**
- * For each claim the files whose passed tests name it, and the parts that its `where` column
+ * For each claim the files with a passed test for it, and the parts that its `where` column
  * asks for and none of them stands in.
  */
 export function shownBy(claims, tests) {
   const files = new Map(claims.map(({ id }) => [id, new Set()]));
   for (const { path, title } of tests) {
     for (const [, id] of title.matchAll(titleIds)) files.get(id)?.add(path);
+  }
+  for (const { id, listed } of claims) {
+    for (const { path, title } of listed) {
+      const pattern = titlePattern(title);
+      const hasPassed = tests.some((test) => test.path === path && pattern.test(test.title));
+      if (hasPassed) files.get(id).add(path);
+    }
   }
   return new Map(
     claims.map(({ id, where }) => {

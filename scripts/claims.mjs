@@ -1,15 +1,23 @@
 // `npm run claims`: which of the claims that the project answers for have a test that ran and
-// passed. Writes reports/claims.md; `--check` only looks for unknown ids in the tests.
+// passed. Writes reports/claims.md; `--check` only looks for unknown ids and lost tests.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isCode, isTest, listFiles, readText } from "./checks/source-tree.mjs";
 import { root } from "./child-process.mjs";
-import { parseClaims, renderDocument, shownBy, statusOf, unknownIds } from "./claims-table.mjs";
+import {
+  lostTests,
+  parseClaims,
+  renderDocument,
+  shownBy,
+  statusOf,
+  unknownIds,
+} from "./claims-table.mjs";
 import { readResults, testedFolders } from "./results.mjs";
 
 const documentPath = "reports/claims.md";
 const introductionPath = "scripts/cases/claims-introduction.md";
-const claims = parseClaims(readText(root, "scripts/cases/seed-claims.md"));
+const tablePath = "scripts/cases/claims.md";
+const claims = parseClaims(readText(root, tablePath));
 
 function passedTests() {
   return testedFolders(root).flatMap((folder) =>
@@ -20,12 +28,20 @@ function passedTests() {
 }
 
 function check() {
-  const problems = [];
-  for (const path of listFiles(root).filter((path) => isCode(path) && isTest(path))) {
-    if (path.startsWith("scripts/")) continue;
-    for (const id of unknownIds(claims, readText(root, path))) problems.push(`${path}  ${id}`);
-  }
-  for (const problem of problems) console.log(`${problem} is not a known claim`);
+  const read = (path) => readText(root, path);
+  const testFiles = listFiles(root).filter(
+    (path) => isCode(path) && isTest(path) && !path.startsWith("scripts/"),
+  );
+  const problems = [
+    ...[tablePath, ...testFiles].flatMap((path) =>
+      unknownIds(claims, read(path)).map((id) => `${path}  ${id} is not a known claim`),
+    ),
+    ...lostTests(claims, read).map(
+      ({ id, path, title }) =>
+        `${path}  has no test "${title}", which ${tablePath} lists for ${id}`,
+    ),
+  ];
+  for (const problem of problems) console.log(problem);
   return problems.length === 0;
 }
 

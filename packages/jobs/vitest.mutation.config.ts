@@ -12,7 +12,7 @@ export default defineConfig({
       "test/docs.test.ts",
       "test/explorer.test.ts",
       "test/large-input.test.ts",
-      "test/safe-lab.test.ts",
+      "test/purity.test.ts",
     ],
     setupFiles: ["./test/fixed-seed.ts"],
   },

@@ -1,5 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { parseClaims, renderDocument, shownBy, statusOf, unknownIds } from "../claims-table.mjs";
+import {
+  lostTests,
+  parseClaims,
+  renderDocument,
+  shownBy,
+  statusOf,
+  unknownIds,
+} from "../claims-table.mjs";
 import { closingLine, countResults } from "../results.mjs";
 
 const markdown = [
@@ -49,9 +56,32 @@ describe("the table of claims", () => {
     [["jobs", "docs"], [], "untested"],
     [["docs"], ["scripts"], "manual only"],
   ])("a claim about %j with passing tests in %j is %s", (where, folders, status) => {
-    const claim = { id: "A53-01", where };
+    const claim = { id: "A53-01", where, listed: [] };
     const tests = folders.map((folder) => ({ path: `${folder}/a.test.ts`, title: "[A53-01]" }));
     expect(statusOf(claim, shownBy([claim], tests).get(claim.id))).toBe(status);
+  });
+});
+
+describe("a test that the table lists", () => {
+  const path = "packages/declaration/test/a.test.ts";
+  const title = "$kind refuses %j (R1)";
+  const listing = parseClaims(`${markdown}\n| ${path} | ${title} | A53-01, C31-55 |`);
+
+  it.each([
+    [path, 'a manifest Job refuses "x" (R1)', [path]],
+    [path, 'a manifest Job accepts "x" (R1)', []],
+    ["packages/declaration/test/b.test.ts", 'a manifest Job refuses "x" (R1)', []],
+  ])("counts only by its file and title: %s, %s", (path, title, expected) => {
+    const shown = shownBy(listing, [{ path, title }]);
+    expect([...shown.values()].map(({ tests }) => tests)).toEqual([expected, expected]);
+  });
+
+  it("is reported as lost when its title leaves the file", () => {
+    expect(lostTests(listing, () => `it.each(rows)("${title}", check);`)).toEqual([]);
+    expect(lostTests(listing, () => 'it("parses", check);')).toEqual([
+      { id: "A53-01", path, title },
+      { id: "C31-55", path, title },
+    ]);
   });
 });
 

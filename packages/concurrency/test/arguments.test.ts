@@ -9,7 +9,7 @@ import {
   suspendSchedule,
   updateSchedule,
 } from "../src/index.ts";
-import { schedule } from "./seed-schedule.ts";
+import { schedule } from "./example-schedule.ts";
 
 describe("arguments that are no instant are named", () => {
   const state = schedule();

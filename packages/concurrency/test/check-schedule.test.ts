@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { checkSchedule, createSchedule, type ScheduleSpec } from "../src/index.ts";
-import { at } from "./seed-schedule.ts";
+import { at } from "./example-schedule.ts";
 
 const now = at("12:00", "2026-09-13");
 const check = (spec: Partial<ScheduleSpec>) =>

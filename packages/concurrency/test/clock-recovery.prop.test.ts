@@ -13,7 +13,7 @@ import {
   type ScheduleSpec,
   type ScheduleState,
 } from "../src/index.ts";
-import { at, created, schedule } from "./seed-schedule.ts";
+import { at, created, schedule } from "./example-schedule.ts";
 
 const MINUTE = 60_000;
 

@@ -2,8 +2,8 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decideSchedule, type Interval, type ScheduleState } from "../src/index.ts";
 import { scheduleStates } from "../src/testing.ts";
+import { at, created, schedule } from "./example-schedule.ts";
 import { allOccurrences, baseOf } from "./ledger.ts";
-import { at, created, schedule } from "./seed-schedule.ts";
 
 const day = 86_400_000;
 

@@ -8,7 +8,7 @@ import {
   suspendSchedule,
   updateSchedule,
 } from "../src/index.ts";
-import { at, created, others, running, schedule } from "./seed-schedule.ts";
+import { at, created, others, running, schedule } from "./example-schedule.ts";
 
 describe("edits are not retroactive (D2a)", () => {
   const state = schedule();

@@ -10,7 +10,7 @@ import {
   type ScheduleSpec,
   updateSchedule,
 } from "../src/index.ts";
-import { at, running, schedule } from "./seed-schedule.ts";
+import { at, running, schedule } from "./example-schedule.ts";
 
 const path = new URL("../../../docs/reference/errors/concurrency.md", import.meta.url);
 

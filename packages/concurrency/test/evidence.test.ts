@@ -11,7 +11,7 @@ import {
   type ScheduleSpec,
   type ScheduleState,
 } from "../src/index.ts";
-import { at, running, schedule } from "./seed-schedule.ts";
+import { at, running, schedule } from "./example-schedule.ts";
 
 /**
  * Decisions as they were once committed. A file is written once, with `RECORD_EVIDENCE=1`, when its

@@ -9,7 +9,7 @@ import {
   resumeSchedule,
   suspendSchedule,
 } from "../src/index.ts";
-import { at, running, schedule } from "./seed-schedule.ts";
+import { at, running, schedule } from "./example-schedule.ts";
 
 describe("one occurrence in a sentence", () => {
   const hourly = { schedule: "0 * * * *", timezone: "Europe/Belgrade" } as const;

@@ -9,7 +9,7 @@ import {
   parseScheduleState,
   replayDecision,
 } from "../src/index.ts";
-import { at, schedule } from "./seed-schedule.ts";
+import { at, schedule } from "./example-schedule.ts";
 
 const LAST = 253_402_300_799_999;
 const state = schedule({ schedule: "*/5 * * * *" });

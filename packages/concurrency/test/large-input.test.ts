@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { decideSchedule, simulate } from "../src/index.ts";
-import { at, schedule } from "./seed-schedule.ts";
+import { at, schedule } from "./example-schedule.ts";
 
 const MINUTE = 60_000;
 const LAST = 253_402_300_799_999;

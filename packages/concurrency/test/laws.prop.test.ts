@@ -135,7 +135,7 @@ describe("the laws of D11", () => {
   });
 
   it.each(["Skip", "Queue", "Supersede"] as const)(
-    "[A53-40] a %s decision creates at most one run, and only while none is active or stopping",
+    "a %s decision creates at most one run, and only while none is active or stopping",
     (policy) => {
       fc.assert(
         fc.property(scheduleStates({ policy }), activeRuns(), laterBy, (state, active, later) => {

@@ -6,7 +6,7 @@ import {
   parseScheduleState,
   updateSchedule,
 } from "../src/index.ts";
-import { at, created, others, running, schedule } from "./seed-schedule.ts";
+import { at, created, others, running, schedule } from "./example-schedule.ts";
 
 describe("missed runs (D8)", () => {
   const seen = (

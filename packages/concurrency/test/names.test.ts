@@ -7,7 +7,7 @@ import {
   scheduleOfRun,
   triggerName,
 } from "../src/index.ts";
-import { at } from "./seed-schedule.ts";
+import { at } from "./example-schedule.ts";
 
 const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 

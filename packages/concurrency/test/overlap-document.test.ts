@@ -7,7 +7,7 @@ import {
   explainReason,
   type OutcomeReason,
 } from "../src/index.ts";
-import { at, clock, schedule } from "./seed-schedule.ts";
+import { at, clock, schedule } from "./example-schedule.ts";
 
 const path = new URL("../../../docs/concepts/concurrency.md", import.meta.url);
 const policies = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;

@@ -6,7 +6,7 @@ import {
   decideSchedule,
   type ScheduleState,
 } from "../src/index.ts";
-import { at, clock, created, others, running, schedule } from "./seed-schedule.ts";
+import { at, clock, created, others, running, schedule } from "./example-schedule.ts";
 
 interface Pass {
   readonly deleted: readonly string[];
@@ -14,8 +14,8 @@ interface Pass {
   readonly lastScheduleAt: number | undefined;
 }
 
-/** Chapter 31's pass, transcribed sentence by sentence from its text: the oracle for D4 to D6. */
-function chapter31(state: ScheduleState, activeIds: readonly string[], now: number): Pass {
+/** A direct implementation of the three policies, with each step's requirement quoted. */
+function referencePass(state: ScheduleState, activeIds: readonly string[], now: number): Pass {
   const { spec, createdAt } = state;
   let { lastScheduleAt } = state;
   // "chooses its base from LastScheduleAt, or CreatedAt if none exists"
@@ -40,7 +40,7 @@ function chapter31(state: ScheduleState, activeIds: readonly string[], now: numb
   return { deleted, created: due.map(clock), lastScheduleAt };
 }
 
-describe("[C31-116] the three policies of the seed keep their meaning (D4, D5, D6)", () => {
+describe("Allow, Forbid and Replace (D4, D5, D6)", () => {
   const table = (["Allow", "Forbid", "Replace"] as const).flatMap((policy) =>
     ([[], ["running"], ["pending", "running"]] as const).flatMap((active) =>
       [0, 1, 3].flatMap((due) =>
@@ -50,7 +50,7 @@ describe("[C31-116] the three policies of the seed keep their meaning (D4, D5, D
   );
 
   it.each(table)(
-    "[C31-116] $policy, active $active, $due due, limit $limit: as chapter 31 has it",
+    "$policy, active $active, $due due, limit $limit: equals the reference",
     ({ policy, active, due, limit }) => {
       const state = schedule({ concurrencyPolicy: policy, missedScheduleLimit: limit });
       const now = at("12:00:30") + due * 60_000;
@@ -61,11 +61,11 @@ describe("[C31-116] the three policies of the seed keep their meaning (D4, D5, D
         deleted: decision.stopRunIds,
         created: created(decision),
         lastScheduleAt: decision.schedule.lastScheduleAt,
-      }).toEqual(chapter31(state, ids, now));
+      }).toEqual(referencePass(state, ids, now));
     },
   );
 
-  it("[C31-116] a run that is stopping does not count for them (D3)", () => {
+  it("a run that is stopping does not count for them (D3)", () => {
     const stopping: readonly ActiveRun[] = [{ id: "r1", status: "stopping" }];
     for (const concurrencyPolicy of ["Allow", "Forbid", "Replace"] as const) {
       const decision = decideSchedule(schedule({ concurrencyPolicy }), stopping, {

@@ -60,7 +60,7 @@ export const otherScenarios: readonly Scenario[] = [
   {
     id: "T48 Forbid",
     source: temporal,
-    what: "three due, nothing running, Forbid: all three, as chapter 31 has it",
+    what: "three due, nothing running, Forbid: all three",
     created: "09:59",
     now: "12:01",
     spec: { schedule: hourly, concurrencyPolicy: "Forbid" },
@@ -92,12 +92,12 @@ export const otherScenarios: readonly Scenario[] = [
   {
     id: "T50 Replace",
     source: temporal,
-    what: "three due, nothing running, Replace: all three, as chapter 31 has it",
+    what: "three due, nothing running, Replace: all three",
     created: "09:59",
     now: "12:01",
     spec: { schedule: hourly, concurrencyPolicy: "Replace" },
     ours: { created: ["10:00", "11:00", "12:00"], wake: "13:00" },
-    agrees: "theirs keeps the last only; ours is the seed's (D6). `Supersede` is theirs",
+    agrees: "theirs keeps the last only; ours creates all (D6). `Supersede` is theirs",
   },
   {
     id: "T51",
@@ -124,7 +124,7 @@ export const otherScenarios: readonly Scenario[] = [
     spec: { schedule: hourly, concurrencyPolicy: "Replace" },
     active: ["running"],
     ours: { created: ["10:00", "11:00", "12:00"], stops: 1, wake: "13:00" },
-    agrees: "theirs waits for the end; ours is the seed's (D6) and does not. `Supersede` waits",
+    agrees: "theirs waits for the end; ours does not (D6). `Supersede` waits",
   },
   {
     id: "T53",

@@ -41,11 +41,11 @@ function under(
   }));
 }
 
-const seedPolicies = ["Allow", "Forbid", "Replace"] as const;
+const basicPolicies = ["Allow", "Forbid", "Replace"] as const;
 
 /** T03 to T24, of the CronJob controller of Kubernetes. */
 export const cronJobScenarios: readonly Scenario[] = [
-  ...under(seedPolicies, {
+  ...under(basicPolicies, {
     id: "T03",
     source: k8s,
     what: "created 09:59, now 09:59: nothing; the wake is the hour",
@@ -54,7 +54,7 @@ export const cronJobScenarios: readonly Scenario[] = [
     ours: { created: [], wake: "10:00" },
     agrees: true,
   }),
-  ...under(seedPolicies, {
+  ...under(basicPolicies, {
     id: "T04",
     source: k8s,
     what: "created 09:59, now 10:01: exactly one run; the next wake-up in 59 minutes",
@@ -84,7 +84,7 @@ export const cronJobScenarios: readonly Scenario[] = [
     agrees:
       "no run in both; theirs keeps its place and notices it again in each pass, ours expires it once, with a record",
   },
-  ...under(seedPolicies, {
+  ...under(basicPolicies, {
     id: "T07",
     source: k8s,
     what: "the previous run has finished, the next is due: one run",
@@ -130,7 +130,7 @@ export const cronJobScenarios: readonly Scenario[] = [
     ours: { created: ["11:00"], stops: 1, wake: "12:00" },
     agrees: true,
   },
-  ...under(seedPolicies, {
+  ...under(basicPolicies, {
     id: "T11",
     source: k8s,
     what: "a week behind, no deadline: 100 runs first, then the rest",

@@ -8,9 +8,9 @@ import {
   type ScheduleState,
   updateSchedule,
 } from "../src/index.ts";
+import { at, clock, created, others, running, schedule } from "./example-schedule.ts";
 import { cronJobScenarios } from "./scenario-rows.ts";
 import { otherScenarios } from "./scenario-rows-others.ts";
-import { at, clock, created, others, running, schedule } from "./seed-schedule.ts";
 
 /** `hh:mm`, `hh:mm:ss`, or either after a date. */
 function instant(text: string): number {

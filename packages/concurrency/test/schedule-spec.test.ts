@@ -154,7 +154,7 @@ describe("specs (D1)", () => {
     ]);
   });
 
-  it("[C31-63] unknown policies are refused with the allowed ones", () => {
+  it("unknown policies are refused with the allowed ones", () => {
     for (const concurrencyPolicy of ["allow", "Never"]) {
       expect(refusal({ ...good, concurrencyPolicy }).diagnostics).toMatchObject([
         {

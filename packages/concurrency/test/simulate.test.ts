@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type ConcurrencyPolicy, type SimulatedStep, simulate } from "../src/index.ts";
 import { scheduleStates } from "../src/testing.ts";
-import { at, clock, schedule } from "./seed-schedule.ts";
+import { at, clock, schedule } from "./example-schedule.ts";
 
 const short = (step: SimulatedStep): string => {
   const time = clock(step.at);

@@ -10,7 +10,7 @@ import {
   type ScheduleState,
   type ScheduleStateError,
 } from "../src/index.ts";
-import { at, running, schedule } from "./seed-schedule.ts";
+import { at, running, schedule } from "./example-schedule.ts";
 
 function refused(read: () => unknown): ScheduleStateError {
   try {

@@ -61,7 +61,7 @@ function errorOf(text: string) {
   throw new Error(`accepted: ${text}`);
 }
 
-describe.each(FIELDS)("[C31-72][C31-76] $key from $min to $max (C1, C2)", (bounds) => {
+describe.each(FIELDS)("$key from $min to $max (C1, C2)", (bounds) => {
   const { key, min, max } = bounds;
   const all = Array.from({ length: max - min + 1 }, (_, index) => min + index);
   const steps = [...Array.from({ length: max }, (_, index) => index + 1), 9999];

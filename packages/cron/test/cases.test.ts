@@ -27,7 +27,7 @@ describe.each(PROCESS_ZONES)("published cases with the process in %s", (zone, mi
     expect(resultOf(row)).toEqual(row.expect);
   });
 
-  it("[C31-90] the process's own zone plays no part (C7)", () => {
+  it("the process's own zone plays no part (C7)", () => {
     const timeZone = "Europe/Belgrade";
     const weekdays = parseCron("0 9 * * 1-5");
     const after = Date.UTC(2026, 9, 13);

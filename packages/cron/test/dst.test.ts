@@ -29,7 +29,7 @@ function first(count: number, text: string, after: string, options: Zoned = {}):
 }
 
 describe("C8 daylight saving, Literal", () => {
-  it("[C31-92] over the change of offset 09:00 keeps its wall time", () => {
+  it("over the change of offset 09:00 keeps its wall time", () => {
     expect(first(2, "0 9 * * *", "2026-03-28T00:00", BELGRADE)).toEqual([
       "2026-03-28T08:00",
       "2026-03-29T07:00",
@@ -40,14 +40,14 @@ describe("C8 daylight saving, Literal", () => {
     ]);
   });
 
-  it("[C31-93] a wall time that is absent does not occur", () => {
+  it("a wall time that is absent does not occur", () => {
     expect(first(2, "30 2 * * *", "2026-03-28T12:00", BELGRADE)).toEqual([
       "2026-03-30T00:30",
       "2026-03-31T00:30",
     ]);
   });
 
-  it("[C31-94] a wall time that repeats occurs twice", () => {
+  it("a wall time that repeats occurs twice", () => {
     expect(first(3, "30 2 * * *", "2026-10-24T12:00", BELGRADE)).toEqual([
       "2026-10-25T00:30",
       "2026-10-25T01:30",
@@ -67,7 +67,7 @@ describe("C8 daylight saving, Literal", () => {
     );
   });
 
-  it("[C31-95] hour by hour it goes straight through", () => {
+  it("hour by hour it goes straight through", () => {
     const hours = (day: string) => [0, 1, 2, 3].map((hour) => `${day}T0${hour}:00`);
     expect(first(4, "0 * * * *", "2026-03-28T23:30", BELGRADE)).toEqual(hours("2026-03-29"));
     expect(first(4, "0 * * * *", "2026-10-24T23:30", BELGRADE)).toEqual(hours("2026-10-25"));
@@ -75,7 +75,7 @@ describe("C8 daylight saving, Literal", () => {
 });
 
 describe("C9 daylight saving, Once", () => {
-  it("[C31-96] a fixed time in a gap comes at its end, a repeated one comes once", () => {
+  it("a fixed time in a gap comes at its end, a repeated one comes once", () => {
     const once = { ...BELGRADE, dst: "Once" } as const;
     expect(first(2, "30 2 * * *", "2026-03-28T12:00", once)).toEqual([
       "2026-03-29T01:00",

@@ -35,7 +35,7 @@ const anyCron = fc.oneof(frequent, cronExpression());
 const dst = fc.constantFrom("Literal" as const, "Once" as const);
 
 describe("C11 laws", () => {
-  it("[C31-86] (a) next equals the minute-stepping reference, for any horizon (C5)", () => {
+  it("(a) next equals the minute-stepping reference, for any horizon (C5)", () => {
     fc.assert(
       fc.property(
         anyCron,

@@ -28,7 +28,7 @@ function first(count: number, text: string, after: string, options: Zoned = {}):
 }
 
 describe("C3 and C4: all five fields match", () => {
-  it("[C31-81] changing any one field stops the match", () => {
+  it("changing any one field stops the match", () => {
     const at = utc("2026-10-13T09:00");
     expect(matchesCron(parseCron("0 9 13 10 2"), at)).toBe(true);
     for (const text of ["1 9 13 10 2", "0 8 13 10 2", "0 9 14 10 2", "0 9 13 9 2", "0 9 13 10 3"]) {
@@ -36,7 +36,7 @@ describe("C3 and C4: all five fields match", () => {
     }
   });
 
-  it("[C31-82] both day fields must match", () => {
+  it("both day fields must match", () => {
     const at = utc("2026-10-13T09:00");
     expect(matchesCron(parseCron("0 9 13 * 1"), at)).toBe(false);
     expect(matchesCron(parseCron("0 9 14 * 2"), at)).toBe(false);
@@ -48,7 +48,7 @@ describe("C3 and C4: all five fields match", () => {
     ]);
   });
 
-  it("[A53-59] Friday the 13th after 1 October 2026 is in November, and parsing warns", () => {
+  it("Friday the 13th after 1 October 2026 is in November, and parsing warns", () => {
     expect(first(1, "0 0 13 * 5", "2026-10-01T00:00")).toEqual(["2026-11-13T00:00"]);
     expect(admitCron("0 0 13 * 5")).toMatchObject({
       ok: true,
@@ -65,18 +65,18 @@ describe("C3 and C4: all five fields match", () => {
 });
 
 describe("C5 nextOccurrence", () => {
-  it("[C31-83] truncates to the minute, then starts at the following one", () => {
+  it("truncates to the minute, then starts at the following one", () => {
     expect(first(1, "*/5 * * * *", "2026-10-13T09:00:59.999")).toEqual(["2026-10-13T09:05"]);
     expect(first(1, "*/5 * * * *", "2026-10-13T09:05:00")).toEqual(["2026-10-13T09:10"]);
     expect(first(1, "* * * * *", "2026-10-13T09:00:30")).toEqual(["2026-10-13T09:01"]);
   });
 
-  it("[C31-84] searches 527 040 minutes, the last one included", () => {
+  it("searches 527 040 minutes, the last one included", () => {
     expect(first(1, "0 0 29 2 *", "2027-02-27T23:59")).toEqual([]);
     expect(first(1, "0 0 29 2 *", "2027-02-28T00:00")).toEqual(["2028-02-29T00:00"]);
   });
 
-  it("[C31-85] nothing within the horizon is undefined, not an error", () => {
+  it("nothing within the horizon is undefined, not an error", () => {
     const at = utc("2026-10-13T00:00");
     expect(nextOccurrence(parseCron("0 0 29 2 *"), at)).toBeUndefined();
     for (const year of [1, 1970, 2026, 2400, 200_000]) {
@@ -88,7 +88,7 @@ describe("C5 nextOccurrence", () => {
     }
   });
 
-  it("[C31-73] Sunday is 0", () => {
+  it("Sunday is 0", () => {
     expect(first(1, "0 0 * * 0", "2026-10-13T00:00")).toEqual(["2026-10-18T00:00"]);
     expect(() => parseCron("0 0 * * 7")).toThrow("weekday value 7 is out of range");
   });
@@ -148,7 +148,7 @@ describe("C5 nextOccurrence", () => {
 describe("C6 occurrencesBetween", () => {
   const minutely = parseCron("* * * * *");
 
-  it("[C31-99] after the base, through now", () => {
+  it("after the base, through now", () => {
     const after = utc("2026-10-13T12:01");
     expect(occurrencesBetween(minutely, { after, through: utc("2026-10-13T12:02") })).toEqual([
       utc("2026-10-13T12:02"),
@@ -157,7 +157,7 @@ describe("C6 occurrencesBetween", () => {
     expect(occurrencesBetween(minutely, { after, through })).toEqual([]);
   });
 
-  it("[C31-100] a limit that is absent, 0 or negative is 100", () => {
+  it("a limit that is absent, 0 or negative is 100", () => {
     const window = { after: utc("2026-10-13T12:00"), through: utc("2026-10-13T14:00") };
     for (const options of [undefined, {}, { limit: undefined }, { limit: 0 }, { limit: -5 }]) {
       const found = occurrencesBetween(minutely, window, options);

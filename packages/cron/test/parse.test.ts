@@ -7,7 +7,7 @@ function codeOf(text: string): string | undefined {
 }
 
 describe("C1 five fields", () => {
-  it("[C31-70] four, six and seven fields are refused and counted; blanks are free", () => {
+  it("four, six and seven fields are refused and counted; blanks are free", () => {
     for (const [text, count] of [
       ["* * * *", "4"],
       ["* * * * * *", "6"],
@@ -24,7 +24,7 @@ describe("C1 five fields", () => {
     expect(parseCron("\r\n 0 \t 9   *\t*  1-5 \n").hour).toEqual([9]);
   });
 
-  it("[C31-71] the order is minute, hour, day of month, month, weekday", () => {
+  it("the order is minute, hour, day of month, month, weekday", () => {
     expect(parseCron("1 2 3 4 5")).toEqual({
       source: "1 2 3 4 5",
       minute: [1],
@@ -35,7 +35,7 @@ describe("C1 five fields", () => {
     });
   });
 
-  it("[C31-72] bounds are 0-59, 0-23, 1-31, 1-12 and 0-6, each field by itself", () => {
+  it("bounds are 0-59, 0-23, 1-31, 1-12 and 0-6, each field by itself", () => {
     const bounds = [
       [0, 59],
       [0, 23],
@@ -56,20 +56,20 @@ describe("C1 five fields", () => {
     }
   });
 
-  it("[C31-78] there are no seconds and no year", () => {
+  it("there are no seconds and no year", () => {
     expect(codeOf("0 0 9 * * *")).toBe("cron.fields");
     expect(codeOf("0 0 9 * * * 2026")).toBe("cron.fields");
   });
 });
 
 describe("C2 grammar", () => {
-  it("[C31-74] lists, ranges and steps on ranges are sets", () => {
+  it("lists, ranges and steps on ranges are sets", () => {
     expect(parseCron("0,15-16,30-50/10 8 * * *").minute).toEqual([0, 15, 16, 30, 40, 50]);
     expect(parseCron("5-5,5,1 8 * * *").minute).toEqual([1, 5]);
     expect(parseCron("*,5 8 * * *").minute).toHaveLength(60);
   });
 
-  it("[C31-75] a star is every value of its field", () => {
+  it("a star is every value of its field", () => {
     const all = (min: number, max: number) =>
       Array.from({ length: max - min + 1 }, (_, index) => min + index);
     expect(parseCron("* * * * *")).toMatchObject({
@@ -81,21 +81,21 @@ describe("C2 grammar", () => {
     });
   });
 
-  it("[C31-75] steps count from the first value; one larger than the field leaves that value", () => {
+  it("steps count from the first value; one larger than the field leaves that value", () => {
     expect(parseCron("*/15 * * * *").minute).toEqual([0, 15, 30, 45]);
     expect(parseCron("5-59/20 * * * *").minute).toEqual([5, 25, 45]);
     expect(parseCron("*/90 * * * *").minute).toEqual([0]);
     expect(parseCron("* * */9999 * *").dayOfMonth).toEqual([1]);
   });
 
-  it("[C31-76] a step is positive", () => {
+  it("a step is positive", () => {
     expect(codeOf("*/0 * * * *")).toBe("cron.step");
     expect(codeOf("1-5/0 * * * *")).toBe("cron.step");
     expect(codeOf("1-5/00 * * * *")).toBe("cron.step");
     expect(codeOf("*/-1 * * * *")).toBe("cron.syntax");
   });
 
-  it("[C31-77] a step on a single value is refused, with both readings offered", () => {
+  it("a step on a single value is refused, with both readings offered", () => {
     for (const [text, range] of [
       ["5/15 * * * *", "5-59/15"],
       ["0 5/15 * * *", "5-23/15"],
@@ -107,14 +107,14 @@ describe("C2 grammar", () => {
     }
   });
 
-  it("[C31-79] there are no names", () => {
+  it("there are no names", () => {
     expect(codeOf("0 9 * * MON")).toBe("cron.name");
     expect(codeOf("0 9 * JAN *")).toBe("cron.name");
     expect(codeOf("0 9 * * mon-fri")).toBe("cron.name");
     expect(codeOf("0 9 * * Monday")).toBe("cron.name");
   });
 
-  it("[C31-80] what other dialects have is refused with its own code", () => {
+  it("what other dialects have is refused with its own code", () => {
     expect(codeOf("0 0 ? * 1")).toBe("cron.extension");
     expect(codeOf("0 0 1 * ?")).toBe("cron.extension");
     expect(codeOf("0 0 L * *")).toBe("cron.extension");

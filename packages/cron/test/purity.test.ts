@@ -13,7 +13,7 @@ const sources = folders.flatMap((folder) =>
 );
 
 describe("the sources", () => {
-  it("[C31-87] read no clock, no random source and no timer", () => {
+  it("read no clock, no random source and no timer", () => {
     for (const { name, text } of sources) {
       expect([
         name,
@@ -22,7 +22,7 @@ describe("the sources", () => {
     }
   });
 
-  it("[C31-139] import nothing but one another, so nothing outside can be needed", () => {
+  it("import nothing but one another, so nothing outside can be needed", () => {
     for (const { name, text } of sources) {
       const imported = [...text.matchAll(/(?:from|import) "([^"]+)"/g)].map(
         (match) => match[1] as string,

@@ -22,7 +22,7 @@ function refusalOf(timeZone: string) {
 }
 
 describe("C7 time zones", () => {
-  it("[C31-88] one wall time in two zones is two instants", () => {
+  it("one wall time in two zones is two instants", () => {
     expect(nextOccurrence(AT_NINE, AFTER)).toBe(Date.UTC(2026, 9, 13, 9));
     expect(nextOccurrence(AT_NINE, AFTER, { timeZone: "UTC" })).toBe(Date.UTC(2026, 9, 13, 9));
     expect(nextOccurrence(AT_NINE, AFTER, { timeZone: "Europe/Belgrade" })).toBe(
@@ -30,7 +30,7 @@ describe("C7 time zones", () => {
     );
   });
 
-  it("[C31-66] an unknown zone is refused at the call, with the nearest names", () => {
+  it("an unknown zone is refused at the call, with the nearest names", () => {
     expect(refusalOf("Europe/Belgrad")?.suggestions).toContain("Europe/Belgrade");
     expect(refusalOf("Europe/Belgrad")?.timeZone).toBe("Europe/Belgrad");
     expect(refusalOf("Europe/Belgrad")?.diagnostics[0]).toMatchObject({
@@ -44,7 +44,7 @@ describe("C7 time zones", () => {
     }
   });
 
-  it("[C31-91] admission wants an IANA name as the database spells it", () => {
+  it("admission wants an IANA name as the database spells it", () => {
     expect(isTimeZone("Europe/Belgrade")).toBe(true);
     for (const name of ["Local", "", "EST5", "utc+1", "europe/belgrade"]) {
       expect(isTimeZone(name)).toBe(false);
@@ -164,7 +164,7 @@ describe("C7 time zones", () => {
 });
 
 describe("localTime", () => {
-  it("[C31-136] tells the two instants of a repeated hour apart", () => {
+  it("tells the two instants of a repeated hour apart", () => {
     const timeZone = "Europe/Belgrade";
     expect(localTime(new Date("2026-10-25T00:30Z"), { timeZone })).toEqual({
       local: "2026-10-25T02:30",

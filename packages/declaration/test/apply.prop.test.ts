@@ -124,7 +124,7 @@ describe("laws of checkBound", () => {
     );
   });
 
-  it("[A53-49] a schedule neither gains nor loses a container anything (R2, R7)", () => {
+  it("a schedule neither gains nor loses a container anything (R2, R7)", () => {
     const powers = fc.constantFrom<object>(
       {},
       { privileged: true },

@@ -135,7 +135,7 @@ describe("checkBound", () => {
     expect(codes(send({ ...sent, schedule: "0 4 * * *" }))).toEqual(["declaration.hash"]);
   });
 
-  it("[A53-52] the host checks the schedule itself and refuses the whole (R7)", () => {
+  it("the host checks the schedule itself and refuses the whole (R7)", () => {
     const sent = (fields: Json) => {
       const declaration = send(completed({ ...SCHEDULED, ...fields }));
       expect(safeParseDeclaration(declaration, BOUND)).not.toHaveProperty("value");
@@ -148,27 +148,24 @@ describe("checkBound", () => {
     expect(sent({ "run-once": true, schedule: "0 3 * * *" })).toEqual(["run.exclusive"]);
   });
 
-  it.each([false, true])(
-    "[A53-53] raw-exec is refused where the host has it %s (R7)",
-    (rawExec) => {
-      const sent = (declaration: Json) => codes(declaration, { ...BOUND, rawExec });
-      expect(sent({ ...send(), rawExec: true })).toEqual(["bound.change"]);
-      expect(sent({ ...send(), "raw-exec": true })).toEqual(["bound.change"]);
-      const [module] = send().modules as Json[];
-      expect(sent({ ...send(), modules: [{ ...module, rawExec: true }] })).toHaveLength(1);
-      expect(sent(send(completed({ ...SCHEDULED, "raw-exec": true })))).toHaveLength(1);
-      expect(sent(send(completed({ ...SCHEDULED, driver: "raw-exec" })))).toHaveLength(1);
-      expect(sent(send(completed({ ...SCHEDULED, image: "" })))).toEqual(["shape.empty"]);
-    },
-  );
+  it.each([false, true])("raw-exec is refused where the host has it %s (R7)", (rawExec) => {
+    const sent = (declaration: Json) => codes(declaration, { ...BOUND, rawExec });
+    expect(sent({ ...send(), rawExec: true })).toEqual(["bound.change"]);
+    expect(sent({ ...send(), "raw-exec": true })).toEqual(["bound.change"]);
+    const [module] = send().modules as Json[];
+    expect(sent({ ...send(), modules: [{ ...module, rawExec: true }] })).toHaveLength(1);
+    expect(sent(send(completed({ ...SCHEDULED, "raw-exec": true })))).toHaveLength(1);
+    expect(sent(send(completed({ ...SCHEDULED, driver: "raw-exec" })))).toHaveLength(1);
+    expect(sent(send(completed({ ...SCHEDULED, image: "" })))).toEqual(["shape.empty"]);
+  });
 
-  it("[A53-07] command, exec and run are no resource types for a host either (R2, R7)", () => {
+  it("command, exec and run are no resource types for a host either (R2, R7)", () => {
     for (const type of ["command", "exec", "run", "timer"]) {
       expect(codes(send({ type, name: "x", exec: ["sh"] }))).toEqual(["bound.shape"]);
     }
   });
 
-  it.each(["", ":latest", ":1.2.3"])("[A53-04] %j is no digest for a host either (R7)", (tag) => {
+  it.each(["", ":latest", ":1.2.3"])("%j is no digest for a host either (R7)", (tag) => {
     const image = IMAGE.replace(/@.*/, tag);
     for (const fields of [{ image }, { image, schedule: "0 3 * * *" }]) {
       expect(codes(send(completed({ ...SCHEDULED, ...fields })))).toEqual(["image.not-pinned"]);

@@ -13,7 +13,7 @@ interface BadRow {
 }
 
 const WARNINGS: Readonly<Record<string, readonly string[]>> = {
-  "seed-cronjob.yaml": ["image.not-pinned", "quantity.memory-below-6Mi"],
+  "cronjob-with-warnings.yaml": ["image.not-pinned", "quantity.memory-below-6Mi"],
   "and-dom-dow.yaml": ["cron.both-day-fields"],
   "schedule-star-step.yaml": ["cron.both-day-fields"],
   "semantic-cron-stepbig.yaml": ["cron.step-unreached"],

@@ -105,7 +105,7 @@ const SCHEDULE: Required<Omit<ScheduleSpec, "everySeconds">> = {
 };
 
 describe("every field of the domain types", () => {
-  it("[C31-132] of a JobSpec can be set from a manifest (J1, R5)", () => {
+  it("of a JobSpec can be set from a manifest (J1, R5)", () => {
     expect(parseManifest({ name: "report", ...TEMPLATE })).toEqual({
       kind: "Job",
       name: "report",
@@ -117,7 +117,7 @@ describe("every field of the domain types", () => {
     }
   });
 
-  it("[C31-132] of a ScheduleSpec can be set from a manifest (D1, R5)", () => {
+  it("of a ScheduleSpec can be set from a manifest (D1, R5)", () => {
     const manifest = parseManifest({ ...SCHEDULE, jobTemplate: TEMPLATE }) as CronJobManifest;
     expect(scheduleFromManifest(manifest)).toEqual({ schedule: SCHEDULE, jobTemplate: TEMPLATE });
     for (const [field, value] of Object.entries(SCHEDULE)) {

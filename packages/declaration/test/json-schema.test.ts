@@ -56,7 +56,7 @@ describe("JSON Schema", () => {
     }
   });
 
-  it("[A53-11] a resource has one of three types; only schedule marks scheduled work (R1, R6)", () => {
+  it("a resource has one of three types; only schedule marks scheduled work (R1, R6)", () => {
     const items = schemas["module.json"]?.properties?.resources?.items as Schema;
     expect(items.properties?.type?.enum).toEqual(["directory", "file", "container"]);
     const branches = items.allOf as { then: Schema }[];

@@ -59,7 +59,7 @@ describe("renderDeclaration", () => {
     ]);
   });
 
-  it("[A53-03] with and without schedule differs in that field and its hash alone (R1, R3)", () => {
+  it("with and without schedule differs in that field and its hash alone (R1, R3)", () => {
     const volumes = [
       { source: "/var/lib/mesh/kometa/a", target: "/a" },
       { source: "/var/lib/mesh/kometa/b", target: "/b", readOnly: true },
@@ -80,7 +80,7 @@ describe("renderDeclaration", () => {
     expect(scheduled.modules[0]?.resources[1]?.hash).not.toBe(plain.modules[0]?.resources[1]?.hash);
   });
 
-  it("[A53-05] a service and a scheduled container have the module's one account (R3)", () => {
+  it("a service and a scheduled container have the module's one account (R3)", () => {
     const manifest = parsedModule(
       container({ name: "kometa-web" }),
       container({ schedule: "0 3 * * *" }),
@@ -91,7 +91,7 @@ describe("renderDeclaration", () => {
     expect(accounts).toEqual(["mesh-kometa", "mesh-kometa"]);
   });
 
-  it("[A53-55] schedule reaches the host unchanged, also after JSON there and back (R3)", () => {
+  it("schedule reaches the host unchanged, also after JSON there and back (R3)", () => {
     const schedule = " */05   3-4 * * 1-5 ";
     const parsed = safeParseManifest({
       module: "kometa",

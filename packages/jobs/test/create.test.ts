@@ -24,7 +24,7 @@ function problemsOf(spec: unknown, more: { nameInUse?: boolean } = {}): unknown 
 }
 
 describe("a new Job", () => {
-  it("[C31-09] is pending, in its first attempt, with one pending task of its own (J2)", () => {
+  it("is pending, in its first attempt, with one pending task of its own (J2)", () => {
     const { state, effects, outcome } = createJob(
       { name: "atlas-report", image: "busybox:1.36" },
       { ...context, taskId: "t1" },
@@ -63,7 +63,7 @@ describe("a new Job", () => {
     expect(createJob({ name: "a" }, context).state.job.taskIds).toEqual(["j1-1"]);
   });
 
-  it("[C31-05] has 100m and 128Mi where its container asks for nothing else (J1)", () => {
+  it("has 100m and 128Mi where its container asks for nothing else (J1)", () => {
     expect(atlas().job.spec.resources).toEqual({ cpu: "100m", memory: "128Mi" });
     expect(atlas({ resources: { cpu: "500m" } }).job.spec.resources).toEqual({
       cpu: "500m",
@@ -84,7 +84,7 @@ describe("a new Job", () => {
     });
   });
 
-  it("[C31-10] carries the work that its tasks do: what is to run and what it needs (J2)", () => {
+  it("carries the work that its tasks do: what is to run and what it needs (J2)", () => {
     const spec: JobSpec = {
       name: "atlas-report",
       image: "busybox:1.36",
@@ -104,7 +104,7 @@ describe("a new Job", () => {
     });
   });
 
-  it("[C31-11] waits: no node has its task, and it stays pending while none takes it (J2)", () => {
+  it("waits: no node has its task, and it stays pending while none takes it (J2)", () => {
     const state = atlas();
     expect(state.tasks[0]).not.toHaveProperty("nodeId");
     expect(pendingEffects(state)).toMatchObject([{ type: "startTask" }]);
@@ -138,7 +138,7 @@ describe("a name", () => {
   const secondJob = ({ job }: JobState) =>
     problemsOf({ name: job.spec.name }, { nameInUse: !isTerminalJob(job.status) });
 
-  it("[C31-07] that an active Job holds is refused, from its creation to its end (J2)", () => {
+  it("that an active Job holds is refused, from its creation to its end (J2)", () => {
     const first = atlas({ backoffLimit: 1 });
     const placed = after(first, assigned("09:01"));
     const begun = after(placed, running("09:02"));
@@ -148,7 +148,7 @@ describe("a name", () => {
     }
   });
 
-  it("[C31-08] is free once its Job has ended, however it ended (J2)", () => {
+  it("is free once its Job has ended, however it ended (J2)", () => {
     const ends = [stopped("09:05", 0), stopped("09:05", 1), ask("cancelRequested", "09:05")];
     for (const end of ends) expect(secondJob(after(atlas(), end))).toEqual([]);
   });

@@ -28,7 +28,7 @@ describe("the README and guide", () => {
     expect(printed).toEqual(expected);
   });
 
-  it("[C31-142] says how many attempts a limit allows, and that it delays nothing (J4, J6)", () => {
+  it("says how many attempts a limit allows, and that it delays nothing (J4, J6)", () => {
     const rows = [...readme.matchAll(/^\| (\d+) \| (\d+) \|$/gm)].map(([, limit, attempts]) => [
       Number(limit),
       Number(attempts),
@@ -47,7 +47,7 @@ describe("the README and guide", () => {
     expect(transitionJob(retried, assigned("09:05", "t2")).outcome).toBe("advanced");
   });
 
-  it("[C31-143] a failed report without an exit code counts as exit code 1 (J3)", () => {
+  it("a failed report without an exit code counts as exit code 1 (J3)", () => {
     expect(after(atlas(), failed("09:05")).job).toMatchObject({
       status: "failed",
       lastExitCode: 1,

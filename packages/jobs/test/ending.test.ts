@@ -225,7 +225,7 @@ describe("suspend", () => {
 });
 
 describe("delete", () => {
-  it("[C31-56] removes the record of a Job with no live task (J9)", () => {
+  it("removes the record of a Job with no live task (J9)", () => {
     for (const state of [atlas(), after(atlas(), stopped("09:05", 0))]) {
       const result = step(state, ask("deleteRequested", "09:06"));
       expect(result).not.toHaveProperty("state");
@@ -239,7 +239,7 @@ describe("delete", () => {
     }
   });
 
-  it("[C31-56] keeps the record, marked, until the last live task has ended (J9)", () => {
+  it("keeps the record, marked, until the last live task has ended (J9)", () => {
     for (const live of [assigned("09:01"), running("09:01")]) {
       const state = after(atlas(), live, ask("deleteRequested", "09:02"));
       expect(state.job).toMatchObject({
@@ -253,7 +253,7 @@ describe("delete", () => {
     }
   });
 
-  it("[C31-57] marks the live task for removal and asks for its stop (J9)", () => {
+  it("marks the live task for removal and asks for its stop (J9)", () => {
     for (const state of [after(atlas(), assigned("09:01")), after(atlas(), running("09:01"))]) {
       const result = step(state, ask("deleteRequested", "09:02"));
       expect(result.effects).toEqual([{ id: "stop/t1", type: "stopTask", taskId: "t1" }]);
@@ -261,7 +261,7 @@ describe("delete", () => {
     }
   });
 
-  it("[C31-58] releases the volumes of all tasks once none is live (J9)", () => {
+  it("releases the volumes of all tasks once none is live (J9)", () => {
     const state = after(
       atlas({ backoffLimit: 1 }),
       stopped("09:05", 1),
@@ -356,7 +356,7 @@ describe("retention", () => {
 });
 
 describe("activeRun", () => {
-  it("[C31-104] only what is pending or running is active, what has ended is not (D3)", () => {
+  it("only what is pending or running is active, what has ended is not (D3)", () => {
     const pending = atlas();
     for (const [state, status] of [
       [pending, "pending"],

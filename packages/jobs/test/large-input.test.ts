@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { after, atlas, failed } from "./atlas.ts";
 
-it("[C31-37] a Job with the greatest limit fails after 10 001 attempts (J4)", () => {
+it("a Job with the greatest limit fails after 10 001 attempts (J4)", () => {
   let state = atlas({ backoffLimit: 10_000 });
   for (let attempt = 1; attempt <= 10_001; attempt++) {
     expect(state.job.status).toBe("pending");

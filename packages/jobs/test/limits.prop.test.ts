@@ -82,7 +82,7 @@ const survived = fc
   });
 
 describe("a Job with a limit (J4, J7)", () => {
-  it("[C31-37] whose every attempt fails has exactly one attempt more than its limit", () => {
+  it("whose every attempt fails has exactly one attempt more than its limit", () => {
     const law = (backoffLimit: number) => {
       const endings = Array.from({ length: backoffLimit + 1 }, (): Ending => "fails");
       const { job, tasks } = afterEndings(endings, { backoffLimit });
@@ -107,7 +107,7 @@ describe("a Job with a limit (J4, J7)", () => {
     );
   });
 
-  it("[C31-38] ends with its first success, at whichever attempt", () => {
+  it("ends with its first success, at whichever attempt", () => {
     fc.assert(
       fc.property(survived, ({ limits, some }) => {
         const { job, tasks } = afterEndings([...some, "succeeds"], limits);

@@ -21,7 +21,7 @@ const notAnEvent = expect.objectContaining({
 });
 
 describe("a report that work has begun", () => {
-  it("[C31-18] running makes the Job running, in the same attempt (J3)", () => {
+  it("running makes the Job running, in the same attempt (J3)", () => {
     const state = after(atlas(), assigned("09:01"), running("09:02", "t1", "c1"));
     expect(state.job).toMatchObject({ status: "running", attempts: 1 });
     expect(state.job).not.toHaveProperty("completedAt");
@@ -34,7 +34,7 @@ describe("a report that work has begun", () => {
     });
   });
 
-  it("[C31-19] healthy makes the Job running, from assigned and from running (J3)", () => {
+  it("healthy makes the Job running, from assigned and from running (J3)", () => {
     const fromAssigned = after(atlas(), assigned("09:01"), healthy("09:02"));
     const fromRunning = after(atlas(), assigned("09:01"), running("09:02"), healthy("09:03"));
     for (const state of [fromAssigned, fromRunning]) {
@@ -46,7 +46,7 @@ describe("a report that work has begun", () => {
     }
   });
 
-  it("[C31-27] every accepted report moves updatedAt, though the status stays (J3)", () => {
+  it("every accepted report moves updatedAt, though the status stays (J3)", () => {
     const life = [
       [running("09:01"), "running"],
       [healthy("09:02"), "running"],
@@ -70,7 +70,7 @@ describe("a report that work has begun", () => {
 });
 
 describe("a report that work has ended", () => {
-  it("[C31-20] stopped with 0 makes the Job succeeded (J3)", () => {
+  it("stopped with 0 makes the Job succeeded (J3)", () => {
     const state = after(atlas(), assigned("09:01"), running("09:02"), stopped("09:05", 0));
     expect(state.job).toMatchObject({
       status: "succeeded",
@@ -85,23 +85,20 @@ describe("a report that work has ended", () => {
     });
   });
 
-  it.each([1, 3, 137, 255, -1])(
-    "[C31-21] stopped with %d fails the Job, or retries (J3)",
-    (code) => {
-      expect(jobAfter(atlas(), running("09:02"), stopped("09:05", code))).toMatchObject({
-        status: "failed",
-        reason: "backoffLimit",
-        lastExitCode: code,
-        completedAt: at("09:05"),
-      });
-      expect(jobAfter(atlas({ backoffLimit: 1 }), stopped("09:05", code))).toMatchObject({
-        status: "pending",
-        attempts: 2,
-      });
-    },
-  );
+  it.each([1, 3, 137, 255, -1])("stopped with %d fails the Job, or retries (J3)", (code) => {
+    expect(jobAfter(atlas(), running("09:02"), stopped("09:05", code))).toMatchObject({
+      status: "failed",
+      reason: "backoffLimit",
+      lastExitCode: code,
+      completedAt: at("09:05"),
+    });
+    expect(jobAfter(atlas({ backoffLimit: 1 }), stopped("09:05", code))).toMatchObject({
+      status: "pending",
+      attempts: 2,
+    });
+  });
 
-  it("[C31-22] failed fails the Job, or retries (J3)", () => {
+  it("failed fails the Job, or retries (J3)", () => {
     const failure = failed("09:05", { exitCode: 137, reason: "outOfMemory" });
     const state = after(atlas(), failure);
     expect(state.job).toMatchObject({ status: "failed", lastExitCode: 137 });
@@ -113,14 +110,14 @@ describe("a report that work has ended", () => {
     expect(jobAfter(atlas({ backoffLimit: 1 }), failure)).toMatchObject({ attempts: 2 });
   });
 
-  it("[C31-23] failed is a failure even with exit code 0 (J3)", () => {
+  it("failed is a failure even with exit code 0 (J3)", () => {
     expect(jobAfter(atlas(), failed("09:05", { exitCode: 0 }))).toMatchObject({
       status: "failed",
       lastExitCode: 0,
     });
   });
 
-  it("[C31-24][C31-143] an untyped stopped report without a code reads as 0 (J3)", () => {
+  it("an untyped stopped report without a code reads as 0 (J3)", () => {
     const event = parseJobEvent({
       type: "taskReported",
       at: at("09:05"),
@@ -131,7 +128,7 @@ describe("a report that work has ended", () => {
     expect(jobAfter(atlas(), event)).toMatchObject({ status: "succeeded", lastExitCode: 0 });
   });
 
-  it("[C31-25][C31-143] a failed report without a code counts as 1 (J3)", () => {
+  it("a failed report without a code counts as 1 (J3)", () => {
     const state = after(atlas(), failed("09:05"));
     expect(state.job).toMatchObject({ status: "failed", lastExitCode: 1 });
     expect(taskOf(state, "t1").exitCode).toBe(1);
@@ -142,7 +139,7 @@ describe("a report that work has ended", () => {
     });
   });
 
-  it("[C31-26] the last exit code is kept through the retry (J3)", () => {
+  it("the last exit code is kept through the retry (J3)", () => {
     const retried = after(atlas({ backoffLimit: 1 }), stopped("09:05", 3));
     expect(retried.job).toMatchObject({ status: "pending", lastExitCode: 3 });
     expect(jobAfter(retried, stopped("09:07", 0, "t2"))).toMatchObject({
@@ -151,7 +148,7 @@ describe("a report that work has ended", () => {
     });
   });
 
-  it("[C31-31] a stopped report without a code does not compile, nor does it run (J3, A8)", () => {
+  it("a stopped report without a code does not compile, nor does it run (J3, A8)", () => {
     const event = { type: "taskReported", at: 0, taskId: "t1", status: "stopped" } as const;
     // @ts-expect-error the typed API asks for the exit code
     expect(() => step(atlas(), event)).toThrow(notAnEvent);
@@ -167,7 +164,7 @@ describe("a report that work has ended", () => {
 });
 
 describe("a whole life", () => {
-  it("[C31-29] one success, from creation to the end (J2, J3)", () => {
+  it("one success, from creation to the end (J2, J3)", () => {
     const created = atlas();
     const placed = after(created, assigned("09:01"));
     const begun = after(placed, running("09:02"));
@@ -182,7 +179,7 @@ describe("a whole life", () => {
     expect(ended.job.attempts).toBe(1);
   });
 
-  it("[C31-30] one bounded failure, from creation to the end (J3, J4)", () => {
+  it("one bounded failure, from creation to the end (J3, J4)", () => {
     const state = after(atlas({ backoffLimit: 1 }), stopped("09:05", 1), stopped("09:07", 2, "t2"));
     expect(state.job).toMatchObject({
       status: "failed",
@@ -193,7 +190,7 @@ describe("a whole life", () => {
     expect(taskOf(state, "t1").exitCode).toBe(1);
   });
 
-  it("[C31-28] an exit is an outcome: nothing starts again after it (J3, J10)", () => {
+  it("an exit is an outcome: nothing starts again after it (J3, J10)", () => {
     const succeeded = after(atlas({ backoffLimit: 5 }), stopped("09:05", 0));
     const spent = after(atlas(), stopped("09:05", 1));
     for (const state of [succeeded, spent]) {
@@ -207,7 +204,7 @@ describe("a whole life", () => {
 });
 
 describe("late, repeated and stale events", () => {
-  it("[C31-32] change nothing once the Job has ended, and do not spend an attempt (J5)", () => {
+  it("change nothing once the Job has ended, and do not spend an attempt (J5)", () => {
     for (const code of [0, 1]) {
       const ended = after(atlas(), running("09:02"), stopped("09:05", code));
       for (const late of [running("09:06"), failed("09:06"), stopped("09:06", 1 - code)]) {
@@ -220,7 +217,7 @@ describe("late, repeated and stale events", () => {
     expect(twice.job.attempts).toBe(2);
   });
 
-  it("[C31-14] only a pending task is assigned (J5)", () => {
+  it("only a pending task is assigned (J5)", () => {
     const pending = atlas();
     const rows: readonly [ReturnType<typeof atlas>, JobEvent, string][] = [
       [after(pending, running("09:02")), assigned("09:03"), "notForward"],

@@ -29,13 +29,13 @@ function failTimes(limit: number, failures: number) {
 }
 
 describe("the retry limit", () => {
-  it("[C31-35][C31-142] limit 0: the first failure ends the Job (J4)", () => {
+  it("limit 0: the first failure ends the Job (J4)", () => {
     const { job } = failTimes(0, 1);
     expect(job).toMatchObject({ status: "failed", attempts: 1, taskIds: ["t1"] });
     expect(job.reason).toBe("backoffLimit");
   });
 
-  it("[C31-36][C31-142] limit 1: the second failure ends it, with two attempts (J4)", () => {
+  it("limit 1: the second failure ends it, with two attempts (J4)", () => {
     expect(failTimes(1, 1).job).toMatchObject({ status: "pending", attempts: 2 });
     expect(failTimes(1, 2).job).toMatchObject({
       status: "failed",
@@ -54,7 +54,7 @@ describe("a retry", () => {
       failed("09:05", { exitCode: 137, reason: "outOfMemory" }),
     );
 
-  it("[C31-41] is a new task with a new id, appended; a used id is refused (J4, J5)", () => {
+  it("is a new task with a new id, appended; a used id is refused (J4, J5)", () => {
     expect(retried().job.taskIds).toEqual(["t1", "t2"]);
     const reuse = () =>
       transitionJob(retried(), failed("09:06", { taskId: "t2" }), { nextTaskId: "t1" });
@@ -72,14 +72,14 @@ describe("a retry", () => {
     expect(act).toThrow(new TypeError("nextTaskId must be a non-empty string"));
   });
 
-  it("[C31-42] has neither node nor container, and may go elsewhere (J4)", () => {
+  it("has neither node nor container, and may go elsewhere (J4)", () => {
     const t2 = taskOf(retried(), "t2");
     expect(t2).not.toHaveProperty("nodeId");
     expect(t2).not.toHaveProperty("containerId");
     expect(taskOf(after(retried(), assigned("09:06", "t2", "b")), "t2").nodeId).toBe("b");
   });
 
-  it("[C31-43] is pending and meant to run, and so is its Job (J4)", () => {
+  it("is pending and meant to run, and so is its Job (J4)", () => {
     expect(taskOf(retried(), "t2")).toMatchObject({
       actualStatus: "pending",
       desiredStatus: "running",
@@ -87,19 +87,19 @@ describe("a retry", () => {
     expect(retried().job.status).toBe("pending");
   });
 
-  it("[C31-44] has no outcome (J4)", () => {
+  it("has no outcome (J4)", () => {
     expect(taskOf(retried(), "t2")).not.toHaveProperty("exitCode");
     expect(taskOf(retried(), "t2")).not.toHaveProperty("failureReason");
   });
 
-  it("[C31-45] is born when the report is accepted, and has no other times (J4)", () => {
+  it("is born when the report is accepted, and has no other times (J4)", () => {
     const t2 = taskOf(retried(), "t2");
     expect(t2).toMatchObject({ createdAt: at("09:05"), updatedAt: at("09:05") });
     expect(t2).not.toHaveProperty("startedAt");
     expect(t2).not.toHaveProperty("finishedAt");
   });
 
-  it("[C31-46] belongs to the same Job and does the same work (J4)", () => {
+  it("belongs to the same Job and does the same work (J4)", () => {
     const before = atlas({
       backoffLimit: 1,
       image: "busybox:1.36",
@@ -116,7 +116,7 @@ describe("a retry", () => {
     expect(retry.job.id).toBe(before.job.id);
   });
 
-  it("[C31-47] counts the tasks before it, also those that the policy forgave (J4, J7)", () => {
+  it("counts the tasks before it, also those that the policy forgave (J4, J7)", () => {
     expect(failTimes(3, 4).tasks.map((task) => task.restartCount)).toEqual([0, 1, 2, 3]);
     const rules = [{ action: "Ignore", onReasons: ["nodeLost"] }] as const;
     const lost = failed("09:05", { reason: "nodeLost" });
@@ -125,7 +125,7 @@ describe("a retry", () => {
     expect(tasks.map((task) => task.restartCount)).toEqual([0, 1, 2]);
   });
 
-  it("[C31-48] leaves the earlier task as it was, through its own whole life (J4, J10)", () => {
+  it("leaves the earlier task as it was, through its own whole life (J4, J10)", () => {
     const before = structuredClone(taskOf(retried(), "t1"));
     const later = after(
       retried(),
@@ -146,7 +146,7 @@ describe("a retry", () => {
     });
   });
 
-  it("[C31-49] does not complete the Job; only its end does (J3, J4)", () => {
+  it("does not complete the Job; only its end does (J3, J4)", () => {
     expect(failTimes(2, 1).job).not.toHaveProperty("completedAt");
     expect(failTimes(2, 2).job).not.toHaveProperty("completedAt");
     expect(failTimes(2, 3).job.completedAt).toBe(at("09:03"));
@@ -161,14 +161,14 @@ describe("a retry", () => {
 });
 
 describe("a delay before a retry", () => {
-  it("[C31-39][C31-142] there is none by default: the retry is assignable at once (J4, J6)", () => {
+  it("there is none by default: the retry is assignable at once (J4, J6)", () => {
     const state = after(atlas({ backoffLimit: 1 }), stopped("09:05", 1));
     expect(taskOf(state, "t2")).not.toHaveProperty("notBefore");
     expect(taskOf(state, "t2").createdAt).toBe(at("09:05"));
     expect(step(state, assigned("09:05", "t2")).outcome).toBe("advanced");
   });
 
-  it("[C31-40] is there by asking, and assigning before its time is ignored (J6)", () => {
+  it("is there by asking, and assigning before its time is ignored (J6)", () => {
     const backoff: Backoff = { kind: "Constant", delaySeconds: 30 };
     const state = after(atlas({ backoffLimit: 1, backoff }), stopped("09:05", 1));
     expect(taskOf(state, "t2").notBefore).toBe(at("09:05:30"));

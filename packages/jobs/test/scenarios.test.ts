@@ -82,7 +82,7 @@ const scenarios: readonly Scenario[] = [
     source: backoffUtils,
     theirs:
       "base 5 s, cap 700 s: 5 s after one failure, 4 s when 1 s has passed, then 20, 640, 700",
-    verdict: "agree where a backoff is asked for (J6); differ by default: no delay (seed, J4)",
+    verdict: "agree where a backoff is asked for (J6); differ by default: no delay (J4)",
     check: () => {
       const backoff: Backoff = { kind: "Exponential", delaySeconds: 5, maxSeconds: 700 };
       const delays = [1, 3, 8, 9].map((failures) =>

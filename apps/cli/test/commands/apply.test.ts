@@ -53,8 +53,8 @@ describe("mesh apply", () => {
     expect((await server.mesh(["get", "jobs"])).out).toMatch(/^limited +pending +1\/3 /m);
   });
 
-  it("[C31-127] the CronJob of chapter 31 is stored as it stands (R5)", async () => {
-    const path = join(import.meta.dirname, "../cases/seed-cronjob.yaml");
+  it("[C31-127] a CronJob that has only warnings is stored unchanged (R5)", async () => {
+    const path = join(import.meta.dirname, "../cases/cronjob-with-warnings.yaml");
     const ran = await server.mesh(["apply", "-f", path]);
     expect(ran.exitCode).toBe(0);
     expect(ran.out).toMatch(/^cronjob\/atlas-report-schedule created\n {2}next /);

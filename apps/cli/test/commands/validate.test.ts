@@ -21,8 +21,8 @@ command: ["sh", "-c", "echo hi"]
 `;
 
 describe("mesh validate", () => {
-  it("[C31-127] takes the CronJob manifest of chapter 31 as it stands (R5)", async () => {
-    const path = join(cases, "seed-cronjob.yaml");
+  it("[C31-127] takes a CronJob manifest that has only warnings (R5)", async () => {
+    const path = join(cases, "cronjob-with-warnings.yaml");
     const ran = await validate(path);
     expect(ran.exitCode).toBe(0);
     expect(ran.out).toBe(`ok ${path}: cronjob/atlas-report-schedule`);

@@ -1,10 +1,10 @@
 import { createJob, transitionJob } from "@mesh/jobs";
 import { describe, expect, it } from "vitest";
 import { decideSchedule, explainDecision, replayDecision, simulate } from "../src/index.ts";
-import { at, created, schedule } from "./seed-schedule.ts";
+import { at, created, schedule } from "./example-schedule.ts";
 
-describe("the safe lab", () => {
-  it("[C31-140] its four observations (J3, J4, D2, C7)", () => {
+describe("purity", () => {
+  it("Job outcomes, backlogs and zones follow from the arguments alone (J3, J4, D2, C7)", () => {
     const job = (backoffLimit: number) =>
       createJob({ name: "report", backoffLimit }, { jobId: "j1", namespace: "default", now: 0 });
     const report = (state: Parameters<typeof transitionJob>[0], n: number, exitCode: number) =>
@@ -40,7 +40,7 @@ describe("the safe lab", () => {
     expect(dueIn("Europe/Belgrade")).toEqual([at("07:00")]);
   });
 
-  it("[C31-139] a decision needs no network, engine, database or clock (J11)", () => {
+  it("a decision needs no network, engine, database or clock (J11)", () => {
     const ambient = ["fetch", "setTimeout", "setInterval", "WebSocket"] as const;
     const kept = ambient.map((name) => [name, globalThis[name]] as const);
     const realNow = Date.now;

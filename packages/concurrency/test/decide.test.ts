@@ -9,7 +9,7 @@ import {
   stopRequest,
   suspendSchedule,
 } from "../src/index.ts";
-import { at, clock, created, others, running, schedule } from "./seed-schedule.ts";
+import { at, clock, created, others, running, schedule } from "./example-schedule.ts";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -26,7 +26,7 @@ function codesOf(spec: unknown): readonly (readonly [string, string | undefined]
 }
 
 describe("fields and defaults", () => {
-  it("[C31-62] the zone defaults to UTC and the policy to Allow (D1)", () => {
+  it("the zone defaults to UTC and the policy to Allow (D1)", () => {
     const state = schedule({ schedule: "0 9 * * *" }, at("08:00"));
     const decision = decideSchedule(state, running("r1"), { now: at("09:00") });
     expect(decision.outcomes).toEqual([
@@ -36,7 +36,7 @@ describe("fields and defaults", () => {
     expect(state.spec).toMatchObject({ timezone: "UTC", concurrencyPolicy: "Allow" });
   });
 
-  it("[C31-65] a bad expression is refused at creation (D1)", () => {
+  it("a bad expression is refused at creation (D1)", () => {
     expect(codesOf({ name: "report", schedule: "0 24 * * *" })).toEqual([
       ["cron.range", "/schedule"],
     ]);
@@ -45,7 +45,7 @@ describe("fields and defaults", () => {
     ]);
   });
 
-  it("[C31-68] suspended: nothing is made (D2)", () => {
+  it("suspended: nothing is made (D2)", () => {
     const state = schedule({ suspended: true });
     expect(dueSet(state, { now: at("12:03") }).due).toEqual([]);
     for (const concurrencyPolicy of ["Allow", "Replace", "Supersede"] as const) {
@@ -56,7 +56,7 @@ describe("fields and defaults", () => {
     }
   });
 
-  it("[C31-69] resuming passes over what came due, unless asked to catch up (D2a)", () => {
+  it("resuming passes over what came due, unless asked to catch up (D2a)", () => {
     const suspended = suspendSchedule(schedule(), { now: at("12:00") }).schedule;
     const resumed = resumeSchedule(suspended, { now: at("12:10:30") });
     expect(resumed.passedOver).toEqual({
@@ -73,7 +73,7 @@ describe("fields and defaults", () => {
     expect(dueSet(kept.schedule, { now: at("12:10:30") }).due).toHaveLength(10);
   });
 
-  it("[C31-87] time comes in: the machine's clock changes no decision, and nothing waits", () => {
+  it("time comes in: the machine's clock changes no decision, and nothing waits", () => {
     const decideOn = (date: string) => {
       vi.useFakeTimers({ now: at("09:00", date) });
       return decideSchedule(schedule(), [], { now: at("12:03") });
@@ -88,7 +88,7 @@ describe("fields and defaults", () => {
 describe("zones", () => {
   const belgrade = { schedule: "0 9 * * 1-5", timezone: "Europe/Belgrade" } as const;
 
-  it("[C31-89] evaluated in the zone, kept in UTC (C7, D10)", () => {
+  it("evaluated in the zone, kept in UTC (C7, D10)", () => {
     const decision = decideSchedule(schedule(belgrade, at("00:00")), [], { now: at("07:00:05") });
     expect(decision.evidence.due).toEqual([at("07:00")]);
     expect(decision.schedule.lastScheduleAt).toBe(at("07:00"));
@@ -97,7 +97,7 @@ describe("zones", () => {
     ]);
   });
 
-  it("[C31-97] a repeated hour makes two runs with two names (D10)", () => {
+  it("a repeated hour makes two runs with two names (D10)", () => {
     const state = schedule(
       { schedule: "30 2 * * *", timezone: "Europe/Belgrade" },
       at("12:00", "2026-10-24"),
@@ -111,7 +111,7 @@ describe("zones", () => {
 });
 
 describe("base, window, limit", () => {
-  it("[C31-98] the base is the last scheduled instant, or creation if there is none (D2)", () => {
+  it("the base is the last scheduled instant, or creation if there is none (D2)", () => {
     const state = schedule();
     const now = at("12:03");
     expect(dueSet(state, { now }).due.map(clock)).toEqual(["12:01", "12:02", "12:03"]);
@@ -120,7 +120,7 @@ describe("base, window, limit", () => {
     ]);
   });
 
-  it("[C31-99] due is after the base and through now (C6, D2)", () => {
+  it("due is after the base and through now (C6, D2)", () => {
     const state = { ...schedule(), lastScheduleAt: at("12:01") };
     expect(dueSet(state, { now: at("12:02") }).due.map(clock)).toEqual(["12:02"]);
     expect(dueSet(state, { now: at("12:02") - 1 }).due).toEqual([]);
@@ -140,7 +140,7 @@ describe("base, window, limit", () => {
     expect(dueSet(suspended, { now: at("12:03") })).toEqual({ baseAt, due: [], truncated: false });
   });
 
-  it.each([undefined, 0, -5])("[C31-100] limit %s means 100 (D1, D2)", (missedScheduleLimit) => {
+  it.each([undefined, 0, -5])("limit %s means 100 (D1, D2)", (missedScheduleLimit) => {
     const now = at("14:00");
     const first = decideSchedule(schedule({ missedScheduleLimit }), [], { now });
     expect(created(first)).toHaveLength(100);
@@ -151,12 +151,12 @@ describe("base, window, limit", () => {
     expect([created(second)[0], created(second).at(-1)]).toEqual(["13:41", "14:00"]);
   });
 
-  it("[C31-101] the earliest come first (D2)", () => {
+  it("the earliest come first (D2)", () => {
     const state = schedule({ missedScheduleLimit: 2 });
     expect(created(decideSchedule(state, [], { now: at("12:03") }))).toEqual(["12:01", "12:02"]);
   });
 
-  it("[C31-102] a late controller leaves a backlog, it does not jump to the latest (D2)", () => {
+  it("a late controller leaves a backlog, it does not jump to the latest (D2)", () => {
     const now = at("12:03");
     const first = decideSchedule(schedule({ missedScheduleLimit: 2 }), [], { now });
     const second = decideSchedule(first.schedule, [], { now });
@@ -166,7 +166,7 @@ describe("base, window, limit", () => {
 });
 
 describe("Allow, Forbid, Replace", () => {
-  it("[C31-105] Allow keeps the active runs and creates what is due (D4)", () => {
+  it("Allow keeps the active runs and creates what is due (D4)", () => {
     const decision = decideSchedule(schedule(), running("r1"), { now: at("12:02") });
     expect(decision.stopRunIds).toEqual([]);
     expect(created(decision)).toEqual(["12:01", "12:02"]);
@@ -176,7 +176,7 @@ describe("Allow, Forbid, Replace", () => {
   const forbid = schedule({ concurrencyPolicy: "Forbid" });
 
   it.each(["pending", "running"] as const)(
-    "[C31-106][C31-107] Forbid with a %s run creates nothing, keeps its place (D5)",
+    "Forbid with a %s run creates nothing, keeps its place (D5)",
     (status) => {
       const decision = decideSchedule(forbid, [{ id: "r1", status }], { now: at("12:03") });
       expect(created(decision)).toEqual([]);
@@ -187,7 +187,7 @@ describe("Allow, Forbid, Replace", () => {
     },
   );
 
-  it("[C31-108] what Forbid held is due later, subject to the limit (D5)", () => {
+  it("what Forbid held is due later, subject to the limit (D5)", () => {
     const held = decideSchedule(forbid, running("r1"), { now: at("12:03") }).schedule;
     const now = at("12:04");
     expect(created(decideSchedule(held, [], { now }))).toEqual([
@@ -200,14 +200,14 @@ describe("Allow, Forbid, Replace", () => {
     expect(created(decideSchedule(limited, [], { now }))).toEqual(["12:01", "12:02"]);
   });
 
-  it("[C31-109] Forbid with none active creates the whole due set in one pass (D5)", () => {
+  it("Forbid with none active creates the whole due set in one pass (D5)", () => {
     const decision = decideSchedule(forbid, [], { now: at("12:03") });
     expect(created(decision)).toEqual(["12:01", "12:02", "12:03"]);
   });
 
   const replace = schedule({ concurrencyPolicy: "Replace" });
 
-  it("[C31-111] Replace asks for the removal of the active runs, then creates (D6)", () => {
+  it("Replace asks for the removal of the active runs, then creates (D6)", () => {
     const active = [{ id: "r1", status: "pending" } as const, ...running("r2")];
     const decision = decideSchedule(replace, active, { now: at("12:01") });
     expect(decision.stopRunIds).toEqual(["r1", "r2"]);
@@ -215,13 +215,13 @@ describe("Allow, Forbid, Replace", () => {
     expect(created(decision)).toEqual(["12:01"]);
   });
 
-  it("[C31-112] nothing due: Replace touches nothing (D6)", () => {
+  it("nothing due: Replace touches nothing (D6)", () => {
     const decision = decideSchedule(replace, running("r1"), { now: at("12:00:30") });
     expect([decision.stopRunIds, decision.outcomes]).toEqual([[], []]);
     expect(decision.wake).toEqual({ kind: "at", at: at("12:01") });
   });
 
-  it("[C31-144] three minutes late, limit 2: the two earliest, then Forbid holds (D2, D5)", () => {
+  it("three minutes late, limit 2: the two earliest, then Forbid holds (D2, D5)", () => {
     const now = at("12:03");
     const limited = schedule({ concurrencyPolicy: "Forbid", missedScheduleLimit: 2 });
     const first = decideSchedule(limited, [], { now });

@@ -42,15 +42,15 @@ const JOB = { name: "atlas-report", image: IMAGE };
 const CRON_JOB = { name: "report", schedule: "0 9 * * *", jobTemplate: { image: IMAGE } };
 const SCHEDULE_AT = "/resources/0/schedule";
 
-describe("ADR 53: a container with a schedule", () => {
-  it("[A53-01] is a plain container with that very text (R1, R2, C1)", () => {
+describe("a container with a schedule", () => {
+  it("is a plain container with that very text (R1, R2, C1)", () => {
     const result = safeParseManifest(moduleOf(container({ schedule: "0 3 * * *" })));
     expect(result).toMatchObject({ ok: true, warnings: [] });
     const [resource] = asModule(parsed(moduleOf(container({ schedule: "0 3 * * *" })))).resources;
     expect(resource).toEqual({ ...container(), schedule: "0 3 * * *" });
   });
 
-  it("[A53-02] its schedule is one string and nothing else (R2, R4)", () => {
+  it("its schedule is one string and nothing else (R2, R4)", () => {
     const refused = (schedule: unknown) => problems(moduleOf(container({ schedule })));
     expect(refused(["0 3 * * *"])).toEqual([`shape.type ${SCHEDULE_AT}`]);
     expect(refused("")).toEqual([`shape.empty ${SCHEDULE_AT}`]);
@@ -59,7 +59,7 @@ describe("ADR 53: a container with a schedule", () => {
     }
   });
 
-  it.each(["", ":latest", ":1.2.3"])("[A53-04] %j is no digest, scheduled or not (R1)", (tag) => {
+  it.each(["", ":latest", ":1.2.3"])("%j is no digest, scheduled or not (R1)", (tag) => {
     const image = `ghcr.io/acme/kometa${tag}`;
     for (const fields of [{ image }, { image, schedule: "0 3 * * *" }]) {
       expect(problems(moduleOf(container(fields)))).toEqual([
@@ -68,14 +68,14 @@ describe("ADR 53: a container with a schedule", () => {
     }
   });
 
-  it("[A53-05] an account of another is not the module's (R3)", () => {
+  it("an account of another is not the module's (R3)", () => {
     expect(problems({ ...moduleOf(container()), account: "postgres" })).toEqual([
       "account.not-scoped /account",
     ]);
     expect(problems({ ...moduleOf(container()), account: "kometa" })).toEqual([]);
   });
 
-  it("[A53-07][A53-08] no resource type runs a host command or a timer (R2, R7)", () => {
+  it("no resource type runs a host command or a timer (R2, R7)", () => {
     for (const type of ["command", "exec", "run", "timer"]) {
       expect(problems(moduleOf({ type, name: "x" }))).toEqual(["bound.shape /resources/0/type"]);
     }
@@ -85,7 +85,7 @@ describe("ADR 53: a container with a schedule", () => {
     }
   });
 
-  it("[A53-08] no file can be a host's timer or crontab (R7, R8)", () => {
+  it("no file can be a host's timer or crontab (R7, R8)", () => {
     const refused = (path: string) => problems(moduleOf({ type: "file", path, content: "" }));
     for (const path of [
       "/etc/cron.d/x",
@@ -101,7 +101,7 @@ describe("ADR 53: a container with a schedule", () => {
     ]);
   });
 
-  it("[A53-09] lifecycle hooks are refused each with its pointer, none dropped (R4, R7)", () => {
+  it("lifecycle hooks are refused each with its pointer, none dropped (R4, R7)", () => {
     const words = ["hooks", "pre-start", "post-start", "pre-remove", "on-schedule"];
     const later = ["on-build", "on-publish"];
     const fields = Object.fromEntries([...words, ...later].map((word) => [word, "sh -c x"]));
@@ -113,7 +113,7 @@ describe("ADR 53: a container with a schedule", () => {
     expect(problems({ ...moduleOf(container()), ...fields })).toEqual(expected(""));
   });
 
-  it("[A53-10] scheduled work has no resource type of its own (R1, R4)", () => {
+  it("scheduled work has no resource type of its own (R1, R4)", () => {
     for (const type of ["schedule", "cron", "scheduled", "job"]) {
       const [problem, ...others] = diagnostics(moduleOf({ type, name: "x" }));
       expect(problem).toMatchObject({ code: "shape.enum", pointer: "/resources/0/type" });
@@ -122,7 +122,7 @@ describe("ADR 53: a container with a schedule", () => {
     }
   });
 
-  it("[A53-54] a container has words for its work, and none for the host's (R1, R7)", () => {
+  it("a container has words for its work, and none for the host's (R1, R7)", () => {
     const source = "/var/lib/mesh/kometa";
     const own = container({
       command: ["sync"],
@@ -137,7 +137,7 @@ describe("ADR 53: a container with a schedule", () => {
     }
   });
 
-  it("[A53-56] what is no cron expression is refused and no manifest comes back (R2, R4)", () => {
+  it("what is no cron expression is refused and no manifest comes back (R2, R4)", () => {
     const refused = (schedule: string) => diagnostics(moduleOf(container({ schedule })));
     expect(refused("0 24 * * *")).toMatchObject([{ code: "cron.range", pointer: SCHEDULE_AT }]);
     expect(refused("@daily")).toMatchObject([{ code: "cron.macro", pointer: SCHEDULE_AT }]);
@@ -147,12 +147,12 @@ describe("ADR 53: a container with a schedule", () => {
     expect(others).toEqual([]);
   });
 
-  it("[A53-57] run-once and schedule together are refused (R1)", () => {
+  it("run-once and schedule together are refused (R1)", () => {
     const both = container({ "run-once": true, schedule: "0 3 * * *" });
     expect(problems(moduleOf(both))).toEqual([`run.exclusive ${SCHEDULE_AT}`]);
   });
 
-  it("[A53-58] a container runs in exactly one of three ways (R1, R7)", () => {
+  it("a container runs in exactly one of three ways (R1, R7)", () => {
     const kind = (fields: object) => {
       const [resource] = asModule(parsed(moduleOf(container(fields)))).resources;
       return resource?.type === "container" && containerKind(resource);
@@ -166,7 +166,7 @@ describe("ADR 53: a container with a schedule", () => {
     ]);
   });
 
-  it("[A53-59] both day fields: a warning, and both must match (R2, C3)", () => {
+  it("both day fields: a warning, and both must match (R2, C3)", () => {
     const result = safeParseManifest(moduleOf(container({ schedule: "0 0 13 * 5" })));
     expect(result).toMatchObject({ ok: true, warnings: [{ code: "cron.both-day-fields" }] });
     const next = nextOccurrence(parseCron("0 0 13 * 5"), new Date("2026-10-01T00:00:00Z"));
@@ -196,8 +196,8 @@ const WRONG_WORK: Readonly<Record<keyof JobTemplate, readonly [unknown, string, 
   failurePolicy: [{ rules: [{ action: "Fail" }] }, "shape.missing", "/failurePolicy/rules/0"],
 };
 
-describe("chapter 31: Jobs", () => {
-  it("[C31-01] a Job's eight names arrive with their values (J1, R5)", () => {
+describe("Jobs", () => {
+  it("a Job's eight names arrive with their values (J1, R5)", () => {
     expect(good("job-all.yaml")).toEqual({
       kind: "Job",
       name: "report",
@@ -213,7 +213,7 @@ describe("chapter 31: Jobs", () => {
     });
   });
 
-  it("[C31-02] other spellings are refused and the right one is named (R4, R5)", () => {
+  it("other spellings are refused and the right one is named (R4, R5)", () => {
     const right = {
       backoff_limit: "backoffLimit",
       secret_refs: "secrets",
@@ -227,14 +227,14 @@ describe("chapter 31: Jobs", () => {
     }
   });
 
-  it("[C31-03] a Kubernetes Job is refused, with its nesting (R4, R5)", () => {
+  it("a Kubernetes Job is refused, with its nesting (R4, R5)", () => {
     const object = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "a" }, spec: {} };
     expect(problems(object)).toEqual(["manifest.foreign /apiVersion"]);
     const nested = { ...CRON_JOB, jobTemplate: { image: IMAGE, spec: {} } };
     expect(problems(nested)).toEqual(["shape.unknown-key /jobTemplate/spec"]);
   });
 
-  it("[C31-04] every field of the spec is validated (J2, R4)", () => {
+  it("every field of the spec is validated (J2, R4)", () => {
     expect(problems({ name: "atlas-report" })).toEqual(["shape.missing /image"]);
     expect(problems({ ...JOB, name: "Atlas" })).toEqual(["name.invalid /name"]);
     for (const [field, [value, code, pointer]] of Object.entries(WRONG_WORK)) {
@@ -242,7 +242,7 @@ describe("chapter 31: Jobs", () => {
     }
   });
 
-  it("[C31-05] what a manifest leaves out is filled in when the Job is created (J1)", () => {
+  it("what a manifest leaves out is filled in when the Job is created (J1)", () => {
     const resources = (fields: object) => {
       const { kind: _, ...spec } = parsed({ ...JOB, ...fields }) as JobManifest;
       const { state } = createJob(spec, { jobId: "j1", namespace: "default", now: 0 });
@@ -252,7 +252,7 @@ describe("chapter 31: Jobs", () => {
     expect(resources({ resources: { cpu: "500m" } })).toEqual({ cpu: "500m", memory: "128Mi" });
   });
 
-  it("[C31-128] quantities are strings, and one field sets request and limit (J1)", () => {
+  it("quantities are strings, and one field sets request and limit (J1)", () => {
     expect(parseQuantity("100m", "cpu").millicores).toBe(100);
     expect(parseQuantity("1Mi", "memory").bytes).toBe(1_048_576);
     expect(problems({ ...JOB, resources: { cpu: 1, memory: 1 } })).toEqual([
@@ -264,7 +264,7 @@ describe("chapter 31: Jobs", () => {
     ]);
   });
 
-  it("[C31-133] unknown fields are refused with the nearest name and place (R4)", () => {
+  it("unknown fields are refused with the nearest name and place (R4)", () => {
     expect(diagnostics({ ...CRON_JOB, missedschedulelimit: 2 })).toMatchObject([
       { pointer: "/missedschedulelimit", help: "write missedScheduleLimit" },
     ]);
@@ -285,8 +285,8 @@ describe("chapter 31: Jobs", () => {
   });
 });
 
-describe("chapter 31: CronJobs", () => {
-  it("[C31-61] a CronJob's fields arrive unchanged; others are refused (D1, R5)", () => {
+describe("CronJobs", () => {
+  it("a CronJob's fields arrive unchanged; others are refused (D1, R5)", () => {
     expect(good("cronjob-all.yaml")).toEqual({
       kind: "CronJob",
       name: "report",
@@ -309,7 +309,7 @@ describe("chapter 31: CronJobs", () => {
     ]);
   });
 
-  it("[C31-62] the zone defaults to UTC and the policy to Allow (D1)", () => {
+  it("the zone defaults to UTC and the policy to Allow (D1)", () => {
     const manifest = parsed(CRON_JOB);
     if (manifest.kind !== "CronJob") throw new Error("a CronJob was written");
     const { schedule } = scheduleFromManifest(manifest);
@@ -322,7 +322,7 @@ describe("chapter 31: CronJobs", () => {
     expect(stopRunIds).toEqual([]);
   });
 
-  it("[C31-63] unknown policies are refused, with the list of those allowed (D1, R4)", () => {
+  it("unknown policies are refused, with the list of those allowed (D1, R4)", () => {
     for (const concurrencyPolicy of ["allow", "Never"]) {
       const [problem, ...others] = diagnostics({ ...CRON_JOB, concurrencyPolicy });
       expect(problem).toMatchObject({ code: "shape.enum", pointer: "/concurrencyPolicy" });
@@ -338,7 +338,7 @@ describe("chapter 31: CronJobs", () => {
     }
   });
 
-  it("[C31-64] every field of the template is validated too (D1, R4)", () => {
+  it("every field of the template is validated too (D1, R4)", () => {
     const refused = (jobTemplate: object) => problems({ ...CRON_JOB, jobTemplate });
     expect(refused({})).toEqual(["shape.missing /jobTemplate/image"]);
     for (const [field, [value, code, pointer]] of Object.entries(WRONG_WORK)) {
@@ -346,9 +346,9 @@ describe("chapter 31: CronJobs", () => {
     }
   });
 
-  it("[C31-127] the chapter's CronJob parses as it stands (R5)", () => {
+  it("a CronJob with an unpinned image and little memory parses with warnings (R5)", () => {
     const { manifest, diagnostics: found } = parseManifestYaml(
-      readCase("manifests-good/seed-cronjob.yaml"),
+      readCase("manifests-good/cronjob-with-warnings.yaml"),
     );
     expect(found.map(({ code, severity }) => `${severity} ${code}`)).toEqual([
       "warning image.not-pinned",
@@ -369,7 +369,7 @@ describe("chapter 31: CronJobs", () => {
     });
   });
 
-  it("[C31-129] the template has no name: runs are named after the schedule (D10)", () => {
+  it("the template has no name: runs are named after the schedule (D10)", () => {
     const named = { ...CRON_JOB, jobTemplate: { image: IMAGE, name: "mine" } };
     expect(problems(named)).toEqual(["shape.unknown-key /jobTemplate/name"]);
     const manifest = parsed(CRON_JOB);

@@ -16,8 +16,8 @@ const LIBRARIES = [
   "yaml",
 ];
 
-describe("the safe lab", () => {
-  it("[C31-139] from text to plan needs no network, timer or clock (J11)", () => {
+describe("purity", () => {
+  it("from text to plan needs no network, timer or clock (J11)", () => {
     const ambient = ["fetch", "setTimeout", "setInterval", "WebSocket"] as const;
     const kept = ambient.map((name) => [name, globalThis[name]] as const);
     const realNow = Date.now;
@@ -42,7 +42,7 @@ describe("the safe lab", () => {
     }
   });
 
-  it("[C31-139] the sources import nothing but one another and pure libraries (J11)", () => {
+  it("the sources import nothing but one another and pure libraries (J11)", () => {
     const folder = new URL("../src/", import.meta.url);
     const paths = readdirSync(folder, { recursive: true, encoding: "utf8" });
     for (const file of paths.filter(

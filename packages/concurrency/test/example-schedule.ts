@@ -7,7 +7,7 @@ import {
   type ScheduleState,
 } from "../src/index.ts";
 
-/** An instant of the seed's day, 2026-10-13 (a Tuesday), UTC: `at("12:03")`, `at("12:03:30")`. */
+/** An instant on 2026-10-13 (a Tuesday), UTC: `at("12:03")`, `at("12:03:30")`. */
 export function at(time: string, date = "2026-10-13"): number {
   const full = time.length === 5 ? `${time}:00` : time;
   const instant = Date.parse(`${date}T${full}Z`);
@@ -15,12 +15,12 @@ export function at(time: string, date = "2026-10-13"): number {
   return instant;
 }
 
-/** Whole minutes of the seed's day as `hh:mm`. */
+/** An instant's UTC time of day as `hh:mm`. */
 export function clock(instant: number): string {
   return new Date(instant).toISOString().slice(11, 16);
 }
 
-/** "The schedule" of the seed claims: every minute in UTC, created at 12:00, no checkpoint. */
+/** A schedule for every minute in UTC, created at 12:00, no checkpoint. */
 export function schedule(spec: Partial<ScheduleSpec> = {}, createdAt = at("12:00")): ScheduleState {
   return createSchedule(
     { name: "report", schedule: "* * * * *", ...spec },

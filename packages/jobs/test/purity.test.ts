@@ -6,8 +6,8 @@ import { after, assigned, atlas, running, stopped } from "./atlas.ts";
 
 const sources = new URL("../src/", import.meta.url);
 
-describe("the safe lab", () => {
-  it("[C31-139] these tests run with the network cut and no process of their own (J11)", () => {
+describe("purity", () => {
+  it("these tests run with the network cut and no process of their own (J11)", () => {
     expect(() => connect(80, "127.0.0.1")).toThrow("the network is cut");
     expect(() => createServer().listen(0)).toThrow("the network is cut");
     expect(() => spawn("true")).toThrow("the network is cut");
@@ -15,7 +15,7 @@ describe("the safe lab", () => {
     expect(state.job.status).toBe("succeeded");
   });
 
-  it("[C31-139] the sources import nothing but one another and how input is checked (J11)", () => {
+  it("the sources import nothing but one another and how input is checked (J11)", () => {
     const paths = readdirSync(sources, { recursive: true, encoding: "utf8" });
     for (const file of paths.filter((path) => path.endsWith(".ts"))) {
       const text = readFileSync(new URL(file, sources), "utf8");
