@@ -19,6 +19,7 @@ import {
 import { exitCode } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 
+const MAX_RETRIES = 10_000;
 const MAX_SECONDS = 1_000_000_000;
 
 const policyFields = /* @__PURE__ */ shapesOfPolicy();
@@ -50,17 +51,24 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
   return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
 }
 
-function shapesOfPolicy(): Readonly<Record<string, Check>> {
-  const retries = wholeNumber(0, 10_000);
+/** The checks for the fields of `RetryPolicy`. */
+export function shapesOfRetryPolicy(): Readonly<Record<string, Check>> {
   return {
-    backoffLimit: retries,
+    backoffLimit: wholeNumber(0, MAX_RETRIES),
     backoff: shapeOfBackoff(),
     activeDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
+  };
+}
+
+function shapesOfPolicy(): Readonly<Record<string, Check>> {
+  const maxIgnored = wholeNumber(0, MAX_RETRIES);
+  return {
+    ...shapesOfRetryPolicy(),
     attemptDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
     ttlSecondsAfterFinished: wholeNumber(0, MAX_SECONDS),
     ttlSecondsAfterSucceeded: wholeNumber(0, MAX_SECONDS),
     ttlSecondsAfterFailed: wholeNumber(0, MAX_SECONDS),
-    failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored: retries }),
+    failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored }),
   };
 }
 
