@@ -6,6 +6,7 @@
 // The caller stores the state, performs the effects (start or stop a task), and sends the event
 // `timeReached` at `wake`. Each attempt is one task, and only the newest task can be live.
 // A late or repeated event is ignored, so it is safe to deliver an event more than once.
+// `nextRetry` applies the same retry rules without a state.
 //
 // Start with `model/job.ts` for the state, then `lifecycle/transition.ts` for the events.
 
@@ -68,7 +69,12 @@ export {
 export { parseJobEvent } from "./parse/event.ts";
 export { parseJobState } from "./parse/state.ts";
 export { deadlineOf } from "./policy/deadlines.ts";
-export { isLastAttempt, retryDelaySeconds } from "./policy/retry.ts";
+export {
+  isLastAttempt,
+  type NextRetry,
+  type RetryPolicy,
+  retryDelaySeconds,
+} from "./policy/retry.ts";
 export { type ActiveRun, activeRun } from "./queries/active-run.ts";
 export { decideApplication, type JobApplication } from "./queries/apply.ts";
 export {
@@ -79,4 +85,5 @@ export {
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";
 export { explainFailure, explainJobReason, failureReasonOf } from "./queries/failure.ts";
 export { crashIsolationMs, lateSuccess } from "./queries/lost-attempts.ts";
+export { nextRetry } from "./queries/next-retry.ts";
 export { decideStart, type StartFacts } from "./queries/start.ts";

@@ -10,6 +10,14 @@ import {
 import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
+/** The fields of a policy that decide whether and when a counted failure is retried. */
+export type RetryPolicy = Pick<JobPolicy, "backoffLimit" | "backoff" | "activeDeadlineSeconds">;
+
+/** When the next attempt may start, or why there is none. */
+export type NextRetry =
+  | { readonly retry: true; readonly at: Instant; readonly delaySeconds: number }
+  | { readonly retry: false; readonly reason: "backoffLimit" | "deadlineExceeded" };
+
 /** What to do after a failure: retry and count it, retry and ignore it, or end the Job. */
 export type RetryDecision =
   | { readonly retry: "counted" | "ignored" }
@@ -32,7 +40,7 @@ export function decideRetry(
   const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
   if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
   if (rule?.action === "Ignore" && mayIgnore) return { retry: "ignored" };
-  if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
+  if (isOverLimit(job.spec, job.attempts)) return { retry: false, reason: "backoffLimit" };
   return { retry: "counted" };
 }
 
@@ -45,8 +53,23 @@ export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean 
   const { retry } = decideRetry(job, { ...currentTask(state), exitCode: 1 }, at);
   if (retry === false || isTerminalJob(job.status)) return true;
   if (retry === "ignored") return false;
-  const seconds = retryDelaySeconds(job.spec.backoff, { failures: job.attempts, jobId: job.id });
-  return at + Math.round(seconds * 1000) >= (deadlineOf(job) ?? Infinity);
+  const deadline = deadlineOf(job) ?? Infinity;
+  return !planRetry(job.spec, { failures: job.attempts, jobId: job.id, now: at, deadline }).retry;
+}
+
+/** What follows a counted failure at `now`, looking ahead to the end of its backoff. */
+export function planRetry(
+  policy: RetryPolicy,
+  failure: { failures: number; jobId: string; now: Instant; deadline: number },
+): NextRetry {
+  const { failures, jobId, now, deadline } = failure;
+  if (now < deadline && isOverLimit(policy, failures)) {
+    return { retry: false, reason: "backoffLimit" };
+  }
+  const delaySeconds = retryDelaySeconds(policy.backoff, { failures, jobId });
+  const at = now + Math.round(delaySeconds * 1000);
+  if (at >= deadline) return { retry: false, reason: "deadlineExceeded" };
+  return { retry: true, at, delaySeconds };
 }
 
 const DEFAULT_MAX_SECONDS = 600;
@@ -82,6 +105,10 @@ export function retryDelaySeconds(
         );
   const shortening = (backoff.jitter ?? 0) * fractionOf(`${jobId}/${failures}`);
   return Math.round(seconds * (1 - shortening) * 1000) / 1000;
+}
+
+function isOverLimit({ backoffLimit = 0 }: RetryPolicy, failures: number): boolean {
+  return failures > backoffLimit;
 }
 
 /** All conditions of the rule must hold. A condition on exit codes never holds for 0. */
