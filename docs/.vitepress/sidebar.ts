@@ -35,7 +35,7 @@ const sections: readonly Section[] = [
   {
     text: "Concepts",
     folders: ["concepts"],
-    order: "guarantees idempotency job-lifecycle concurrency cron",
+    order: "guarantees idempotency",
   },
   { text: "Reference", folders: ["reference"], order: "limits manifest cli http-api" },
   { text: "API", folders: ["reference/api"] },

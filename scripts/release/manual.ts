@@ -2,7 +2,15 @@
 import { posix } from "node:path";
 
 const PURE = ["install.md", "pure/index.md", "concepts/glossary.md"];
-const SERVICE = ["install.md", "upgrade.md", "concepts/", "reference/limits.md"];
+const SERVICE = [
+  "install.md",
+  "upgrade.md",
+  "concepts/",
+  "pure/cron.md",
+  "pure/jobs.md",
+  "pure/concurrency.md",
+  "reference/limits.md",
+];
 const FLEET = [
   ...SERVICE,
   "fleet/",
@@ -15,19 +23,9 @@ const FLEET = [
 
 /** Files and folders under docs/, by workspace. */
 const SHIPPED: Readonly<Record<string, readonly string[]>> = {
-  "packages/cron": [...PURE, "pure/cron.md", "concepts/cron.md", "reference/errors/cron.md"],
-  "packages/jobs": [
-    ...PURE,
-    "pure/jobs.md",
-    "concepts/job-lifecycle.md",
-    "reference/errors/jobs.md",
-  ],
-  "packages/concurrency": [
-    ...PURE,
-    "pure/concurrency.md",
-    "concepts/concurrency.md",
-    "reference/errors/concurrency.md",
-  ],
+  "packages/cron": [...PURE, "pure/cron.md", "reference/errors/cron.md"],
+  "packages/jobs": [...PURE, "pure/jobs.md", "reference/errors/jobs.md"],
+  "packages/concurrency": [...PURE, "pure/concurrency.md", "reference/errors/concurrency.md"],
   "packages/declaration": [
     "install.md",
     "pure/declaration.md",
@@ -41,7 +39,6 @@ const SHIPPED: Readonly<Record<string, readonly string[]>> = {
     "examples/embed/README.md",
     "examples/embed/src/",
     "examples/tasks/",
-    "pure/jobs.md",
     "reference/compatibility.md",
     "reference/errors/scheduler.md",
     "reference/http-api.md",

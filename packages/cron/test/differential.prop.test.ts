@@ -99,7 +99,7 @@ const DIFFERENCES = [
   ["cron-parser", "0 0 13 * 5", "2026-01-01T12:00Z", "2026-01-01T23:00Z", "2026-02-12T23:00Z"],
 ] as const;
 
-describe("beside other libraries, where the rules differ (docs/concepts/cron.md)", () => {
+describe("beside other libraries, where the rules differ (docs/pure/cron.md)", () => {
   it.each(DIFFERENCES)("%s reads %s from %s as %s", (library, text, after, theirs, ours) => {
     const timeZone = "Europe/Belgrade";
     const at = new Date(after);
