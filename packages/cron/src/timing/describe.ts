@@ -1,11 +1,13 @@
-import type { DayRule } from "../dialects/days.ts";
-import { parseSchedule, type Recurrence } from "../dialects/recurrence.ts";
-import { describeCron, describeSeconds, lowerFirst } from "../format/describe.ts";
+import { checkList, checkNumber, checkObject, checkString } from "@mesh/input";
+import { parseSchedule } from "../dialects/recurrence.ts";
+import { describeCron } from "../format/describe.ts";
+import { duration, every, ordinal } from "../format/describe-words.ts";
 import type { Timing } from "./timing.ts";
 
 /**
  * A timing in English, without its time zone. With `keepExpression`, a cron expression is shown as
- * written, with its dialect, and only the other fields are described.
+ * written, with its dialect, and only the other fields are described. Throws an error that
+ * names a missing argument or a field of the wrong type.
  *
  * @example describeTiming({ everySeconds: 90 }) // "every 90 seconds"
  */
@@ -13,17 +15,18 @@ export function describeTiming(
   timing: Timing & { readonly spreadSeconds?: number | undefined },
   options: { readonly keepExpression?: boolean | undefined } = {},
 ): string {
+  checkTypes(timing);
   const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = timing;
   const { dialect, startAt, endAt, spreadSeconds } = timing;
   const written = dialect === undefined ? schedule : `${schedule} (${dialect})`;
   const expression = () =>
-    options.keepExpression ? written : describeRecurrence(parseSchedule(schedule, dialect));
+    options.keepExpression
+      ? written
+      : describeCron(parseSchedule(schedule, { dialect })).slice(0, -1);
   const dates =
     excludedDates.length > 2 ? `${excludedDates.length} dates` : excludedDates.join(" and ");
   const parts = [
-    everySeconds === undefined
-      ? expression()
-      : `every ${duration(everySeconds).replace(/^1 /, "")}`,
+    everySeconds === undefined ? expression() : every(everySeconds),
     monthlyPosition && `only on the ${position(monthlyPosition)} matching day of the month`,
     dates && `except on ${dates}`,
     startAt && `from ${shortInstant(startAt)}`,
@@ -33,32 +36,22 @@ export function describeTiming(
   return parts.filter(Boolean).join(", ");
 }
 
-function describeRecurrence({ expressions, seconds }: Recurrence): string {
-  const text = expressions
-    .map(describeRule)
-    .map((sentence, index) => (index === 0 ? sentence : lowerFirst(sentence)))
-    .join(", and ");
-  return describeSeconds(text, seconds);
-}
-
-function describeRule({ cron, monthlyPosition }: DayRule): string {
-  const text = describeCron(cron).replace(/\.$/, "");
-  if (monthlyPosition === undefined) return text;
-  const day = cron.dayOfWeek.length === 7 ? "day" : "such day";
-  return `${text}, only on the ${position(monthlyPosition)} ${day} of the month`;
-}
-
-/** Hours are the largest unit, because a calendar day does not always have 24 of them. */
-function duration(seconds: number): string {
-  const count = (value: number, unit: string) => `${value} ${unit}${value === 1 ? "" : "s"}`;
-  if (seconds % 3600 === 0) return count(seconds / 3600, "hour");
-  return seconds % 60 === 0 ? count(seconds / 60, "minute") : count(seconds, "second");
+/** Checks types only, so that a stored timing with a value out of range can still be shown. */
+function checkTypes(timing: Timing & { readonly spreadSeconds?: number | undefined }): void {
+  checkObject(timing, "timing");
+  if (timing.everySeconds === undefined) checkString(timing.schedule as string, "timing.schedule");
+  for (const key of ["startAt", "endAt"] as const) checkString(timing[key] ?? "", `timing.${key}`);
+  for (const key of ["everySeconds", "monthlyPosition", "spreadSeconds"] as const) {
+    checkNumber(timing[key] ?? 0, `timing.${key}`);
+  }
+  for (const date of checkList(timing.excludedDates ?? [], "timing.excludedDates")) {
+    checkString(date, "each of timing.excludedDates");
+  }
 }
 
 function position(nth: number): string {
-  if (nth < 0) return nth === -1 ? "last" : `${position(-nth)} to last`;
-  const suffix = nth > 10 && nth < 14 ? undefined : ["st", "nd", "rd"][(nth % 10) - 1];
-  return `${nth}${suffix ?? "th"}`;
+  if (nth > 0) return ordinal(nth);
+  return nth === -1 ? "last" : `${ordinal(-nth)} to last`;
 }
 
 const shortInstant = (text: string): string => text.replace(/(:00)?\.000Z$/, "Z");
