@@ -116,5 +116,5 @@ const isDeclined = ({ declinedAt = Infinity }: Offer, now: Instant): boolean =>
   isWithin(now, declinedAt, OVERTAKE_MS);
 
 /** False after the clock was set back. */
-const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
+export const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
   now >= from && now < from + ms;

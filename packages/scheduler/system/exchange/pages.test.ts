@@ -29,7 +29,8 @@ const SLOTS = 2;
 async function setUp(limits: FlowLimits) {
   const { admin, newPool, schema } = postgresFixture();
   const pool = newPool({ max: 1, idleTimeoutMillis: 0 });
-  const store = postgresStore(pool, { schema, now: () => START });
+  const clock = { now: START };
+  const store = postgresStore(pool, { schema, now: () => clock.now });
   const driver = await driverOf(store, { a: limits });
   const tables = await pool.query("select tablename from pg_tables where schemaname = $1", [
     schema,
@@ -55,6 +56,7 @@ async function setUp(limits: FlowLimits) {
 
   return {
     ...driver,
+    clock,
     analyze: () => pool.query(`analyze ${schema}.jobs, ${schema}.turns`),
     async holdSnapshot(): Promise<void> {
       const client = await admin.connect();
@@ -181,6 +183,29 @@ it("under an old snapshot, a claim costs no more after many claims of single pri
     pages.push(await queue.pagesOf(() => queue.exchange(1)));
   }
   expect(pages[1]).toBeLessThan(1.5 * (pages[0] as number));
+});
+
+it("under an old snapshot, a worker passes the ended Jobs only once a second", async () => {
+  const queue = await setUp({});
+  await queue.holdSnapshot();
+  await queue.enqueue(6_000, () => ({ work: "a" }));
+  await queue.run(6_000, 1_000);
+  await queue.exchange(0);
+  queue.clock.now += HOUR_MS;
+  const claimPages = () => queue.pagesOf(() => queue.exchange(1));
+  const [first, second] = [await claimPages(), await claimPages()];
+  expect(second).toBeLessThan(first / 3);
+
+  // These Jobs appear behind the place that the worker has read, as after a late commit.
+  for (const lateMs of [60_000, 4_000]) {
+    queue.clock.now -= lateMs;
+    await queue.enqueue(1, () => ({ work: "a", id: `late-${lateMs}` }));
+    queue.clock.now += lateMs;
+  }
+  const claim = async () => (await queue.exchange(5)).jobs.map(({ record }) => record.id);
+  expect(await claim()).toEqual(["late-4000"]);
+  queue.clock.now += 1_000;
+  expect(await claim()).toEqual(["late-60000"]);
 });
 
 it("the search for unknown handlers does not read the dead rows of a served one", async () => {

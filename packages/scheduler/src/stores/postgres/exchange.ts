@@ -15,7 +15,7 @@ import {
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
-import { fairnessOf, type LeftFor, withOffers } from "../fairness.ts";
+import { fairnessOf, isWithin, type LeftFor, withOffers } from "../fairness.ts";
 import type { Scope } from "../flow.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
@@ -30,6 +30,21 @@ import type { Session } from "./session.ts";
 
 /** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
 const RESULT_LOCK_MS = 100;
+
+/**
+ * While an old snapshot prevents vacuuming, a claim passes every Job that has ended since. After
+ * such a claim, the worker starts reading near the first waiting Job for a second. Without this,
+ * ten minutes at 100 Jobs a second raise the median wait to 640 ms.
+ */
+interface Bookmark {
+  readonly dueAt: Instant;
+  readonly setAt: Instant;
+}
+
+const MANY_ROWS = 5_000;
+const BOOKMARK_MS = 1_000;
+/** A Job that appears further back, as from a long transaction, waits for the bookmark's end. */
+const BOOKMARK_MARGIN_MS = 5_000;
 
 interface ExchangeOptions {
   readonly calls: Calls;
@@ -46,7 +61,9 @@ interface ExchangeOptions {
 interface Report {
   /** The server's time. */
   readonly at: Instant;
+  readonly queue_rows_read: number;
   readonly queues: readonly (Pick<QueueReport, "name" | "state" | "prefetch"> & {
+    readonly fifo_at: Instant | null;
     readonly next_at: Instant | null;
     readonly limits: FlowLimits | null;
     readonly has_debounce: boolean;
@@ -154,6 +171,7 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
       freed: freed.get(name)?.length,
       share_used: shareUsed,
       overtaken,
+      fifo_from: bookmarkOf(queue, now)?.dueAt ?? Number.MIN_SAFE_INTEGER,
       limits: lastLimits.get(name),
       is_open: true,
       state: "skipped",
@@ -191,7 +209,10 @@ function jobsOf({ request, now }: Claim, rows: readonly Row[]): readonly Reserve
   });
 }
 
-function reportsOf({ request, now }: Claim, { queues }: Report): readonly QueueReport[] {
+function reportsOf(
+  { request, now }: Claim,
+  { queues, queue_rows_read }: Report,
+): readonly QueueReport[] {
   const queueOf = queueNames(request.queues);
   const ended = new Set(request.writes.map(({ before }) => before.worker && queueOf(before.work)));
   return queues.map(({ name, state, prefetch, limits, next_at, ...found }, i) => {
@@ -205,14 +226,24 @@ function reportsOf({ request, now }: Claim, { queues }: Report): readonly QueueR
       isLimited: limits !== null || found.has_debounce,
       hasProcessLimit: limits?.concurrency?.perProcess !== undefined,
     };
-    return withOffers(report, {
-      queue: request.queues[i] as QueueRequest,
+    const queue = request.queues[i] as QueueRequest;
+    const offered = withOffers(report, {
+      queue,
       leftFor: found.left_for,
       members: found.members ?? [],
       hasEnds: ended.has(name),
       now,
     });
+    const dueAt = Math.min(found.fifo_at ?? now, now) - BOOKMARK_MARGIN_MS;
+    const bookmark =
+      bookmarkOf(queue, now) ?? (queue_rows_read > MANY_ROWS ? { dueAt, setAt: now } : undefined);
+    return { ...offered, cursor: { ...(offered.cursor as object), bookmark } };
   });
+}
+
+function bookmarkOf({ cursor }: QueueRequest, now: Instant): Bookmark | undefined {
+  const bookmark = (cursor as { readonly bookmark?: Bookmark } | undefined)?.bookmark;
+  return bookmark && isWithin(now, bookmark.setAt, BOOKMARK_MS) ? bookmark : undefined;
 }
 
 export function postgresGroupWaker({ run, table, now }: SqlDatabase): JobDriver["wakeGroups"] {

@@ -76,6 +76,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     pinned_plans: Object.entries(PINNED_PLAN)
       .map(([name, value]) => `set ${name} = ${value}`)
       .join(" "),
+    queue_rows_read: `pg_stat_get_xact_tuples_returned(to_regclass('${schema}.jobs_queue'))`,
     insert_batch: named(statements.insert, "batch"),
     update_writes: named(statements.update, "writes"),
     lease_started: named(statements.leaseStarted, "started", "lease_end"),

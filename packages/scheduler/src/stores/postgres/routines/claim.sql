@@ -14,6 +14,7 @@ declare
   max_rounds constant int := 8;
   clock_tolerance_ms constant int := 100;
   began_at bigint := date_part('epoch', clock_timestamp()) * 1000;
+  read_before bigint := :queue_rows_read;
   r mesh.claim_request := jsonb_populate_record(null::mesh.claim_request, request);
   queues mesh.queue_claim[] := array(
     select asked from jsonb_populate_recordset(null::mesh.queue_claim, request -> 'queues') asked);
@@ -66,7 +67,8 @@ begin
   if jsonb_path_match(request, '$.queues[*].successors > 0') then
     return query select * from mesh.hold_jobs(mesh.pick_successors(queues, r), r);
   end if;
-  return next mesh.report_row(json_build_object('at', began_at, 'queues', queues));
+  return next mesh.report_row(json_build_object(
+    'at', began_at, 'queues', queues, 'queue_rows_read', :queue_rows_read - read_before));
 end $$;
 
 -- Step 1. Reads the first Jobs and turns of all open queues, and closes those with nothing due.
@@ -98,7 +100,7 @@ begin
         max(paused_until) as paused_until
       from unnest(queue.members) name, lateral (select
         (select due_at from mesh.jobs
-          where work = name and lane = 'fifo' and due_at is not null and worker is null
+          where work = name and lane = 'fifo' and due_at >= asked.fifo_from and worker is null
           order by due_at, seq limit 1) as fifo_at,
         (select due_at from mesh.jobs
           where work = name and lane = 'delayed' and due_at is not null and worker is null

@@ -33,6 +33,8 @@ create type mesh.queue_claim as (
   share_used int,
   -- Handlers for which no room is left, because their workers did not use it.
   overtaken text[],
+  -- The lane fifo is read from this due time on: see Bookmark in stores/postgres/exchange.ts.
+  fifo_from bigint,
 
   -- What inspect_queues finds. The members are all handlers of the queue.
   members text[],
