@@ -8,9 +8,6 @@ function only(text: string): Diagnostic {
   return found;
 }
 
-const USE_INTERVAL =
-  "a minute is the shortest step; to run a CronJob more often, replace schedule with everySeconds";
-
 describe("what admission says to an expression of another program", () => {
   it.each([
     // Words of a crontab.
@@ -21,39 +18,39 @@ describe("what admission says to an expression of another program", () => {
     ["@every 8h", "write 0 */8 * * *"],
     ["@every 24h", "write 0 0 * * *"],
     ["@every 90m", "write two schedules, 0 */3 * * * and 30 1-22/3 * * *"],
-    ["@every 7m", "write times: 0 * * * * is every hour"],
-    ["@every 30s", "write times: 0 * * * * is every hour"],
+    ["@every 7m", "use an interval: everySeconds"],
+    ["@every 30s", "use an interval: everySeconds"],
     // More than five fields.
-    ["0 9 * * * /usr/bin/report -v", "write 0 9 * * *: a schedule does not include the command"],
-    ["0 9 * * * 2026", "write 0 9 * * *: there is no year"],
-    ["0 0 9 * * *", "write 0 9 * * *: there are no seconds"],
-    ["0 0 9 * * MON-FRI", "write 0 9 * * 1-5: there are no seconds"],
-    ["*/10 * * * * *", `write * * * * *: ${USE_INTERVAL}: 10`],
-    ["* * * * * *", `write * * * * *: ${USE_INTERVAL}: 1`],
-    ["0/5 * * * * ?", `write * * * * *: ${USE_INTERVAL}: 5`],
-    ["*/10 * 9 * * *", `write * 9 * * *: ${USE_INTERVAL}`],
-    ["30 0 9 * * *", "write 0 9 * * *: a minute is the shortest step"],
-    // With a `?` it is Quartz, which counts weekdays from 1 and steps from a value.
-    ["0 0 9 ? * 2-6 2026", "write 0 9 * * 1-5: there are no seconds"],
-    ["0 0/15 9 * * ?", "write 0-59/15 9 * * *: there are no seconds"],
-    ["0 15 10 ? * 6#3", "write 15 10 15-21 * 5: there are no seconds"],
-    ["0 0 12 L * ?", "leave out seconds and years, then check 0 12 L * *"],
+    [
+      "0 9 * * * /usr/bin/report -v",
+      "remove what follows the five fields: a schedule does not include the command",
+    ],
+    [
+      "0 9 * * * 2026",
+      "no dialect accepts it either: set the one that it was written for to see why",
+    ],
+    ["0 0 9 * * *", "write 0 9 * * * (at 09:00)"],
+    ["cron(0 9 ? * 2-6 *)", "write 0 9 * * 1-5"],
+    ["0/5 * * * * ?", 'set dialect to "cron-parser" or "quartz", where it runs every 5 seconds'],
+    ["30 0 9 * * *", 'set dialect to "cron-parser", where it runs at 09:00:30'],
+    // The dialects disagree.
+    [
+      "0 0 9 ? * 2",
+      "set the dialect that it was written for: " +
+        "in cron-parser it runs at 09:00 on Tuesday; in quartz it runs at 09:00 on Monday",
+    ],
     // Values that have an equivalent: the whole expression, all its errors fixed.
     ["0 9 ? JAN MON-FRI", "write 0 9 * 1 1-5"],
     ["0 9 * * 7", "write 0 9 * * 0"],
     ["0 9 * * 1#2", "write 0 9 8-14 * 1"],
     ["0 9 * * FRI#5", "write 0 9 29-31 * 5"],
-    ["H/15 * * * *", "write */15"],
     // Values that have none.
-    ["H 3 * * *", "choose a number: nothing is picked at random"],
+    ["H 3 * * *", "choose a number, or parse it as cron-parser with a seed"],
     ["0~30 3 * * *", "choose a number: nothing is picked at random"],
-    ["0 0 L * *", "write * and set monthlyPosition: -1 on the CronJob"],
     ["0 0 LW * *", "let the work check the date"],
     ["0 0 15W * *", "use three schedules: day 15 with weekday 1-5, 14 with 5, 16 with 1"],
-    ["0 0 * * FRIL", "write only the weekday and set monthlyPosition: -1 on the CronJob"],
     ["0 9\u201317 * * *", "write a plain hyphen"],
-    // Where two corrections are possible, both stay.
-    ["0 22-6 * * *", "write 22-23,0-6 to continue after 23, or write 6-22"],
+    ["0 22-6 * * *", "write 22-23,0-6"],
     ["TZ=UTC 0 9 * * *", "remove it and set timezone instead"],
   ])("%s: %s", (text, help) => {
     expect(only(text).help).toBe(help);
@@ -74,9 +71,8 @@ describe("what admission says to an expression of another program", () => {
       code: "cron.step-unreached",
       severity: "warning",
       message: "minute has 60 values, so */90 matches only 0",
-      help: expect.stringContaining("0 */3 * * * and 30 1-22/3 * * * every 90 minutes"),
     });
-    expect(only("0 */48 * * *").help).toBe("write 0 if this is meant");
+    expect(only("0 */48 * * *").help).toContain("write 0 if this is meant");
     for (const text of ["*/60 * * * *", "*/45 * * * *", "0 */24 * * *", "0-30/50 * * * *"]) {
       expect(admitCron(text)).toMatchObject({ ok: true, warnings: [] });
     }

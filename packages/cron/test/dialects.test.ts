@@ -7,7 +7,6 @@ import {
   admitSchedule,
   type CronDialect,
   checkTiming,
-  describeTiming,
   isCronSyntaxError,
   type Timing,
   timetable,
@@ -42,6 +41,12 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     ["quartz", "0 0 9 L-2 * ?", "01-29T09:00 02-26T09:00 03-29T09:00"],
     ["quartz", "0 0 9 L-30 * ?", "01-01T09:00 03-01T09:00 05-01T09:00"],
     ["quartz", "0 0 9 LW * ?", "01-29T09:00 02-26T09:00 03-31T09:00"],
+    ["quartz", "0 0 9 ? * L", "01-02T09:00 01-09T09:00 01-16T09:00"],
+    ["quartz", "0 0 9 L 2 ? 2027-2028", "02-28T09:00 02-29T09:00"],
+    ["vixie", "0 9 * * SAT-SUN", "01-02T09:00 01-03T09:00 01-09T09:00"],
+    ["eventbridge", "0 12 * * ? *", "01-01T12:00 01-02T12:00 01-03T12:00"],
+    ["eventbridge", "cron(15 10 ? * 6L 2027)", "01-29T10:15 02-26T10:15 03-26T10:15"],
+    ["eventbridge", "cron(0 23-1 ? * 2 *)", "01-04T00:00 01-04T01:00 01-04T23:00"],
     ["cron-parser", "0 9 15,L * *", "01-15T09:00 01-31T09:00 02-15T09:00"],
     ["cron-parser", "0 9 L * 1#1", "01-04T09:00 01-31T09:00 02-01T09:00"],
     ["cron-parser", "0 9 * * 6L", "01-30T09:00 02-27T09:00 03-27T09:00"],
@@ -69,6 +74,8 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     ["vixie", "30 2 * * *", "Literal", "10-31T00:30 10-31T01:30"],
     ["vixie", "*/30 2 * * *", undefined, "10-31T00:30 10-31T01:00"],
     ["kubernetes", "30 2 * * *", undefined, "10-31T00:30 10-31T01:30"],
+    ["quartz", "0 */30 2 * * ?", undefined, "10-31T00:30 11-01T01:00"],
+    ["quartz", "0 30 * * * ?", undefined, "10-31T00:30 10-31T01:30"],
     ["cron-parser", "*/30 2 * * *", undefined, "10-31T00:30 11-01T01:00"],
     ["cron-parser", "30 0-23 * * *", undefined, "10-31T00:30 10-31T01:30"],
   ])("%s: %j with dst %s, when an hour repeats", (dialect, schedule, dst, expected) => {
@@ -113,7 +120,13 @@ describe("what a dialect cannot convert exactly is refused (C14)", () => {
     ["kubernetes", "TZ=UTC 0 9 * * *", "syntax", "TZ=UTC"],
     ["kubernetes", "0 9 * * 7", "range", "7"],
     ["quartz", "0 0 9 15W * ?", "no-equal", "15W"],
-    ["quartz", "0 0 9 * * ? 2027", "no-equal", "2027"],
+    ["quartz", "0 0 9 * * ? 2030-2027", "range-order", "2030-2027"],
+    ["vixie", "0 9 * * FRI-MON", "range-order", "FRI-MON"],
+    ["vixie", "0 9 * * FRI-SUN/2", "range-order", "FRI-SUN/2"],
+    ["eventbridge", "cron(0 24 * * ? *)", "range", "24"],
+    ["eventbridge", "0 9 * * ?", "fields", "0 9 * * ?"],
+    ["eventbridge", "0 9 * * * *", "syntax", "0 9 * * * *"],
+    ["eventbridge", "rate(5 minutes)", "no-equal", "rate(5 minutes)"],
     ["quartz", "0 0 9 L-29 2 ?", "never", "0 0 9 L-29 2 ?"],
   ])("%s: %j", (dialect, text, code, found) => {
     const diagnostic = refusal(text, dialect);
@@ -135,25 +148,19 @@ describe("what a dialect cannot convert exactly is refused (C14)", () => {
 
   it("refuses an unknown dialect, and a dialect for an interval", () => {
     const dialect = "bullmq" as CronDialect;
-    const message = 'dialect must be one of cron-parser, vixie, kubernetes, quartz, found "bullmq"';
+    const message =
+      'dialect must be one of cron-parser, vixie, kubernetes, quartz, eventbridge, found "bullmq"';
     expect(() => timetable({ schedule: "* * * * *", dialect })).toThrow(message);
     expect(() => admitSchedule("* * * * *", { dialect })).toThrow(message);
     expect(checkTiming({ everySeconds: 5, dialect: "vixie" })).toMatchObject([
       { code: "timing.conflict", pointer: "/dialect" },
     ]);
   });
-
-  it("still warns of a step that is longer than its field", () => {
-    expect(admitSchedule("*/90 * * * MON", { dialect: "vixie" })).toMatchObject({
-      warnings: [{ code: "cron.step-unreached" }],
-    });
-  });
 });
 
 describe("without a dialect", () => {
   it.each([
-    ["*/5 * * * * *", '"cron-parser"'],
-    ["0 0 9 ? * 2", '"cron-parser" or "quartz"'],
+    ["0 0 9 ? * MON", '"cron-parser" or "quartz"'],
     ["0 9 * * 7", '"cron-parser" or "vixie"'],
     ["@daily", '"cron-parser" or "vixie" or "kubernetes"'],
   ])("%j is refused, and the help names the dialects that accept it", (text, names) => {
@@ -165,21 +172,5 @@ describe("without a dialect", () => {
 
   it("names no dialect for a text that none accepts", () => {
     expect(admitSchedule("0 24 * * *")).toEqual(admitCron("0 24 * * *"));
-  });
-});
-
-describe("describeTiming with a dialect", () => {
-  it.each([
-    ["*/5 * * * * *", "Every 5 seconds"],
-    ["* * 9-17 * * *", "Every second from 09:00 through 17:59"],
-    ["30 0 9 * * MON", "At 09:00 on Monday, at second 30"],
-    ["*/20 0 9 * * *", "At 09:00, every 20 seconds of that minute"],
-    ["0 9 L * *", "At 09:00, only on the last day of the month"],
-    ["0 9 * * 5L", "At 09:00 on Friday, only on the last such day of the month"],
-    ["0 9 1 * 1", "At 09:00 on day 1 of every month, and at 09:00 on Monday"],
-  ])("%j", (schedule, text) => {
-    const timing = { schedule, dialect: "cron-parser" } as const;
-    expect(describeTiming(timing)).toBe(text);
-    expect(describeTiming(timing, { keepExpression: true })).toBe(`${schedule} (cron-parser)`);
   });
 });

@@ -150,7 +150,7 @@ describe("the help offers the whole field, with every error fixed", () => {
     ["0 9 * * SUN-SAT", "write 0-6"],
     ["0 9 1 JAN-MAR,12 *", "write 1-3,12"],
     ["0 9 1 NOV-FEB *", "write 11-12,1-2"],
-    ["0 9 * * 6-0", "write 6,0 to continue after 6, or write 0-6"],
+    ["0 9 * * 6-0", "write 6,0"],
     // What other numbers cannot fix is explained by its rule.
     ["0 9 * * 5-7/2", "use a value from 0 to 6"],
     ["0 9 * * MON,x", "use values from 0 to 6"],
@@ -159,7 +159,7 @@ describe("the help offers the whole field, with every error fixed", () => {
   ])("%s: %s", (text, help) => {
     expect(errorOf(text).diagnostics[0]?.help).toBe(help);
     const offered = /^write (\S+)$/.exec(help)?.[1];
-    const [field = ""] = text.split(" ").filter((part) => /[a-z7]/i.test(part));
+    const [field = ""] = text.split(" ").filter((part) => /[a-z7-]/i.test(part));
     if (offered !== undefined) expect(() => parseCron(text.replace(field, offered))).not.toThrow();
   });
 });

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { formatInTimeZone } from "date-fns-tz";
 import { describe, expect, it } from "vitest";
 import { convertCrontab } from "../src/crontab.ts";
 import * as cron from "../src/index.ts";
@@ -21,7 +22,7 @@ function written(value: unknown): string {
 
 /** Each statement that a comment follows is run; what it gives must be what the comment says. */
 function run(example: string): (readonly [found: string, documented: string])[] {
-  const known = { ...cron, convertCrontab };
+  const known = { ...cron, convertCrontab, formatInTimeZone };
   const names = Object.keys(known).join(", ");
   const body = example
     .replace(/^import .*$/gm, "")
@@ -62,7 +63,7 @@ describe("the README and guide", () => {
   it("names every function of the package, and no other", () => {
     const table = readme.slice(readme.indexOf("## Functions"), readme.indexOf("## Guarantees"));
     const named = [...table.matchAll(/`([a-zA-Z]+)\(/g)].map((match) => match[1] as string);
-    const functions = Object.keys(cron).filter((name) => !/^is.*Error$|Error$/.test(name));
+    const functions = Object.keys(cron).filter((name) => !/^[A-Z]|Error$/.test(name));
     expect([...new Set(named)].sort()).toEqual(functions.sort());
   });
 });

@@ -115,7 +115,7 @@ function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: 
   const [next] = splitWords(command, 1);
   if (next && SIXTH_FIELD.test(next.text)) {
     const message = "expected a command, found a sixth field";
-    const help = "leave out the seconds, or use the dialect quartz";
+    const help = "a crontab has five fields: read this with the dialect that it was written for";
     return addNote(next, { code: "fields", message, help });
   }
   const user = userColumn && next ? { user: next.text } : {};
@@ -192,20 +192,26 @@ export function readKubernetes(): ReadLine {
   };
 }
 
+const KEEP_DIALECT = "use parseSchedule, or a schedule with the dialect quartz";
+
 /** Reads schedules of Quartz: seconds, the five fields, and sometimes a year. */
 export const readQuartz: ReadLine = (line, addNote) => {
   const [second] = splitWords(line, 1);
   const count = splitWords(line, 8).length;
   if (second && (count === 6 || count === 7) && !/^00?$/.test(second.text)) {
     const message = `the seconds are ${second.text}, but a schedule always starts at second 0 here`;
-    return addNote(second, { code: "no-equal", message, help: "write 0 for the seconds" });
+    return addNote(second, { code: "no-equal", message, help: KEEP_DIALECT });
   }
-  const words = splitQuartz(line, addNote);
+  const { fields: words, year } = splitQuartz(line, QUARTZ, addNote) ?? {};
   if (words === undefined) return undefined;
+  if (year && year.text !== "*") {
+    const message = `the year is ${year.text}, but five fields apply to every year`;
+    return addNote(year, { code: "no-equal", message, help: KEEP_DIALECT });
+  }
   const schedule = after(upTo(line, words[5]), words[0].text.length);
   const fields = convertNthWeekday(words.slice(1, 6), addNote);
   const expressions = convertFields(schedule, fields, QUARTZ, addNote);
-  return { schedule: line.text, expressions };
+  return { schedule: line.text, expressions, dst: "Once" };
 };
 
 /**

@@ -1,19 +1,11 @@
-import type { CronExpression } from "../model/expression.ts";
-import { CRON_PARSER, type Dialect, QUARTZ } from "./fields.ts";
+import type { DayRule } from "../model/schedule.ts";
+import { CRON_PARSER, type Dialect } from "./fields.ts";
 import type { AddNote, Part } from "./notes.ts";
 import { convertFields, datesOfWeek, NEVER, type SixFields } from "./schedule.ts";
 
 // A strict expression has neither `L` nor `#`, and needs both day fields to match. So the day
 // fields of a dialect are split into terms, of which one must match, and each term is converted
 // alone.
-
-/** An expression, and the one day of each month to which it is restricted, if any. */
-export interface DayRule {
-  /** Its minutes, hours and days, in the strict grammar. */
-  readonly cron: CronExpression;
-  /** Counted from the end of the expression's matching days: -1 is the last. */
-  readonly monthlyPosition?: number;
-}
 
 /** Two day fields that must both match, as the dialect writes their values. */
 interface Term {
@@ -22,7 +14,7 @@ interface Term {
   readonly monthlyPosition?: number;
 }
 
-/** The expressions that together select the days of a schedule. A note says why there are none. */
+/** The expressions that together select the days of a schedule. Empty if no date matches. */
 export function convertDays(
   whole: Part,
   [, minute, hour, date, month, weekday]: SixFields,
@@ -37,9 +29,7 @@ export function convertDays(
       (cron): DayRule => ({ cron, ...position }),
     ),
   );
-  const possible = rules.filter(isPossible);
-  if (possible.length === 0) addNote(whole, NEVER);
-  return possible;
+  return rules.filter(isPossible);
 }
 
 /** `L-29` and `L-30` need a month that is long enough. */
@@ -49,7 +39,7 @@ function isPossible({ cron, monthlyPosition = -1 }: DayRule): boolean {
 }
 
 function termsOf(date: Part, weekday: Part, dialect: Dialect): readonly Term[] {
-  const hasExtensions = dialect === CRON_PARSER || dialect === QUARTZ;
+  const hasExtensions = dialect === CRON_PARSER || dialect.isQuartzLike;
   if (!hasExtensions) {
     if (dialect.anyDay.test(date.text) || dialect.anyDay.test(weekday.text)) {
       return [{ date, weekday }];
@@ -62,7 +52,9 @@ function termsOf(date: Part, weekday: Part, dialect: Dialect): readonly Term[] {
   const isRestricted = ({ text }: Part) => text !== "*" && text !== "?";
   const terms = [
     ...(isRestricted(date) ? itemsOf(date, dialect).map((one) => dateTerm(one, dialect)) : []),
-    ...(isRestricted(weekday) ? itemsOf(weekday, dialect).map(weekdayTerm) : []),
+    ...(isRestricted(weekday)
+      ? itemsOf(weekday, dialect).map((one) => weekdayTerm(one, dialect))
+      : []),
   ];
   return terms.length > 0 ? terms : [{ date, weekday }];
 }
@@ -87,15 +79,18 @@ const isLast = (text: string): boolean => text.endsWith("L");
 
 function dateTerm(date: Part, dialect: Dialect): Term {
   const all = every(date);
-  const pattern = dialect === QUARTZ ? /^L(?:(W)|-([12]?\d|30))?$/i : /^L$/;
+  const pattern = dialect.isQuartzLike ? /^L(?:(W)|-([12]?\d|30))?$/i : /^L$/;
   const [last, workingDay, before = 0] = pattern.exec(date.text) ?? [];
   if (last === undefined) return { date, weekday: all };
   const weekday = workingDay ? { ...date, text: "MON-FRI" } : all;
   return { date: all, weekday, monthlyPosition: -1 - Number(before) };
 }
 
-function weekdayTerm(weekday: Part): Term {
+function weekdayTerm(weekday: Part, { isQuartzLike }: Dialect): Term {
   const date = every(weekday);
+  // Alone, `L` is the last day of the week.
+  if (isQuartzLike && /^L$/i.test(weekday.text))
+    return { date, weekday: { ...weekday, text: "7" } };
   const [, day, nth] = /^(\d|[a-z]{3}|[*?](?=#))(?:L|#([1-5]))$/i.exec(weekday.text) ?? [];
   if (day === undefined) return { date, weekday };
   const only = { ...weekday, text: day };

@@ -1,6 +1,7 @@
 import { FIELDS, type FieldRule, MACROS, valueOfName } from "../model/field-rules.ts";
-import { splitRange } from "../parse/corrected-field.ts";
+import { correctedField } from "../parse/corrected-field.ts";
 import type { AddNote, Note, Part } from "./notes.ts";
+import { unreachedStep } from "./steps.ts";
 
 /** How a dialect reads the five fields, according to its source code. */
 export interface Dialect {
@@ -12,6 +13,10 @@ export interface Dialect {
   readonly stepsFromValue: boolean;
   /** Whether `22-4` continues after the greatest value. */
   readonly wraps: boolean;
+  /** Whether a range of weekdays without a step can end at Sunday as 0, as in `SAT-SUN`. */
+  readonly endsAtSunday?: boolean;
+  /** Whether it has Quartz's `L-2` and `LW`, and leaves out a time that the clock skips. */
+  readonly isQuartzLike?: boolean;
   /** Matches a day field with which the other day field alone decides. */
   readonly anyDay: RegExp;
   /** The fields for which each word such as `@daily` stands. */
@@ -23,13 +28,16 @@ export interface Dialect {
   readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
 }
 
-/** What Debian's cron and cronie have in common. */
+export const SECOND: FieldRule = { key: "minute", name: "second", min: 0, max: 59 };
+
+/** What Debian's cron and cronie have in common, and cronie's `SAT-SUN`. */
 export const VIXIE: Dialect = {
   name: "cron",
   fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
   item: /* @__PURE__ */ itemPattern("\\*"),
   stepsFromValue: false,
   wraps: false,
+  endsAtSunday: true,
   // Only the first character counts: `*/2` matches, but `1,*` does not.
   anyDay: /^\*/,
   macros: MACROS,
@@ -59,7 +67,14 @@ export const QUARTZ: Dialect = {
   // One of the two is always `?`, so the other one alone decides.
   anyDay: /^/,
   macros: {},
+  isQuartzLike: true,
+  isFixedTime: omitsAnHour,
 };
+
+/** Amazon EventBridge, according to its documentation: Quartz without seconds. */
+export const EVENTBRIDGE: Dialect = /* @__PURE__ */ Object.assign({}, QUARTZ, {
+  name: "EventBridge",
+});
 
 /** cron-parser 5, with which BullMQ and pg-boss read expressions. */
 export const CRON_PARSER: Dialect = {
@@ -71,8 +86,12 @@ export const CRON_PARSER: Dialect = {
   // Only the whole field counts: neither `*/1` nor `1,*` matches.
   anyDay: /^[*?]$/,
   macros: /* @__PURE__ */ cronParserMacros(),
-  isFixedTime: (_minute, _hour, hours) => hours.length < 24,
+  isFixedTime: omitsAnHour,
 };
+
+function omitsAnHour(_minute: string, _hour: string, hours: readonly number[]): boolean {
+  return hours.length < 24;
+}
 
 function cronParserMacros(): Dialect["macros"] {
   const { "@midnight": _, ...common } = MACROS;
@@ -124,8 +143,9 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
   const last = to !== undefined ? valueIn(to, rule) : from === "" || by ? max : first;
   if (first === undefined || last === undefined) {
     const value = first === undefined ? from : to;
-    const help =
-      value === "7" && max === 6 ? "write 0 for Sunday" : `use a value from ${min} to ${max}`;
+    const sunday = rule.key === "dayOfWeek" ? `, where Sunday is ${min}` : "";
+    const corrected = max === 6 && correctedField(item.text, rule);
+    const help = corrected ? `write ${corrected}` : `use a value from ${min} to ${max}${sunday}`;
     const allowed = [`${min}-${max}`];
     return addNote(item, {
       code: "range",
@@ -146,14 +166,17 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
       help: `write ${from} for this value only, or ${from}-${max}/${by} for steps from it`,
     });
   }
-  if (last < first && !dialect.wraps) {
-    const wrapped = splitRange(first, last, rule);
+  const isWeekend = dialect.endsAtSunday && rule.key === "dayOfWeek" && last === 0 && !by;
+  if (last < first && !dialect.wraps && !isWeekend) {
+    const corrected = name !== "year" && correctedField(item.text, rule);
     return addNote(item, {
       code: "range-order",
       message: `${name} range ${item.text} is in the wrong order for ${dialect.name}`,
-      help: `write ${wrapped} to continue after ${max}, or write ${last}-${first}`,
+      help: corrected ? `write ${corrected}` : "list the values that are meant",
     });
   }
+  const warning = unreachedStep(item.text, rule);
+  if (warning) addNote(item, warning);
   return expandRange(first, last, step, rule);
 }
 
@@ -174,6 +197,20 @@ function expandRange(first: number, last: number, step: number, { key, min, max 
 }
 
 function syntaxNote(text: string, { name }: FieldRule, dialect: Dialect): Note {
+  if (dialect === CRON_PARSER && /^H(\(\d+-\d+\))?(\/\d+)?$/.test(text)) {
+    return {
+      code: "no-equal",
+      message: `${name} has ${text}, which needs a seed`,
+      help: "pass a seed to parseSchedule; formatCron then gives a text that you can store",
+    };
+  }
+  if (dialect.isQuartzLike && /^\d+W$/i.test(text)) {
+    return {
+      code: "no-equal",
+      message: `${name} has ${text}, but the nearest weekday to a date is not supported`,
+      help: "let the work itself check the date",
+    };
+  }
   if (/[#~]|^L|^H\b|\d[LW]$|^[a-z]{3}L$/i.test(text)) {
     return {
       code: "no-equal",

@@ -51,7 +51,8 @@ export function notesOfLine(
   const position = (offset: number) => ({ offset, line, column: offset - start + 1 });
   const addNote: AddNote = ({ text, at }, { code, ...note }) => {
     const range = { start: position(at), end: position(at + text.length) };
-    notes.push({ severity: "error", range, found: text, ...note, code: `crontab.${code}` });
+    const fullCode = code.includes(".") ? code : `crontab.${code}`;
+    notes.push({ severity: "error", range, found: text, ...note, code: fullCode });
     return undefined;
   };
   return { addNote, notes };

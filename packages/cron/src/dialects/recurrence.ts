@@ -5,136 +5,168 @@ import {
   type ParseResult,
   quote,
 } from "@mesh/input";
+import { formatCron } from "../format/format.ts";
 import { CronSyntaxError } from "../model/errors.ts";
 import type { CronExpression } from "../model/expression.ts";
-import { FIELD_ORDER, type FieldRule } from "../model/field-rules.ts";
-import { admitCron } from "../parse/admit.ts";
-import { formatProblem } from "../parse/diagnose.ts";
-import { parseCron } from "../parse/parse.ts";
-import { convertDays, type DayRule } from "./days.ts";
-import { CRON_PARSER, type Dialect, KUBERNETES, QUARTZ, readField, VIXIE } from "./fields.ts";
-import {
-  type AddNote,
-  after,
-  notesOfLine,
-  noteWrongFields,
-  type Part,
-  splitWords,
-} from "./notes.ts";
-import { expandMacro, MAX_SCHEDULE, noteTooLong, type SixFields, splitQuartz } from "./schedule.ts";
+import { FIELDS, type FieldRule } from "../model/field-rules.ts";
+import type { CronDialect, CronSchedule } from "../model/schedule.ts";
+import { diagnose, formatProblem } from "../parse/diagnose.ts";
+import { isSatisfiable, refuseOptions, safeParseCron } from "../parse/parse.ts";
+import { adviseDialect, adviseStrict } from "./advice.ts";
+import { after, notesOfLine } from "./notes.ts";
+import { CRON_DIALECTS, readSchedule } from "./read.ts";
+import { NEVER } from "./schedule.ts";
+import { unreachedStep } from "./steps.ts";
 
-/** A program whose reading of cron expressions a schedule can choose. */
-export type CronDialect = "cron-parser" | "vixie" | "kubernetes" | "quartz";
-
-/** The meaning of a schedule's text, in strict expressions. */
-export interface Recurrence {
-  /** A day matches if one of these selects it. They differ only in their two day fields. */
-  readonly expressions: readonly DayRule[];
-  /** The seconds of each matching minute, ascending. */
-  readonly seconds: readonly number[];
-  /** The default of `dst`: the dialect's rule for clock changes, or the nearest to it. */
-  readonly dst: "Literal" | "Once";
+/** How to read the text of a schedule. */
+export interface ParseScheduleOptions {
+  /** The program for which the text was written. If absent, the text has five strict fields. */
+  readonly dialect?: CronDialect | undefined;
+  /** Selects the values of cron-parser's `H`, as its `hashSeed` does: a Job's name, for example. */
+  readonly seed?: string | undefined;
 }
 
-const DIALECTS: Readonly<Record<CronDialect, Dialect>> = {
-  "cron-parser": CRON_PARSER,
-  vixie: VIXIE,
-  kubernetes: KUBERNETES,
-  quartz: QUARTZ,
-};
+/**
+ * The parsed expression of any dialect, which works wherever the result of `parseCron` does.
+ * Throws a `CronSyntaxError` that says what is wrong and how to fix it.
+ *
+ * @example parseSchedule("30 0 9 ? * 6#3", { dialect: "quartz" }).seconds // [30]
+ */
+export function parseSchedule(text: string, options: ParseScheduleOptions = {}): CronSchedule {
+  return orThrow(safeParseSchedule(text, options), text, options.dialect);
+}
 
 /**
- * The meaning of a schedule's text in a dialect, or the first reason to refuse it. Without a
- * dialect this accepts what `admitCron` does, and the help names the dialects that accept the text.
- * Call it before you store a schedule. Throws a `RangeError` for an unknown dialect.
+ * Like `parseSchedule`, but returns an error in the text as a diagnostic. It warns of a step that
+ * is longer than its field, of a schedule that never occurs, and of what `safeParseCron` warns.
+ */
+export function safeParseSchedule(
+  text: string,
+  options: ParseScheduleOptions = {},
+): ParseResult<CronSchedule> {
+  const result = read(text, options);
+  refuseUnknown(options);
+  if (!result.ok || isSatisfiable(result.value)) return result;
+  const never: Diagnostic = { ...neverOccurs(result.value), severity: "warning" };
+  return { ...result, warnings: [never, ...result.warnings] };
+}
+
+/**
+ * Like `safeParseSchedule`, but a schedule that never occurs is an error, and `options` can be a
+ * whole spec. Call it before you store a schedule.
  *
  * @example admitSchedule("0 30 9 L * *", { dialect: "cron-parser" }).ok // true
  */
 export function admitSchedule(
   text: string,
-  options: { readonly dialect?: CronDialect | undefined } = {},
-): ParseResult<Recurrence> {
-  const { dialect } = options;
-  if (dialect !== undefined) return convert(text, dialect);
-  const result = admitCron(text);
-  if (result.ok) return { ...result, value: strictRecurrence(result.value) };
-  return { ok: false, diagnostics: result.diagnostics.map((one) => adviseDialect(text, one)) };
+  options: ParseScheduleOptions = {},
+): ParseResult<CronSchedule> {
+  const result = read(text, options);
+  if (!result.ok || isSatisfiable(result.value)) return result;
+  return { ok: false, diagnostics: [neverOccurs(result.value)] };
 }
 
-/** Like `admitSchedule`, but throws a `CronSyntaxError`. A strict expression may never match. */
-export function parseSchedule(text: string, dialect: CronDialect | undefined): Recurrence {
-  if (dialect === undefined) return strictRecurrence(parseCron(text));
-  const result = convert(text, dialect);
+/**
+ * Like `safeParseCron`, but also rejects an expression that no date can match, with the code
+ * `cron.never`. Call it before you store a schedule. The help also says how to write what only
+ * other cron programs accept, and a step larger than its field's range gets a warning.
+ */
+export function admitCron(text: string): ParseResult<CronExpression>;
+export function admitCron(text: string, options?: unknown): ParseResult<CronExpression> {
+  refuseOptions(options);
+  const result = readStrict(text, false);
+  if (!result.ok || isSatisfiable(result.value)) return result;
+  return { ok: false, diagnostics: [neverOccurs(result.value)] };
+}
+
+/** The schedule of a result. Throws its error as a `CronSyntaxError`. */
+export function orThrow(
+  result: ParseResult<CronSchedule>,
+  text: string,
+  dialect: CronDialect | undefined,
+): CronSchedule {
   if (result.ok) return result.value;
   const diagnostic = result.diagnostics[0] as Diagnostic;
-  const why = `in the dialect ${dialect}`;
-  throw new CronSyntaxError(formatProblem({ diagnostic, why }, text), diagnostic);
+  const { why, field } = dialect ? { why: `in the dialect ${dialect}` } : diagnose(text);
+  throw new CronSyntaxError(formatProblem({ diagnostic, why }, text), diagnostic, field);
 }
 
 /** Throws a `RangeError` unless the value is a dialect or `undefined`. */
 export function checkDialect(dialect: unknown): void {
-  if (dialect === undefined || Object.keys(DIALECTS).includes(dialect as string)) return;
-  const allowed = Object.keys(DIALECTS).join(", ");
+  if (dialect === undefined || CRON_DIALECTS.includes(dialect as CronDialect)) return;
+  const allowed = CRON_DIALECTS.join(", ");
   throw argumentRangeError(`dialect must be one of ${allowed}, found ${quote(dialect)}`);
 }
 
-function strictRecurrence(cron: CronExpression): Recurrence {
-  return { expressions: [{ cron }], seconds: [0], dst: "Literal" };
-}
-
-function adviseDialect(text: string, diagnostic: Diagnostic): Diagnostic {
-  const names = (Object.keys(DIALECTS) as CronDialect[]).filter((name) => convert(text, name).ok);
-  if (names.length === 0) return diagnostic;
-  const which = names.map((name) => `"${name}"`).join(" or ");
-  const advice = `to keep the text as it is, set dialect to ${which}`;
-  return { ...diagnostic, help: diagnostic.help ? `${diagnostic.help}; ${advice}` : advice };
-}
-
-const SECOND: FieldRule = { key: "minute", name: "second", min: 0, max: 59 };
-
-function convert(text: string, name: CronDialect): ParseResult<Recurrence> {
-  checkDialect(name);
-  if (typeof text !== "string") throw argumentTypeError("the schedule must be a string");
-  const dialect = DIALECTS[name];
-  const { addNote, notes } = notesOfLine(1, 0);
-  const whole = after({ text: text.trimEnd(), at: 0 }, 0);
-  if (text.length > MAX_SCHEDULE) noteTooLong(whole, addNote);
-  const fields = notes.length > 0 ? undefined : splitFields(whole, dialect, addNote);
-  const seconds = fields && readField(fields[0], SECOND, dialect, addNote);
-  const expressions = fields && seconds && convertDays(whole, fields, dialect, addNote);
-  const error = notes.find(({ severity }) => severity === "error");
-  if (error || !seconds || !expressions?.[0]) {
-    return { ok: false, diagnostics: [error as Diagnostic] };
+function read(text: string, options: ParseScheduleOptions): ParseResult<CronSchedule> {
+  if (typeof text !== "string") throw argumentTypeError("the schedule's text must be a string");
+  if (typeof options === "string" || options === null) {
+    throw argumentTypeError(`options must be an object with a dialect, found ${quote(options)}`);
   }
-  // The other notes say how the text was rewritten, which does not concern who keeps it.
-  const strict = admitCron(expressions[0].cron.source);
-  const warnings = strict.ok ? strict.warnings.filter(({ code }) => code === STEP_UNREACHED) : [];
-  const dst = dialect.isFixedTime ? "Once" : "Literal";
-  return { ok: true, value: { expressions, seconds, dst }, warnings };
+  const { dialect, seed } = options;
+  checkDialect(dialect);
+  if (seed !== undefined && (typeof seed !== "string" || seed === "")) {
+    throw argumentTypeError(`seed must be a string that is not empty, found ${quote(seed)}`);
+  }
+  if (dialect === undefined) {
+    const result = readStrict(text, true);
+    return result.ok ? { ...result, value: frozen(strictSchedule(result.value)) } : result;
+  }
+  const result = readSchedule(text, dialect, seed);
+  if (result.ok) return { ...result, value: frozen(result.value) };
+  return { ok: false, diagnostics: result.diagnostics.map((one) => adviseDialect(text, one)) };
 }
 
-const STEP_UNREACHED = "cron.step-unreached";
-
-/** The fields of a schedule, with 0 for seconds that it does not have. */
-function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): SixFields | undefined {
-  if (dialect === QUARTZ) return splitQuartz(whole, addNote);
-  const [zone] = /^(?:CRON_)?TZ=\S*/.exec(whole.text) ?? [];
-  if (zone !== undefined) {
-    const help = "remove it and set timezone instead";
-    const part = { text: zone, at: whole.at };
-    return addNote(part, { code: "syntax", message: `${zone} sets a time zone`, help });
-  }
-  const text = whole.text.startsWith("@") ? expandMacro(whole, dialect, addNote) : whole.text;
-  if (text === undefined) return undefined;
-  const words = splitWords({ text, at: whole.at }, 7);
-  if (words.length === 5) return [{ text: "0", at: whole.at }, ...words] as unknown as SixFields;
-  if (dialect !== CRON_PARSER) return noteWrongFields(whole, "five fields", addNote);
-  // cron-parser pads fewer than five fields, but its versions do not agree on how.
-  if (words.length === 6) return words as unknown as SixFields;
-  return noteWrongFields(
-    whole,
-    "five or six fields",
-    addNote,
-    `an optional second, ${FIELD_ORDER}`,
+/** A time zone that is given here and ignored would make every search answer in UTC. */
+function refuseUnknown({ dialect: _, seed: __, ...others }: ParseScheduleOptions): void {
+  const [name] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
+  if (name === undefined) return;
+  throw argumentTypeError(
+    `${name} is not an option of parseSchedule, which takes dialect and seed\n` +
+      "help: pass timeZone and dst to a search, such as nextOccurrence",
   );
+}
+
+function readStrict(text: string, takesDialect: boolean): ParseResult<CronExpression> {
+  const result = safeParseCron(text);
+  if (!result.ok) {
+    const diagnostics = result.diagnostics.map((one) => adviseStrict(text, one, takesDialect));
+    return { ok: false, diagnostics };
+  }
+  const warnings = [...result.warnings];
+  for (const [index, field] of text.trim().split(/\s+/).entries()) {
+    for (const found of field.split(",")) {
+      const note = unreachedStep(found, FIELDS[index] as FieldRule);
+      if (note) warnings.push({ ...note, severity: "warning", found });
+    }
+  }
+  return { ...result, warnings };
+}
+
+function strictSchedule(cron: CronExpression): CronSchedule {
+  return {
+    source: cron.source,
+    canonical: formatCron(cron),
+    expressions: [{ cron }],
+    seconds: [0],
+    hasSeconds: false,
+    dst: "Literal",
+    skipsGaps: false,
+  };
+}
+
+function frozen(schedule: CronSchedule): CronSchedule {
+  const { expressions, seconds, years } = schedule;
+  for (const part of [...expressions, expressions, seconds, years]) Object.freeze(part);
+  return Object.freeze(schedule);
+}
+
+function neverOccurs({ source, dialect }: Pick<CronSchedule, "source" | "dialect">): Diagnostic {
+  if (dialect === undefined) {
+    const help = "use a day that exists in one of the months";
+    return { ...NEVER, code: "cron.never", severity: "error", found: source, help };
+  }
+  const { addNote, notes } = notesOfLine(1, 0);
+  addNote(after({ text: source.trimEnd(), at: 0 }, 0), NEVER);
+  return notes[0] as Diagnostic;
 }

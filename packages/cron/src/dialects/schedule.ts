@@ -1,9 +1,8 @@
 import { formatValues } from "../format/format.ts";
 import type { CronExpression } from "../model/expression.ts";
 import { FIELD_ORDER, FIELDS, type FieldRule } from "../model/field-rules.ts";
-import { isSatisfiable, macroAdvice } from "../parse/admit.ts";
-import { parseCron, safeParseCron } from "../parse/parse.ts";
-import { type Dialect, readField } from "./fields.ts";
+import { isSatisfiable, parseCron, safeParseCron } from "../parse/parse.ts";
+import { type Dialect, QUARTZ, readField } from "./fields.ts";
 import {
   type AddNote,
   type Note,
@@ -12,6 +11,7 @@ import {
   type Part,
   splitWords,
 } from "./notes.ts";
+import { macroAdvice } from "./steps.ts";
 
 /** The greatest length of a schedule, both as it was found and after it is converted. */
 export const MAX_SCHEDULE = 256;
@@ -49,26 +49,32 @@ export function expandMacro(
 /** The seconds and the five fields. */
 export type SixFields = readonly [Part, Part, Part, Part, Part, Part];
 
-/** The fields of a Quartz schedule without its year. `undefined`, with a note, if it is refused. */
-export function splitQuartz(whole: Part, addNote: AddNote): SixFields | undefined {
-  const words = splitWords(whole, 8);
+/** The words of a schedule. Its seconds are 0 if it has none. */
+export interface Split {
+  readonly fields: SixFields;
+  readonly hasSeconds: boolean;
+  readonly year?: Part | undefined;
+}
+
+/** Splits a schedule of Quartz or EventBridge. `undefined`, with a note, if it is refused. */
+export function splitQuartz(whole: Part, dialect: Dialect, addNote: AddNote): Split | undefined {
+  const hasSeconds = dialect === QUARTZ;
+  const words = [...(hasSeconds ? [] : [{ text: "0", at: whole.at }]), ...splitWords(whole, 8)];
   const [, , , dayOfMonth, , dayOfWeek, year] = words;
+  if (!hasSeconds && words.length !== 7) {
+    return noteWrongFields(whole, "six fields", addNote, `${FIELD_ORDER}, year`);
+  }
   if (!dayOfWeek || words.length > 7) {
     return noteWrongFields(whole, "six or seven fields", addNote, `second, ${FIELD_ORDER}, year`);
-  }
-  if (year && year.text !== "*") {
-    const message = `the year is ${year.text}, but a schedule applies to every year here`;
-    const help = "leave out the year, and remove the schedule when that year is over";
-    return addNote(year, { code: "no-equal", message, help });
   }
   const marks = words.filter(({ text }) => text.includes("?"));
   const [mark] = marks;
   if (marks.length !== 1 || mark?.text !== "?" || (mark !== dayOfMonth && mark !== dayOfWeek)) {
-    const message = "Quartz requires ? in exactly one of the two day fields";
+    const message = `${dialect.name} requires ? in exactly one of the two day fields`;
     const help = "write ? in the day field that does not matter, or use another dialect";
     return addNote(whole, { code: "syntax", message, help });
   }
-  return words.slice(0, 6) as unknown as SixFields;
+  return { fields: words.slice(0, 6) as unknown as SixFields, hasSeconds, year };
 }
 
 /** The dates on which the nth Monday, or any other weekday, of a month can fall: `15-21`. */
@@ -166,7 +172,10 @@ function writeField(
   const { text } = part;
   if (text === "*" && !withoutStar) return text;
   if (!(withoutStar && text.includes("*")) && hasSameValues(text, values, rule)) return text;
-  const written = withoutStar ? formatValues(values) : writeValues(values, rule);
+  const written = writeValues(values, rule).replace(
+    "*",
+    withoutStar ? `${rule.min}-${rule.max}` : "*",
+  );
   noteRewritten(part, written, howToWrite(text, rule), addNote);
   return written;
 }

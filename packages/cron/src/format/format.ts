@@ -1,4 +1,5 @@
 import type { CronExpression } from "../model/expression.ts";
+import type { CronSchedule } from "../model/schedule.ts";
 import { fieldValues } from "../model/values.ts";
 import { bitsOf } from "../parse/parse.ts";
 
@@ -9,10 +10,14 @@ const FULL_SIZE = [60, 24, 31, 12, 7];
  * leading zeros, sorted values, and ranges for consecutive values. A field with a `*` keeps its
  * items, because `dst: "Once"` treats `*` and a full range such as `0-59` differently.
  *
+ * A schedule stays in its dialect, and keeps its items. Names are in capitals, and macros and `H`
+ * are replaced by what they stand for.
+ *
  * @example formatCron(parseCron("00  9,8,10 * * 01-05")) // "0 8-10 * * 1-5"
  */
-export function formatCron(cron: CronExpression): string {
+export function formatCron(cron: CronExpression | CronSchedule): string {
   const bits = bitsOf(cron);
+  if ("expressions" in cron) return cron.canonical;
   const values = fieldValues(bits);
   return bits.source
     .replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, "")

@@ -20,6 +20,24 @@ export interface Bits {
   readonly possible: boolean;
   /** Whether neither the minute nor the hour field has an item that starts with `*`. */
   readonly fixedTime: boolean;
+  /** Set for a schedule with a dialect. */
+  readonly extension: Extension | undefined;
+}
+
+/** What a dialect adds to the masks of minutes and hours. */
+export interface Extension {
+  readonly schedule: {
+    readonly dst: "Literal" | "Once";
+    readonly skipsGaps: boolean;
+    readonly hasSeconds: boolean;
+  };
+  /** Replaces the three date fields: the mask of the matching days of a month. */
+  readonly days: (year: number, month: number, first: number, length: number) => number;
+  /** The minutes since the epoch between which all occurrences lie, in every zone. */
+  readonly from: number;
+  readonly through: number;
+  /** The occurrences within a matching minute, in milliseconds. */
+  readonly offsets: readonly number[];
 }
 
 export const FULL_DAYS = -2;

@@ -65,3 +65,24 @@ export function matchingDays(bits: Bits, month: number, first: number, length: n
   const week = ((bits.dayOfWeek >> weekday) | (bits.dayOfWeek << (7 - weekday))) & FULL_WEEKDAYS;
   return days & ((week | (week << 7) | (week << 14) | (week << 21) | (week << 28)) << 1);
 }
+
+/** Only the nth day of a mask, counted from the last if negative; all without a position. */
+export function nthDay(mask: number, position: number | undefined): number {
+  if (position === undefined) return mask;
+  const bits: number[] = [];
+  for (let rest = mask; rest !== 0; rest &= rest - 1) bits.push(rest & -rest);
+  return bits.at(position > 0 ? position - 1 : position) ?? 0;
+}
+
+/** Like `matchingDays`, for a schedule of any dialect. */
+export function selectedDays(
+  bits: Bits,
+  year: number,
+  month: number,
+  first: number,
+  length: number,
+): number {
+  return (
+    bits.extension?.days(year, month, first, length) ?? matchingDays(bits, month, first, length)
+  );
+}

@@ -32,7 +32,7 @@ export function expressionOf(bits: Bits): CronExpression {
 }
 
 /** The masks of an expression that this copy of the package has parsed, else `undefined`. */
-export function storedBits(expression: CronExpression): Bits | undefined {
+export function storedBits(expression: object): Bits | undefined {
   return BitsField.read(expression);
 }
 

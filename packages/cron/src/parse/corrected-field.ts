@@ -8,7 +8,8 @@ import { stopIn } from "./scan.ts";
 export function correctedField(text: string, rule: FieldRule): string | undefined {
   const isWeekday = rule.max === 6;
   const field = text
-    .replace(/[A-Z]+/gi, (word) => `${valueOfName(word, rule) ?? word}`)
+    // `FRIL` is the last Friday, not a long name of Friday.
+    .replace(/\b(?!\w{3}L\b)[A-Z]{3,}\b/gi, (word) => `${valueOfName(word, rule) ?? word}`)
     .replace(/\b(\d)-0?7\b(?!\/)/g, (range, first) =>
       !isWeekday ? range : first === "0" ? "0-6" : splitRange(first, "0", rule),
     )
@@ -20,7 +21,7 @@ export function correctedField(text: string, rule: FieldRule): string | undefine
 }
 
 /** A range that continues after the greatest value (`22-4`), as two ranges (`22-23,0-4`). */
-export function splitRange(
+function splitRange(
   first: string | number,
   last: string | number,
   { min, max }: FieldRule,

@@ -7,7 +7,7 @@ import {
   MACROS,
   valueOfName,
 } from "../model/field-rules.ts";
-import { correctedField, splitRange } from "./corrected-field.ts";
+import { correctedField } from "./corrected-field.ts";
 import { MAX_LENGTH, type Stop, stopIn } from "./scan.ts";
 
 /** A syntax error: its diagnostic, and the details that only `CronSyntaxError` has. */
@@ -33,6 +33,8 @@ interface Wording {
   readonly found?: string;
   readonly allowed?: readonly string[];
 }
+
+const USE_DIALECT = "use parseSchedule with the dialect that it was written for";
 
 type Report = (part: Part, wording: Wording, field?: FieldRule) => Problem;
 
@@ -141,10 +143,16 @@ function fieldsProblem(whole: Part, report: Report): Problem {
   const fields = split(whole, /[ \t]+/g);
   const count = whole.text === "" ? 0 : fields.length;
   if (count !== 5) return countProblem(whole, fields, count, report);
+  // Other programs need only one of two day fields to match, so a rewrite would change the days.
+  const hasBothDays = [2, 4].every((index) => /\w/.test((fields[index] as Part).text));
+  const inField: Report = (part, wording, rule) => {
+    const isUnsafe = hasBothDays && wording.help.startsWith("write");
+    return report(part, isUnsafe ? { ...wording, help: USE_DIALECT } : wording, rule);
+  };
   const problems = fields.map((field, index) => {
     const rule = FIELDS[index] as FieldRule;
     const stop = stopIn(field.text, rule);
-    return stop && fieldProblem(field, rule, stop, report);
+    return stop && fieldProblem(field, rule, stop, inField);
   });
   return problems.find((problem) => problem !== undefined) as Problem;
 }
@@ -156,21 +164,13 @@ function countProblem(
   report: Report,
 ): Problem {
   const first = fields[5] ?? whole;
-  const from = (index: number) =>
-    fields
-      .slice(index, index + 5)
-      .map((field) => field.text)
-      .join(" ");
   return report(
     { text: whole.text.slice(first.at - whole.at), at: first.at },
     {
       code: "fields",
       message: `expected 5 fields, found ${count}`,
       why: FIELD_ORDER,
-      help:
-        count === 6 || count === 7
-          ? `seconds and years are not supported: did you mean ${from(1)}, or ${from(0)}?`
-          : `write five fields: ${FIELD_ORDER}`,
+      help: count > 5 ? USE_DIALECT : `write five fields: ${FIELD_ORDER}`,
       found: `${count}`,
       allowed: ["5"],
     },
@@ -207,8 +207,7 @@ function fieldProblem(
       return report(found, wording, rule);
     }
     case "order": {
-      const wrapped = splitRange(first as string, last as string, rule);
-      const help = `write ${wrapped} to continue after ${max}, or write ${last}-${first}`;
+      const help = correctionHelp(field.text, rule) ?? "list the values as numbers";
       const message = `${name} range ${text} is in the wrong order`;
       const why = "the lower value comes first";
       return report(found, { code: "range-order", message, why, help }, rule);
@@ -245,7 +244,10 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
       code: "name",
       message: `${name} value ${word[0]} is a name`,
       why: "only numbers are allowed",
-      help: correctionHelp(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`,
+      help:
+        /#|\w{3}L$/i.test(text) && rule.max === 6
+          ? USE_DIALECT
+          : (correctionHelp(field.text, rule) ?? `use values from ${rule.min} to ${rule.max}`),
     };
     return report({ text: word[0], at: item.at + word.index }, wording, rule);
   }
@@ -255,7 +257,7 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
       code: "extension",
       message: `${name} value ${text} is not supported`,
       why,
-      help: text === "?" ? "write *" : "list the values as numbers",
+      help: text === "?" ? "write *" : USE_DIALECT,
     };
     return report(item, wording, rule);
   }

@@ -2,16 +2,21 @@ import { argumentTypeError, type Diagnostic, type ParseResult } from "@mesh/inpu
 import { type Bits, FULL_DAYS, FULL_WEEKDAYS } from "../model/bits.ts";
 import { CronSyntaxError } from "../model/errors.ts";
 import { type CronExpression, expressionOf, storedBits } from "../model/expression.ts";
+import type { CronSchedule } from "../model/schedule.ts";
 import { diagnose, formatProblem } from "./diagnose.ts";
 import { scan } from "./scan.ts";
+import { scheduleBits } from "./schedule-bits.ts";
 
 /**
  * The parsed cron expression. `text` has five fields, which must all match: minute, hour, day of
  * month, month and weekday. Throws a `CronSyntaxError` that says what is wrong and how to fix it.
+ * For the expressions of other programs, use `parseSchedule`.
  *
  * @example parseCron("0 9 * * 1-5").hour // [9]
  */
-export function parseCron(text: string): CronExpression {
+export function parseCron(text: string): CronExpression;
+export function parseCron(text: string, options?: unknown): CronExpression {
+  refuseOptions(options);
   return expressionOf(readBits(text));
 }
 
@@ -20,17 +25,33 @@ export function parseCron(text: string): CronExpression {
  * `cron.both-day-fields`: a day must match both day fields. Throws a `TypeError` if `text` is not a
  * string.
  */
-export function safeParseCron(text: string): ParseResult<CronExpression> {
+export function safeParseCron(text: string): ParseResult<CronExpression>;
+export function safeParseCron(text: string, options?: unknown): ParseResult<CronExpression> {
+  refuseOptions(options);
   const bits = scan(text);
   if (bits === undefined) return { ok: false, diagnostics: [diagnose(text).diagnostic] };
   const warning = bothDayFields(bits);
   return { ok: true, value: expressionOf(bits), warnings: warning ? [warning] : [] };
 }
 
+/** Whether any date can match: `false` for 30 February. It needs no search. */
+export function isSatisfiable(cron: CronExpression | CronSchedule): boolean {
+  return bitsOf(cron).possible;
+}
+
+/** Throws if a strict parser is given an option. The index that `map` passes is none. */
+export function refuseOptions(options: unknown): void {
+  if (options && Object.values(options).some(Boolean)) {
+    throw argumentTypeError(
+      "no options are allowed: pass a dialect to parseSchedule, and a timeZone to the search",
+    );
+  }
+}
+
 const bitsOfCopies = new WeakMap<object, Bits>();
 
 /** The bit masks of an expression or of a copy of one. Throws a `TypeError` for anything else. */
-export function bitsOf(cron: CronExpression): Bits {
+export function bitsOf(cron: CronExpression | CronSchedule): Bits {
   if (typeof cron !== "object" || cron === null) throw notAnExpression();
   return storedBits(cron) ?? bitsOfCopy(cron);
 }
@@ -43,17 +64,17 @@ function readBits(text: string): Bits {
   throw new CronSyntaxError(formatProblem(problem, text), problem.diagnostic, problem.field);
 }
 
-function bitsOfCopy(cron: CronExpression): Bits {
+function bitsOfCopy(cron: CronExpression | CronSchedule): Bits {
   const known = bitsOfCopies.get(cron);
   if (known !== undefined && known.source === cron.source) return known;
   if (typeof cron.source !== "string") throw notAnExpression();
-  const bits = readBits(cron.source);
+  const bits = "expressions" in cron ? scheduleBits(cron, bitsOf) : readBits(cron.source);
   bitsOfCopies.set(cron, bits);
   return bits;
 }
 
 function notAnExpression(): TypeError {
-  return argumentTypeError("cron must be an expression that parseCron returned, or a copy of one");
+  return argumentTypeError("cron must be an expression that parseCron or parseSchedule returned");
 }
 
 /** The warning for an expression that restricts both day fields, else `undefined`. */

@@ -31,7 +31,8 @@ const [MINUTE, HOUR, DAY_OF_MONTH, MONTH, DAY_OF_WEEK] = FIELDS;
 
 /** The bit masks of a valid string, else `undefined`. `diagnose` then finds out what is wrong. */
 export function scan(text: string): Bits | undefined {
-  if (typeof text !== "string") throw argumentTypeError("a cron expression must be a string");
+  if (typeof text !== "string")
+    throw argumentTypeError("the text of a cron expression must be a string");
   const length = text.length;
   if (length > MAX_LENGTH) return undefined;
   let at = 0;
@@ -67,6 +68,7 @@ export function scan(text: string): Bits | undefined {
     everyDay: dayOfMonth === FULL_DAYS && month === FULL_MONTHS && dayOfWeek === FULL_WEEKDAYS,
     possible: datePossible(dayOfMonth, month),
     fixedTime,
+    extension: undefined,
   };
 }
 

@@ -2,12 +2,13 @@ import { argumentRangeError, argumentTypeError, type Instant } from "@mesh/input
 import type { Bits } from "../model/bits.ts";
 import { PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
-import { MAX_INSTANT, minuteOf, type When } from "../model/instant.ts";
+import { instantOf, MAX_INSTANT, type When } from "../model/instant.ts";
+import type { CronSchedule } from "../model/schedule.ts";
 import { bitsOf } from "../parse/parse.ts";
 import type { ZoneSource } from "../zones/source.ts";
 import { type Zone, zoneIn } from "../zones/zone.ts";
-import { matchesOnce, nextOnce, previousOnce } from "./once.ts";
-import { matchesMinute, nextMinute, previousMinute } from "./zoned.ts";
+import { type ClockRule, clockRule, MINUTE, nextInstant, previousInstant } from "./instants.ts";
+import { matchesMinute } from "./zoned.ts";
 
 /** The time zone of an expression, and what happens when clocks are changed there. */
 export interface Zoned {
@@ -17,7 +18,7 @@ export interface Zoned {
    * What happens to a time that the clock skips or shows twice. `Literal`, the default: a skipped
    * time does not occur, a repeated time occurs twice. `Once`: both occur once, a skipped time when
    * the clock has jumped, a repeated time when it is first shown. Expressions with a `*` in the
-   * minute or hour field are always read as `Literal`.
+   * minute or hour field are always read as `Literal`. A dialect has a default of its own.
    */
   readonly dst?: "Literal" | "Once" | undefined;
   /** The source of time zone data. The default is the JavaScript engine. */
@@ -26,14 +27,12 @@ export interface Zoned {
 
 /** How far a search goes. */
 export interface Horizon {
-  /** The number of minutes to search, by default 527 040 (366 days). `Infinity` is allowed. */
+  /** How many minutes to search: by default 527 040 (366 days), or `Infinity` with a dialect. */
   readonly horizonMinutes?: number | undefined;
 }
 
 const DEFAULT_HORIZON = 527_040;
 const DEFAULT_LIMIT = 100;
-const MINUTE = 60_000;
-const MAX_MINUTE = MAX_INSTANT / MINUTE;
 
 /**
  * The first occurrence later than `after`: a `Date` if `after` is one, else a number.
@@ -43,32 +42,32 @@ const MAX_MINUTE = MAX_INSTANT / MINUTE;
  * @example nextOccurrence(parseCron("0 9 * * 1-5"), new Date("2026-10-13T00:00Z"))
  */
 export function nextOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   after: Date,
   options?: Zoned & Horizon,
 ): Date | undefined;
 export function nextOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   after: Instant,
   options?: Zoned & Horizon,
 ): Instant | undefined;
 export function nextOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   after: When,
   options?: Zoned & Horizon,
 ): When | undefined;
 export function nextOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   after: When,
   options?: Zoned & Horizon,
 ): When | undefined {
-  const start = Math.floor(minuteOf(after, "after"));
+  const from = instantOf(after, "after");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const end = lastCandidate(start, options?.horizonMinutes);
-  const minute = findNext(bits, zone, isOnce(bits, options), start + 1, end);
-  if (minute === Number.POSITIVE_INFINITY) return undefined;
-  return typeof after === "number" ? minute * MINUTE : new Date(minute * MINUTE);
+  const end = Math.min(from + horizonMs(options?.horizonMinutes, bits, from), MAX_INSTANT);
+  const at = nextInstant(bits, zone, clockRule(bits, options?.dst), from, Math.floor(end / MINUTE));
+  if (at > end) return undefined;
+  return typeof after === "number" ? at : new Date(at);
 }
 
 /**
@@ -76,32 +75,33 @@ export function nextOccurrence(
  * `undefined` means that there is none within the horizon; there may be an earlier one.
  */
 export function previousOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   before: Date,
   options?: Zoned & Horizon,
 ): Date | undefined;
 export function previousOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   before: Instant,
   options?: Zoned & Horizon,
 ): Instant | undefined;
 export function previousOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   before: When,
   options?: Zoned & Horizon,
 ): When | undefined;
 export function previousOccurrence(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   before: When,
   options?: Zoned & Horizon,
 ): When | undefined {
-  const start = Math.ceil(minuteOf(before, "before")) - 1;
+  const from = instantOf(before, "before");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const end = Math.max(start - horizonOf(options?.horizonMinutes) + 1, -MAX_MINUTE);
-  const minute = findPrevious(bits, zone, isOnce(bits, options), start, end);
-  if (minute === Number.NEGATIVE_INFINITY) return undefined;
-  return typeof before === "number" ? minute * MINUTE : new Date(minute * MINUTE);
+  const end = Math.max(from - horizonMs(options?.horizonMinutes, bits), -MAX_INSTANT);
+  const rule = clockRule(bits, options?.dst);
+  const at = previousInstant(bits, zone, rule, from, Math.floor(end / MINUTE));
+  if (at < end) return undefined;
+  return typeof before === "number" ? at : new Date(at);
 }
 
 /**
@@ -110,35 +110,35 @@ export function previousOccurrence(
  * There is no horizon.
  */
 export function occurrencesBetween(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: Date; readonly through: Date },
   options?: Zoned & { readonly limit?: number | undefined },
 ): Date[];
 export function occurrencesBetween(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: Instant; readonly through: Instant },
   options?: Zoned & { readonly limit?: number | undefined },
 ): Instant[];
 export function occurrencesBetween(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: When; readonly through: When },
   options?: Zoned & { readonly limit?: number | undefined },
 ): When[] {
-  const { after, through } = window;
-  const start = Math.floor(minuteOf(after, "after"));
-  const end = Math.floor(minuteOf(through, "through"));
+  const { after, through } = checkWindow(window, options);
+  let at = instantOf(after, "after");
+  const end = instantOf(through, "through");
   checkSameKind(after, through);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const once = isOnce(bits, options);
-  const limit = options?.limit;
-  const count = limit !== undefined && limit > 0 ? limit : DEFAULT_LIMIT;
+  const rule = clockRule(bits, options?.dst);
+  const limit = checkLimit(options?.limit ?? 0);
+  const count = limit > 0 ? limit : DEFAULT_LIMIT;
+  const last = Math.floor(end / MINUTE);
   const found: When[] = [];
-  let minute = start;
   while (found.length + 1 <= count) {
-    minute = findNext(bits, zone, once, minute + 1, end);
-    if (minute === Number.POSITIVE_INFINITY) break;
-    found.push(typeof after === "number" ? minute * MINUTE : new Date(minute * MINUTE));
+    at = nextInstant(bits, zone, rule, at, last);
+    if (at > end) break;
+    found.push(typeof after === "number" ? at : new Date(at));
   }
   return found;
 }
@@ -148,100 +148,91 @@ export function occurrencesBetween(
  * Without `through` it does not end. There is no horizon.
  */
 export function occurrences(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: Date; readonly through?: Date | undefined },
   options?: Zoned,
 ): IterableIterator<Date>;
 export function occurrences(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: Instant; readonly through?: Instant | undefined },
   options?: Zoned,
 ): IterableIterator<Instant>;
 export function occurrences(
-  cron: CronExpression,
+  cron: CronExpression | CronSchedule,
   window: { readonly after: When; readonly through?: When | undefined },
   options?: Zoned,
 ): IterableIterator<When> {
-  const { after, through } = window;
-  const start = Math.floor(minuteOf(after, "after"));
-  let end: number | undefined;
-  if (through !== undefined) {
-    end = Math.floor(minuteOf(through, "through"));
-    checkSameKind(after, through);
-  }
+  const { after, through } = checkWindow(window, options);
+  const from = instantOf(after, "after");
+  const end = through === undefined ? MAX_INSTANT : instantOf(through, "through");
+  checkSameKind(after, through ?? after);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const asNumber = typeof after === "number";
-  return iterate(bits, zone, isOnce(bits, options), start, end, asNumber);
+  return iterate(bits, zone, clockRule(bits, options?.dst), from, end, typeof after === "number");
 }
 
-/** Whether the minute of `at` is an occurrence. Seconds are ignored. */
-export function matchesCron(cron: CronExpression, at: When, options?: Zoned): boolean {
-  const minute = Math.floor(minuteOf(at, "at"));
+/** Whether the minute of `at` is an occurrence, or its second if the expression has that field. */
+export function matchesCron(
+  cron: CronExpression | CronSchedule,
+  at: When,
+  options?: Zoned,
+): boolean {
+  const instant = instantOf(at, "at");
+  const minute = Math.floor(instant / MINUTE);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  if (!isOnce(bits, options)) return matchesMinute(bits, zone, minute);
-  return bits.possible && matchesOnce(bits, zone, minute);
+  const rule = clockRule(bits, options?.dst);
+  if (rule === "Literal" && !bits.extension) return matchesMinute(bits, zone, minute);
+  const unit = bits.extension?.schedule.hasSeconds ? 1000 : MINUTE;
+  const start = Math.floor(instant / unit) * unit;
+  return nextInstant(bits, zone, rule, start - 1000, minute) === start;
+}
+
+/** The limit itself. Throws a `TypeError` unless it is a number. */
+export function checkLimit(limit: number): number {
+  if (typeof limit === "number" && !Number.isNaN(limit)) return limit;
+  throw argumentTypeError("limit must be a number");
 }
 
 function* iterate(
   bits: Bits,
   zone: Zone,
-  once: boolean,
-  start: number,
-  end: number | undefined,
+  rule: ClockRule,
+  after: Instant,
+  end: Instant,
   asNumber: boolean,
 ): Generator<When, undefined, undefined> {
-  let minute = start;
-  for (;;) {
-    const last = end ?? lastCandidate(minute, Number.POSITIVE_INFINITY);
-    minute = findNext(bits, zone, once, minute + 1, last);
-    if (minute === Number.POSITIVE_INFINITY) return;
-    yield asNumber ? minute * MINUTE : new Date(minute * MINUTE);
+  for (let at = after; ; ) {
+    const last = Math.min(at + horizonMs(Infinity, bits, at), end);
+    at = nextInstant(bits, zone, rule, at, Math.floor(last / MINUTE));
+    if (at > end) return;
+    yield asNumber ? at : new Date(at);
   }
-}
-
-/** The first occurrence from `from` up to and including `through`, else `Infinity`. */
-function findNext(bits: Bits, zone: Zone, once: boolean, from: number, through: number): number {
-  if (!bits.possible) return Number.POSITIVE_INFINITY;
-  return once ? nextOnce(bits, zone, from, through) : nextMinute(bits, zone, from, through);
-}
-
-/** The last occurrence from `from` back to and including `through`, else `-Infinity`. */
-function findPrevious(
-  bits: Bits,
-  zone: Zone,
-  once: boolean,
-  from: number,
-  through: number,
-): number {
-  if (!bits.possible) return Number.NEGATIVE_INFINITY;
-  return once ? previousOnce(bits, zone, from, through) : previousMinute(bits, zone, from, through);
-}
-
-/** Whether `dst: "Once"` applies, which it does only to an expression with a fixed time. */
-function isOnce(bits: Bits, options: Zoned | undefined): boolean {
-  const dst = options?.dst;
-  if (dst === undefined || dst === "Literal") return false;
-  if (dst !== "Once") throw argumentRangeError('dst must be "Literal" or "Once"');
-  return bits.fixedTime;
-}
-
-/** The last minute that a search after `start` may return. */
-function lastCandidate(start: number, horizonMinutes: number | undefined): number {
-  return Math.min(start + horizonOf(horizonMinutes, start), MAX_MINUTE);
 }
 
 /**
- * The horizon in minutes. For `Infinity`, one whole period of the calendar after 2100 is enough:
- * an expression that does not match in that time never matches.
+ * For `Infinity`, one whole period of the calendar after 2100 is enough: an expression that does
+ * not match in that time never matches.
  */
-function horizonOf(horizonMinutes: number = DEFAULT_HORIZON, start = PERIOD_START): number {
-  if (horizonMinutes === Number.POSITIVE_INFINITY) {
-    return Math.max(PERIOD_START - start, 0) + PERIOD_MINUTES + DEFAULT_HORIZON;
+function horizonMs(minutes: number | undefined, { extension }: Bits, from = Infinity): number {
+  const horizon = minutes !== undefined ? minutes : extension ? Infinity : DEFAULT_HORIZON;
+  if (horizon === Infinity) {
+    return Math.max(PERIOD_START * MINUTE - from, 0) + (PERIOD_MINUTES + DEFAULT_HORIZON) * MINUTE;
   }
-  if (Number.isInteger(horizonMinutes) && horizonMinutes >= 0) return horizonMinutes;
+  if (Number.isInteger(horizon) && horizon >= 0) return horizon * MINUTE;
   throw argumentRangeError("horizonMinutes must be 0, a positive whole number or Infinity");
+}
+
+const OPTIONS = ["timeZone", "timezone", "tz", "dst", "limit"];
+
+/** An option that is only in the window would be ignored. */
+function checkWindow<Window extends object>(window: Window, options: Zoned | undefined): Window {
+  if (typeof window !== "object" || window === null || !("after" in window)) {
+    throw argumentTypeError("window must be an object: { after, through }");
+  }
+  const misplaced = options === undefined && OPTIONS.find((name) => name in window);
+  if (misplaced) throw argumentTypeError(`${misplaced} belongs in the options, after the window`);
+  return window;
 }
 
 function checkSameKind(after: When, through: When): void {

@@ -1,30 +1,28 @@
 import type { Bits } from "../model/bits.ts";
 import { seek, showings, type Zone } from "../zones/zone.ts";
-import { matchesLocal, nextLocal } from "./wall-clock.ts";
+import { nextLocal } from "./wall-clock.ts";
 import { nextMinute, previousMinute } from "./zoned.ts";
 
 // The search for `dst: "Once"`. A wall-clock minute that is shown twice counts only the first time.
-// A minute that the clock skips counts at the end of the gap. The plain search finds all other
-// occurrences; only those within two days after a change of offset need a second check.
+// With `movesSkipped`, a minute that the clock skips counts at the end of the gap. The plain search
+// finds the rest; only those within two days after a change of offset need a second check.
 
 const NEAR = 2 * 1440;
 
-/** Whether a whole UTC minute is an occurrence with `dst: "Once"`. */
-export function matchesOnce(bits: Bits, zone: Zone, minute: number): boolean {
-  seek(zone, minute);
-  const local = minute + zone.offset;
-  if (matchesLocal(bits, local) && firstShowing(zone, local) === minute) return true;
-  return endsGapWithMatch(bits, zone, minute);
-}
-
 /** The first occurrence from `from` up to and including `through`, else `Infinity`. */
-export function nextOnce(bits: Bits, zone: Zone, from: number, through: number): number {
+export function nextOnce(
+  bits: Bits,
+  zone: Zone,
+  from: number,
+  through: number,
+  movesSkipped: boolean,
+): number {
   let minute = from;
   while (minute <= through) {
     seek(zone, minute);
     const { until } = zone;
     const plain = nextMinute(bits, zone, minute, Math.min(through, until - 1));
-    if (minute === zoneStart(zone, minute) && endsGapWithMatch(bits, zone, minute)) return minute;
+    if (movesSkipped && endsGapWithMatch(bits, zone, minute)) return minute;
     if (plain === Number.POSITIVE_INFINITY) {
       minute = until;
       continue;
@@ -36,7 +34,13 @@ export function nextOnce(bits: Bits, zone: Zone, from: number, through: number):
 }
 
 /** The last occurrence from `from` back to and including `through`, else `-Infinity`. */
-export function previousOnce(bits: Bits, zone: Zone, from: number, through: number): number {
+export function previousOnce(
+  bits: Bits,
+  zone: Zone,
+  from: number,
+  through: number,
+  movesSkipped: boolean,
+): number {
   let minute = from;
   while (minute >= through) {
     const start = zoneStart(zone, minute);
@@ -46,7 +50,7 @@ export function previousOnce(bits: Bits, zone: Zone, from: number, through: numb
       minute = plain - 1;
       continue;
     }
-    if (start >= through && endsGapWithMatch(bits, zone, start)) return start;
+    if (movesSkipped && start >= through && endsGapWithMatch(bits, zone, start)) return start;
     minute = start - 1;
   }
   return Number.NEGATIVE_INFINITY;

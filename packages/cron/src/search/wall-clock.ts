@@ -1,5 +1,5 @@
 import { type Bits, highestBit, lowestBit } from "../model/bits.ts";
-import { DAY_MINUTES, matchingDays, monthLength, monthOf } from "../model/calendar.ts";
+import { DAY_MINUTES, monthLength, monthOf, selectedDays } from "../model/calendar.ts";
 
 // This search knows no time zones. It works with wall-clock minutes, named `local`, which count
 // from 1970-01-01T00:00 on the wall clock. `zoned.ts` adds the time zones.
@@ -43,8 +43,8 @@ export function previousLocal(bits: Bits, local: number): number {
 
 function dayMatches(bits: Bits, day: number): boolean {
   if (bits.everyDay) return true;
-  const { month, first, length } = monthOf(day);
-  return (matchingDays(bits, month, first, length) & (2 << (day - first))) !== 0;
+  const { year, month, first, length } = monthOf(day);
+  return (selectedDays(bits, year, month, first, length) & (2 << (day - first))) !== 0;
 }
 
 /** The first matching minute of the day at or after `time`, or -1 if the day has no more. */
@@ -94,7 +94,7 @@ function previousMinute(bits: Bits, minute: number): number {
 function nextDay(bits: Bits, from: number): number {
   if (bits.everyDay) return from;
   let { year, month, first, length } = monthOf(from);
-  let days = matchingDays(bits, month, first, length) & (-2 << (from - first));
+  let days = selectedDays(bits, year, month, first, length) & (-2 << (from - first));
   while (days === 0) {
     first += length;
     if (++month > 12) {
@@ -102,7 +102,7 @@ function nextDay(bits: Bits, from: number): number {
       year++;
     }
     length = monthLength(year, month);
-    days = matchingDays(bits, month, first, length);
+    days = selectedDays(bits, year, month, first, length);
   }
   return first + lowestBit(days) - 1;
 }
@@ -111,7 +111,7 @@ function nextDay(bits: Bits, from: number): number {
 function previousDay(bits: Bits, from: number): number {
   if (bits.everyDay) return from;
   let { year, month, first, length } = monthOf(from);
-  let days = matchingDays(bits, month, first, length) & ((4 << (from - first)) - 1);
+  let days = selectedDays(bits, year, month, first, length) & ((4 << (from - first)) - 1);
   while (days === 0) {
     if (--month < 1) {
       month = 12;
@@ -119,7 +119,7 @@ function previousDay(bits: Bits, from: number): number {
     }
     length = monthLength(year, month);
     first -= length;
-    days = matchingDays(bits, month, first, length);
+    days = selectedDays(bits, year, month, first, length);
   }
   return first + highestBit(days) - 1;
 }

@@ -6,9 +6,10 @@ import {
   quote,
   wholeNumber,
 } from "@mesh/input";
+import { instantOf } from "../model/instant.ts";
 import type { ZoneSource } from "../zones/source.ts";
-import { timetable } from "./timetable.ts";
-import { boundOf, dayOfDate, type Timing } from "./timing.ts";
+import { cronOf, timetable } from "./timetable.ts";
+import { boundOf, dayOfDate, type Timing, timeZoneOf } from "./timing.ts";
 
 const MAX_INTERVAL_SECONDS = 1e9;
 const MAX_EXCLUDED_DATES = 1000;
@@ -22,16 +23,20 @@ export function checkTiming(
   timing: Timing,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
+  timeZoneOf(timing, options);
+  const after = options.after === undefined ? -1 : instantOf(options.after, "after");
   const problems = [...findConflicts(timing), ...checkNumbers(timing), ...checkDates(timing)];
   if (problems.length > 0) return problems;
-  const field = (["endAt", "monthlyPosition", "startAt"] as const).find(
-    (name) => timing[name] !== undefined,
+  const hasYears = timing.dialect !== undefined && "years" in (cronOf(timing) ?? {});
+  const field = (["endAt", "monthlyPosition", "startAt", "schedule"] as const).find((name) =>
+    name === "schedule" ? hasYears : timing[name] !== undefined,
   );
   if (field === undefined) return [];
   // Without its end, the search has a horizon even if `endAt` is thousands of years away.
-  const first = timetable({ ...timing, endAt: undefined }, options).first(options.after ?? -1);
+  const first = timetable({ ...timing, endAt: undefined }, options).first(after);
   if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
-  const cause = first === undefined && timing.monthlyPosition ? "monthlyPosition" : field;
+  const withoutEnd = hasYears ? "schedule" : timing.monthlyPosition ? "monthlyPosition" : field;
+  const cause = first === undefined ? withoutEnd : field;
   const [why, help] = NEVER[cause];
   const found = quote(timing[cause]);
   return [
@@ -40,6 +45,7 @@ export function checkTiming(
 }
 
 const NEVER = {
+  schedule: ["no occurrence is left in its years", "add a later year, or remove the schedule"],
   endAt: ["no occurrence is left up to endAt", "move endAt later, or remove the schedule"],
   startAt: ["no occurrence follows startAt", "move startAt earlier"],
   monthlyPosition: [

@@ -1,8 +1,9 @@
 import type { Instant } from "@mesh/input";
-import type { DayRule } from "../dialects/days.ts";
-import { matchingDays, monthOf } from "../model/calendar.ts";
+import { monthOf, nthDay, selectedDays } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
+import type { CronSchedule } from "../model/schedule.ts";
 import { bitsOf } from "../parse/parse.ts";
+import { MINUTE } from "../search/instants.ts";
 import { matchesCron, type Zoned } from "../search/occurrences.ts";
 import { offsetSecondsAt, zoneIn } from "../zones/zone.ts";
 import { DAY_MS, type Sequence } from "./timing.ts";
@@ -14,18 +15,18 @@ import { DAY_MS, type Sequence } from "./timing.ts";
 export function filterDays(
   source: Sequence,
   accepts: (day: number) => boolean,
-  options: Zoned & { readonly cron: CronExpression | undefined },
+  options: Zoned & { readonly cron: CronExpression | CronSchedule | undefined },
 ): Sequence {
-  const { cron, dst } = options;
+  const { cron } = options;
   const zone = zoneIn(options);
   const offsetAt = (at: Instant): number => offsetSecondsAt(zone, at) * 1000;
 
   const dayOf = (at: Instant): number => {
-    const days = (at + offsetAt(at)) / DAY_MS;
+    const local = at + offsetAt(at);
+    const day = Math.floor(local / DAY_MS);
     // `Once` moves a time that is skipped just before midnight into the next day.
-    const mayBeMoved = dst === "Once" && cron !== undefined && Number.isInteger(days);
-    if (mayBeMoved && !matchesCron(cron, at, { ...options, dst: "Literal" })) return days - 1;
-    return Math.floor(days);
+    const mayBeMoved = cron !== undefined && local - day * DAY_MS < MINUTE;
+    return mayBeMoved && !matchesCron(cron, at, { ...options, dst: "Literal" }) ? day - 1 : day;
   };
 
   /** An instant from `at` towards the local time `edge`, before any clock change between them. */
@@ -54,31 +55,17 @@ export function filterDays(
   };
 }
 
-/**
- * Whether one of the rules selects `day`. With a `position`, the day must also have that position
- * among the selected days of its month that are not excluded.
- */
-export function isSelectedDay(
-  rules: readonly DayRule[],
+/** Whether `day` has this position among the matching days of its month that are not excluded. */
+export function hasPosition(
+  cron: CronExpression | CronSchedule,
   day: number,
-  position?: number,
+  position: number,
   excluded?: ReadonlySet<number>,
 ): boolean {
-  const { month, first, length } = monthOf(day);
-  let mask = 0;
-  for (const { cron, monthlyPosition } of rules) {
-    mask |= pick(matchingDays(bitsOf(cron), month, first, length), monthlyPosition);
-  }
+  const { year, month, first, length } = monthOf(day);
+  let mask = selectedDays(bitsOf(cron), year, month, first, length);
   for (let i = 0; excluded !== undefined && i < length; i++) {
     if (excluded.has(first + i)) mask &= ~(2 << i);
   }
-  return (pick(mask, position) & (2 << (day - first))) !== 0;
-}
-
-/** Only the nth set bit of a mask, counted from the highest if negative; all without a position. */
-function pick(mask: number, position: number | undefined): number {
-  if (position === undefined) return mask;
-  const bits: number[] = [];
-  for (let rest = mask; rest !== 0; rest &= rest - 1) bits.push(rest & -rest);
-  return bits.at(position > 0 ? position - 1 : position) ?? 0;
+  return (nthDay(mask, position) & (2 << (day - first))) !== 0;
 }

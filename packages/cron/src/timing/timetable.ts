@@ -1,59 +1,110 @@
-import { argumentRangeError, type Instant, isInstant, quote } from "@mesh/input";
-import type { DayRule } from "../dialects/days.ts";
-import { checkDialect, parseSchedule } from "../dialects/recurrence.ts";
+import { argumentRangeError, argumentTypeError, type Instant, isInstant, quote } from "@mesh/input";
+import { admitSchedule, checkDialect, orThrow } from "../dialects/recurrence.ts";
 import type { CronExpression } from "../model/expression.ts";
+import { instantOf, MAX_INSTANT, type When } from "../model/instant.ts";
+import type { CronSchedule } from "../model/schedule.ts";
 import { parseCron } from "../parse/parse.ts";
 import {
+  checkLimit,
   nextOccurrence,
   occurrencesBetween,
   previousOccurrence,
   type Zoned,
 } from "../search/occurrences.ts";
 import type { ZoneSource } from "../zones/source.ts";
-import { filterDays, isSelectedDay } from "./day-filter.ts";
-import { boundOf, DAY_MS, dayOfDate, type Sequence, type Timing } from "./timing.ts";
+import { filterDays, hasPosition } from "./day-filter.ts";
+import { boundOf, DAY_MS, dayOfDate, type Sequence, type Timing, timeZoneOf } from "./timing.ts";
 
-/** The occurrences of a {@link Timing}. `after` is exclusive and `through` inclusive. */
+/**
+ * The occurrences of a {@link Timing}, in epoch milliseconds. `after` is exclusive and `through`
+ * inclusive.
+ */
 export interface Timetable extends Sequence {
-  /** The oldest occurrences in the range, at most `limit`. */
-  between(after: Instant, through: Instant, limit: number): Instant[];
+  /** The first one in the range, which has no end if `through` is absent. */
+  first(after: When, through?: When): Instant | undefined;
+  /** The last one in the range. */
+  last(after: When, through: When): Instant | undefined;
+  /** The oldest ones in the range, at most `limit`. Without it, over 100 000 are an error. */
+  between(after: When, through: When, limit?: number): Instant[];
   /** What `excludedDates` removes from the range: one timetable for each date, oldest first. */
-  excluded(after: Instant, through: Instant): readonly Timetable[];
+  excluded(after: When, through: When): readonly Timetable[];
 }
 
+/** A timetable that trusts its arguments. */
+interface Times extends Sequence {
+  between(after: Instant, through: Instant, limit: number): Instant[];
+  excluded(after: Instant, through: Instant): readonly Times[];
+}
+
+const MAX_WITHOUT_LIMIT = 100_000;
 /** The rarest position, such as the fifth Monday of February, recurs within 40 years. */
 const POSITION_HORIZON_MS = 50 * 366 * DAY_MS;
 
 /**
  * The occurrences of a timing, such as the spec of a schedule. Validate user input with
  * `admitSchedule` and `checkTiming` first: this throws only for a field that it cannot read, such
- * as a `CronSyntaxError` for the schedule. With `monthlyPosition`, `L` or either-day matching, a
- * search without an end stops after 50 years.
+ * as a `CronSyntaxError` for the schedule. With `monthlyPosition`, a search without an end stops
+ * after 50 years.
  *
  * @example timetable({ schedule: "0 9 * * 1-5", monthlyPosition: -1 }).first(1791882000000)
  */
 export function timetable(
-  timing: Timing,
+  timing: Timing & { readonly timeZone?: string | undefined },
   options?: { readonly zones?: ZoneSource | undefined },
 ): Timetable {
-  const { everySeconds, dialect, monthlyPosition: position, excludedDates } = timing;
+  const timeZone = timeZoneOf(timing, options);
+  return checked(timesOf(timing, { timeZone, dst: timing.dst, zones: options?.zones }));
+}
+
+/** The parsed `schedule` of a timing, or `undefined` for an interval. */
+export function cronOf(timing: Timing): CronExpression | CronSchedule | undefined {
+  const { schedule, dialect, everySeconds } = timing;
   checkDialect(dialect);
-  const recurrence =
-    everySeconds === undefined ? parseSchedule(timing.schedule ?? "", dialect) : undefined;
-  const { expressions: rules = [], seconds = [0], dst } = recurrence ?? {};
-  const zoned = { timeZone: timing.timezone, dst: timing.dst ?? dst, zones: options?.zones };
+  if (everySeconds !== undefined) return undefined;
+  if (typeof schedule !== "string") {
+    throw argumentTypeError(`timing.schedule must be a string, found ${quote(schedule)}`);
+  }
+  if (dialect === undefined) return parseCron(schedule);
+  return orThrow(admitSchedule(schedule, { dialect }), schedule, dialect);
+}
+
+function checked(times: Times): Timetable {
+  return {
+    first: (after, through) =>
+      times.first(edge(after, "after"), through === undefined ? through : edge(through, "through")),
+    last: (after, through) => times.last(edge(after, "after"), edge(through, "through")),
+    between(after, through, limit) {
+      const count = checkLimit(limit === undefined ? MAX_WITHOUT_LIMIT + 1 : limit);
+      const found = times.between(edge(after, "after"), edge(through, "through"), count);
+      if (limit !== undefined || found.length < count) return found;
+      throw argumentRangeError(`there are over ${MAX_WITHOUT_LIMIT} occurrences: pass a limit`);
+    },
+    excluded: (after, through) =>
+      times.excluded(edge(after, "after"), edge(through, "through")).map(checked),
+  };
+}
+
+/** An end of a range, which can be infinite. */
+const edge = (value: When, name: string): number =>
+  typeof value === "number" && !Number.isNaN(value) ? value : instantOf(value, name);
+
+function timesOf(timing: Timing, zoned: Zoned): Times {
+  const { everySeconds, monthlyPosition: position, excludedDates } = timing;
+  const cron = cronOf(timing);
   const start = boundOf(timing.startAt, "startAt");
   const end = boundOf(timing.endAt, "endAt");
-  const cron = candidatesOf(rules);
-  const source = cron ? cronTimetable(cron, zoned) : interval(everySeconds as number, start ?? 0);
-  const finish = (minutes: Timetable) => clamp(atSeconds(minutes, seconds), start, end);
-  const selectsDays = cron !== undefined && (position !== undefined || !isPlain(rules));
+  const source = cron ? cronTimes(cron, zoned) : interval(everySeconds as number, start ?? 0);
+  const finish = (times: Times): Times => clamp(times, start, end);
+  const selectsDays = cron !== undefined && position !== undefined;
   if (!selectsDays && excludedDates === undefined) return finish(source);
+  if (selectsDays && (!Number.isInteger(position) || position === 0)) {
+    throw argumentRangeError(`monthlyPosition must be an integer, not 0; found ${quote(position)}`);
+  }
 
   const days = new Set(excludedDates?.map(readDate).sort((a, b) => a - b));
   const isSelected = (day: number, excluded?: ReadonlySet<number>): boolean =>
-    !selectsDays || isSelectedDay(rules, day, position, excluded);
-  const onDays = (accepts: (day: number) => boolean, horizonMs?: number): Timetable => {
+    !selectsDays || hasPosition(cron, day, position, excluded);
+  const onDays = (accepts: (day: number) => boolean, horizonMs?: number): Times => {
     const { first, last } = filterDays(source, accepts, { ...zoned, cron });
     return finish(
       fromSequence({
@@ -62,7 +113,7 @@ export function timetable(
       }),
     );
   };
-  const horizonMs = selectsDays ? POSITION_HORIZON_MS : undefined;
+  const horizonMs = selectsDays && !("years" in cron) ? POSITION_HORIZON_MS : undefined;
   return {
     ...onDays((day) => !days.has(day) && isSelected(day, days), horizonMs),
     excluded: (after, through) =>
@@ -81,41 +132,9 @@ export function timetable(
   };
 }
 
-/** Whether a single expression selects the days by itself. */
-const isPlain = ([rule, other]: readonly DayRule[]): boolean =>
-  other === undefined && rule?.monthlyPosition === undefined;
+const noExclusions = (): readonly Times[] => [];
 
-/** An expression that matches at least the minutes of all rules. */
-function candidatesOf([rule, other]: readonly DayRule[]): CronExpression | undefined {
-  if (rule === undefined || other === undefined) return rule?.cron;
-  const [minute, hour, , month] = rule.cron.source.split(" ");
-  return parseCron(`${minute} ${hour} * ${month} *`);
-}
-
-/** The given seconds of each of the whole minutes. */
-function atSeconds(minutes: Timetable, seconds: readonly number[]): Timetable {
-  if (seconds.at(-1) === 0) return minutes;
-  const offsets = seconds.map((second) => second * 1000);
-  const [earliest, latest] = [offsets[0] as number, offsets.at(-1) as number];
-  return fromSequence({
-    first(after, through) {
-      const minute = minutes.first(after - latest, through);
-      if (minute === undefined) return undefined;
-      const at = minute + (offsets.find((offset) => minute + offset > after) as number);
-      return at <= (through ?? at) ? at : undefined;
-    },
-    last(after, through) {
-      const minute = minutes.last(after - latest, through - earliest);
-      if (minute === undefined) return undefined;
-      const at = minute + (offsets.findLast((offset) => minute + offset <= through) as number);
-      return at > after ? at : undefined;
-    },
-  });
-}
-
-const noExclusions = (): readonly Timetable[] => [];
-
-function cronTimetable(cron: CronExpression, zoned: Zoned): Timetable {
+function cronTimes(cron: CronExpression | CronSchedule, zoned: Zoned): Times {
   const { timeZone, dst, zones } = zoned;
   return {
     first(after, through = Infinity) {
@@ -130,7 +149,11 @@ function cronTimetable(cron: CronExpression, zoned: Zoned): Timetable {
     },
     between: (after, through, limit) =>
       after < through && limit > 0
-        ? occurrencesBetween(cron, { after, through }, { timeZone, dst, zones, limit })
+        ? occurrencesBetween(
+            cron,
+            { after, through: Math.min(through, MAX_INSTANT) },
+            { timeZone, dst, zones, limit },
+          )
         : [],
     excluded: noExclusions,
   };
@@ -140,7 +163,7 @@ function within({ timeZone, dst, zones }: Zoned, ms: number) {
   return { timeZone, dst, zones, horizonMinutes: Math.ceil(ms / 60_000) + 2 };
 }
 
-function interval(everySeconds: number, start: Instant): Timetable {
+function interval(everySeconds: number, start: Instant): Times {
   if (!Number.isInteger(everySeconds) || everySeconds < 1) {
     throw argumentRangeError(
       `everySeconds must be a positive integer, found ${quote(everySeconds)}`,
@@ -159,7 +182,7 @@ function interval(everySeconds: number, start: Instant): Timetable {
 }
 
 /** The part of a timetable from `start` to `end`, both inclusive. */
-function clamp(source: Timetable, start: Instant | undefined, end: Instant | undefined): Timetable {
+function clamp(source: Times, start: Instant | undefined, end: Instant | undefined): Times {
   if (start === undefined && end === undefined) return source;
   const lower = (after: Instant): Instant => Math.max(after, (start ?? -Infinity) - 1);
   const upper = (through: Instant): Instant => Math.min(through, end ?? Infinity);
@@ -170,7 +193,7 @@ function clamp(source: Timetable, start: Instant | undefined, end: Instant | und
   });
 }
 
-function fromSequence({ first, last }: Sequence): Timetable {
+function fromSequence({ first, last }: Sequence): Times {
   const between = (after: Instant, through: Instant, limit: number): Instant[] => {
     const found: Instant[] = [];
     while (found.length < limit) {

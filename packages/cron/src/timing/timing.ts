@@ -1,5 +1,11 @@
-import { argumentRangeError, type Instant, parseInstant } from "@mesh/input";
-import type { CronDialect } from "../dialects/recurrence.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  type Instant,
+  parseInstant,
+  quote,
+} from "@mesh/input";
+import type { CronDialect } from "../model/schedule.ts";
 
 /** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
 export interface Timing {
@@ -14,7 +20,7 @@ export interface Timing {
   readonly everySeconds?: number | undefined;
   /** An IANA name; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** If absent, `Once` with the dialects `cron-parser` and `vixie`, and otherwise `Literal`. */
+  /** If absent, the dialect's rule for clock changes, or `Literal` without a dialect. */
   readonly dst?: "Literal" | "Once" | undefined;
   /**
    * Of the days in each month that match `schedule` and are not excluded, only the nth: 1 to 31,
@@ -35,6 +41,26 @@ export interface Sequence {
   first(after: Instant, through?: Instant): Instant | undefined;
   /** The last one in the range. */
   last(after: Instant, through: Instant): Instant | undefined;
+}
+
+/** The time zone of a timing, in either spelling. Throws a `TypeError` for a misplaced one. */
+export function timeZoneOf(
+  timing: Timing & { readonly timeZone?: string | undefined; readonly tz?: unknown },
+  options: object | undefined,
+): string | undefined {
+  if (typeof timing !== "object" || timing === null) {
+    throw argumentTypeError(`timing must be an object with a schedule, found ${quote(timing)}`);
+  }
+  const { timezone = timing.timeZone, timeZone = timezone, tz } = timing;
+  if (tz !== undefined || timezone !== timeZone) {
+    throw argumentTypeError("timing must have one of timezone and timeZone, and no tz");
+  }
+  if (typeof options === "string") throw argumentTypeError("options must be an object: { zones }");
+  const given: Readonly<Record<string, unknown>> = Object(options);
+  if ((given.timeZone ?? given.timezone ?? given.tz ?? timezone) !== timezone) {
+    throw argumentTypeError("timezone or timeZone belongs in the timing, not in the options");
+  }
+  return timezone;
 }
 
 /** The instant of `startAt` or `endAt`. Throws a `RangeError` if it is invalid. */

@@ -51,6 +51,9 @@ interface ZoneOptions {
  */
 export function zoneIn(options: ZoneOptions | undefined): Zone {
   if (options === undefined) return zoneOf("UTC", ENGINE);
+  if (typeof options !== "object" || options === null) {
+    throw argumentTypeError("options must be an object: { timeZone }");
+  }
   if ("timezone" in options || "tz" in options) {
     throw argumentTypeError(
       `write timeZone, not ${"tz" in options ? "tz" : "timezone"}, in the options`,

@@ -1,0 +1,126 @@
+import type { Diagnostic, ParseResult } from "@mesh/input";
+import { FIELD_ORDER, type FieldRule } from "../model/field-rules.ts";
+import type { CronDialect, CronSchedule } from "../model/schedule.ts";
+import { convertDays } from "./days.ts";
+import {
+  CRON_PARSER,
+  type Dialect,
+  EVENTBRIDGE,
+  KUBERNETES,
+  QUARTZ,
+  readField,
+  SECOND,
+  VIXIE,
+} from "./fields.ts";
+import { resolveHashes } from "./hash.ts";
+import {
+  type AddNote,
+  after,
+  notesOfLine,
+  noteWrongFields,
+  type Part,
+  splitWords,
+} from "./notes.ts";
+import {
+  expandMacro,
+  MAX_SCHEDULE,
+  noteTooLong,
+  type SixFields,
+  type Split,
+  splitQuartz,
+} from "./schedule.ts";
+import { STEP_UNREACHED } from "./steps.ts";
+
+const DIALECTS: Readonly<Record<CronDialect, Dialect>> = {
+  "cron-parser": CRON_PARSER,
+  vixie: VIXIE,
+  kubernetes: KUBERNETES,
+  quartz: QUARTZ,
+  eventbridge: EVENTBRIDGE,
+};
+
+/** The names of all dialects, for example for the choices of a form. */
+export const CRON_DIALECTS: readonly CronDialect[] = /* @__PURE__ */ Object.freeze(
+  /* @__PURE__ */ Object.keys(DIALECTS) as CronDialect[],
+);
+
+const YEAR: FieldRule = { key: "minute", name: "year", min: 1970, max: 2199 };
+
+/** What a text means in a dialect, or its first error. The schedule may never occur. */
+export function readSchedule(
+  source: string,
+  name: CronDialect,
+  seed?: string,
+): ParseResult<CronSchedule> {
+  const dialect = DIALECTS[name];
+  const { addNote, notes } = notesOfLine(1, 0);
+  const whole = after({ text: source.trimEnd(), at: 0 }, 0);
+  if (source.length > MAX_SCHEDULE) noteTooLong(whole, addNote);
+  const split = notes.length > 0 ? undefined : splitFields(whole, dialect, addNote);
+  if (split === undefined) return { ok: false, diagnostics: [notes[0] as Diagnostic] };
+
+  const { year, hasSeconds } = split;
+  const fields = seed && dialect === CRON_PARSER ? resolveHashes(split.fields, seed) : split.fields;
+  const seconds = readField(fields[0], SECOND, dialect, addNote) ?? [];
+  const expressions = convertDays(whole, fields, dialect, addNote);
+  const years =
+    year && year.text !== "*" && readField(year, YEAR, { ...dialect, wraps: false }, addNote);
+  const error = notes.find(({ severity }) => severity === "error");
+  if (error) return { ok: false, diagnostics: [error] };
+
+  const value: CronSchedule = {
+    source,
+    dialect: name,
+    canonical: [...fields.slice(hasSeconds ? 0 : 1), ...(year ? [year] : [])]
+      .map(({ text }) => text.toUpperCase().replace(/\b0+(?=\d)/g, ""))
+      .join(" "),
+    expressions,
+    seconds,
+    hasSeconds,
+    ...(years && { years }),
+    dst: dialect.isFixedTime ? "Once" : "Literal",
+    skipsGaps: dialect.isQuartzLike === true,
+  };
+  // The other notes say how the text was rewritten, which does not concern who keeps it. A field is
+  // read once for each rule, so its warnings repeat.
+  const steps = notes.filter(({ code }) => code === STEP_UNREACHED);
+  const warnings = [...new Map(steps.map((note) => [note.message, note])).values()];
+  return { ok: true, value, warnings };
+}
+
+function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | undefined {
+  if (dialect === QUARTZ) return splitQuartz(whole, dialect, addNote);
+  if (dialect === EVENTBRIDGE) return splitEventBridge(whole, addNote);
+  const [zone] = /^(?:CRON_)?TZ=\S*/.exec(whole.text) ?? [];
+  if (zone !== undefined) {
+    const help = "remove it and set timezone instead";
+    const part = { text: zone, at: whole.at };
+    return addNote(part, { code: "syntax", message: `${zone} sets a time zone`, help });
+  }
+  const text = whole.text.startsWith("@") ? expandMacro(whole, dialect, addNote) : whole.text;
+  if (text === undefined) return undefined;
+  const words = splitWords({ text, at: whole.at }, 7);
+  const hasSeconds = dialect === CRON_PARSER && words.length === 6;
+  if (hasSeconds || words.length === 5) {
+    const fields = hasSeconds ? words : [{ text: "0", at: whole.at }, ...words];
+    return { fields: fields as unknown as SixFields, hasSeconds };
+  }
+  // cron-parser pads fewer than five fields, but its versions do not agree on how.
+  return dialect === CRON_PARSER
+    ? noteWrongFields(whole, "five or six fields", addNote, `an optional second, ${FIELD_ORDER}`)
+    : noteWrongFields(whole, "five fields", addNote);
+}
+
+function splitEventBridge(whole: Part, addNote: AddNote): Split | undefined {
+  const [, kind, text = ""] = /^(cron|rate|at)\((.*)\)$/.exec(whole.text) ?? [];
+  if (kind === "rate") {
+    const message = "rate(…) counts from the creation of its schedule, not from a time of day";
+    return addNote(whole, { code: "no-equal", message, help: "use an interval: everySeconds" });
+  }
+  if (kind === "at") {
+    const message = "at(…) is a single time, not a cron expression";
+    return addNote(whole, { code: "no-equal", message, help: "write cron(…) with a year" });
+  }
+  const inner = kind ? { text, at: whole.at + "cron(".length } : whole;
+  return splitQuartz(inner, EVENTBRIDGE, addNote);
+}

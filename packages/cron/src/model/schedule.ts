@@ -1,0 +1,41 @@
+import type { CronExpression } from "./expression.ts";
+
+/** A program whose reading of cron expressions a schedule can choose. */
+export type CronDialect = "cron-parser" | "vixie" | "kubernetes" | "quartz" | "eventbridge";
+
+/** An expression, and the one day of each month to which it is restricted, if any. */
+export interface DayRule {
+  /** Its minutes, hours and days, in the strict grammar. */
+  readonly cron: CronExpression;
+  /** Counted from the end of the expression's matching days: -1 is the last. */
+  readonly monthlyPosition?: number;
+}
+
+/** The meaning of a schedule's text, in strict expressions. */
+export interface Recurrence {
+  /** A day matches if one of these selects it. They differ only in their two day fields. */
+  readonly expressions: readonly DayRule[];
+  /** The seconds of each matching minute, ascending. */
+  readonly seconds: readonly number[];
+  /** The years in which it occurs, ascending. Absent for every year. */
+  readonly years?: readonly number[];
+  /** The default of `dst`: the dialect's rule for clock changes, or the nearest to it. */
+  readonly dst: "Literal" | "Once";
+}
+
+/**
+ * A parsed expression of any dialect. It is plain data, so you can also use an unchanged copy of it
+ * (spread, `structuredClone`, JSON).
+ */
+export interface CronSchedule extends Recurrence {
+  /** The text that was parsed, unchanged. */
+  readonly source: string;
+  /** Absent for the five strict fields. */
+  readonly dialect?: CronDialect;
+  /** What `formatCron` returns. */
+  readonly canonical: string;
+  /** Whether the text has a field for seconds. */
+  readonly hasSeconds: boolean;
+  /** Whether a time that the clock skips does not occur, unless a search is given a `dst`. */
+  readonly skipsGaps: boolean;
+}

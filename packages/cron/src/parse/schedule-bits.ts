@@ -1,0 +1,38 @@
+import type { Bits } from "../model/bits.ts";
+import { DAY_MINUTES, matchingDays, monthLength, nthDay } from "../model/calendar.ts";
+import type { CronExpression } from "../model/expression.ts";
+import type { CronSchedule } from "../model/schedule.ts";
+
+// This reads only the data of a schedule, so a bundle with the search needs no dialect's parser.
+
+/** In 28 years, each date falls on each weekday. */
+const CYCLE = { length: 28 };
+
+/** The masks of a schedule's times, and what its dialect adds to them. */
+export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpression) => Bits): Bits {
+  const { source, expressions, seconds, years, dialect } = schedule;
+  const times = bitsOf(expressions[0]?.cron ?? ({ source: "0 0 30 2 *" } as CronExpression));
+  if (dialect === undefined) return times;
+  const from = years ? firstDay(Math.min(...years), 0) * DAY_MINUTES : -Infinity;
+  const through = years ? firstDay(Math.max(...years), 14) * DAY_MINUTES : Infinity;
+  const days = (year: number, month: number, first: number, length: number): number => {
+    // A search needs a match at which to stop. Its caller discards one beyond the bounds.
+    if (first * DAY_MINUTES < from || first * DAY_MINUTES > through) return 2;
+    let mask = 0;
+    for (const { cron, monthlyPosition } of years?.includes(year) === false ? [] : expressions) {
+      mask |= nthDay(matchingDays(bitsOf(cron), month, first, length), monthlyPosition);
+    }
+    return mask;
+  };
+  const possible = (years ?? Array.from(CYCLE, (_, i) => 2000 + i)).some((year) =>
+    expressions[0]?.cron.month.some((month) =>
+      days(year, month, firstDay(year, month), monthLength(year, month)),
+    ),
+  );
+  const offsets = seconds.map((second) => second * 1000);
+  const extension = { schedule, days, from, through, offsets };
+  return { ...times, source, everyDay: false, possible, extension };
+}
+
+/** Months outside 1 to 12 belong to the year before or after. */
+const firstDay = (year: number, month: number): number => Date.UTC(year, month - 1) / 86_400_000;

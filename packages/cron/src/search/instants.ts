@@ -1,0 +1,75 @@
+import { argumentRangeError, type Instant } from "@mesh/input";
+import type { Bits } from "../model/bits.ts";
+import type { Zone } from "../zones/zone.ts";
+import { nextOnce, previousOnce } from "./once.ts";
+import { nextMinute, previousMinute } from "./zoned.ts";
+
+// From matching minutes to instants: this chooses the search for the rule on clock changes, and
+// adds the seconds and years of a dialect.
+
+export const MINUTE = 60_000;
+
+/** `AtMostOnce` is `Once` without the times that the clock skips. */
+export type ClockRule = "Literal" | "Once" | "AtMostOnce";
+
+/** The rule for a `dst` option. An expression without a fixed time is always read literally. */
+export function clockRule({ fixedTime, extension }: Bits, dst: string | undefined): ClockRule {
+  if (dst !== undefined && dst !== "Literal" && dst !== "Once") {
+    throw argumentRangeError('dst must be "Literal" or "Once"');
+  }
+  const own = extension?.schedule;
+  return (fixedTime && (dst ?? (own?.skipsGaps ? "AtMostOnce" : own?.dst))) || "Literal";
+}
+
+/** The first occurrence later than `after`, up to the minute `last`, else `Infinity`. */
+export function nextInstant(
+  bits: Bits,
+  zone: Zone,
+  rule: ClockRule,
+  after: Instant,
+  last: number,
+): Instant {
+  const { possible, extension } = bits;
+  if (!possible) return Infinity;
+  let from = Math.floor((after - (extension?.offsets.at(-1) ?? 0)) / MINUTE) + 1;
+  let through = last;
+  if (extension) {
+    from = Math.max(from, extension.from);
+    through = Math.min(through, extension.through);
+  }
+  const at =
+    (rule === "Literal"
+      ? nextMinute(bits, zone, from, through)
+      : nextOnce(bits, zone, from, through, rule === "Once")) * MINUTE;
+  return extension ? firstAfter(at, extension.offsets, after) : at;
+}
+
+/** The last occurrence earlier than `before`, back to the minute `last`, else `-Infinity`. */
+export function previousInstant(
+  bits: Bits,
+  zone: Zone,
+  rule: ClockRule,
+  before: Instant,
+  last: number,
+): Instant {
+  const { possible, extension } = bits;
+  if (!possible) return -Infinity;
+  let from = Math.ceil((before - (extension?.offsets[0] ?? 0)) / MINUTE) - 1;
+  let through = last;
+  if (extension) {
+    from = Math.min(from, extension.through);
+    through = Math.max(through, extension.from);
+  }
+  const at =
+    (rule === "Literal"
+      ? previousMinute(bits, zone, from, through)
+      : previousOnce(bits, zone, from, through, rule === "Once")) * MINUTE;
+  return extension ? lastBefore(at, extension.offsets, before) : at;
+}
+
+// These are separate functions, because a closure would make every strict search allocate memory.
+const firstAfter = (minuteAt: Instant, offsets: readonly number[], after: Instant): Instant =>
+  minuteAt + (offsets.find((offset) => minuteAt + offset > after) as number);
+
+const lastBefore = (minuteAt: Instant, offsets: readonly number[], before: Instant): Instant =>
+  minuteAt + (offsets.findLast((offset) => minuteAt + offset < before) as number);

@@ -1,0 +1,171 @@
+import { CronExpressionParser } from "cron-parser";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import {
+  CRON_DIALECTS,
+  describeCron,
+  formatCron,
+  isSatisfiable,
+  matchesCron,
+  nextOccurrence,
+  occurrences,
+  occurrencesBetween,
+  parseCron,
+  parseSchedule,
+  previousOccurrence,
+  safeParseSchedule,
+  timetable,
+} from "../src/index.ts";
+import { cronText } from "../src/testing.ts";
+import { scheduleText } from "./support/schedule-texts.ts";
+
+const through = Date.UTC(2080, 0);
+const schedules = scheduleText.map(({ text, dialect }) => parseSchedule(text, { dialect }));
+/** Near clock changes and the ends of years. */
+const instant = fc
+  .tuple(
+    fc.constantFrom("2027-03-28", "2027-10-31", "2027-01-01", "2028-01-01"),
+    fc.integer({ min: -9e7, max: 9e6 }),
+  )
+  .map(([date, ms]) => Date.parse(date) + ms);
+const zoned = fc.record({
+  timeZone: fc.constantFrom("UTC", "Europe/Berlin", "Pacific/Kiritimati", "America/Nuuk"),
+  dst: fc.constantFrom(undefined, "Literal" as const, "Once" as const),
+});
+
+describe("a parsed schedule of any dialect", () => {
+  it("has the same occurrences in every function, and none between them", () => {
+    fc.assert(
+      fc.property(schedules, instant, zoned, (schedule, after, options) => {
+        const all = occurrencesBetween(schedule, { after, through }, { ...options, limit: 6 });
+        const iterator = occurrences(schedule, { after, through }, options);
+        for (const [index, at] of all.entries()) {
+          const before = all[index - 1] ?? after;
+          expect(at).toBeGreaterThan(before);
+          expect(iterator.next().value).toBe(at);
+          expect(nextOccurrence(schedule, before, options)).toBe(at);
+          expect(nextOccurrence(schedule, at - 1, options)).toBe(at);
+          expect(previousOccurrence(schedule, at + 1, options)).toBe(at);
+          expect(previousOccurrence(schedule, at, options) ?? before).toBeLessThanOrEqual(before);
+          expect(matchesCron(schedule, at + 999, options)).toBe(true);
+          expect(matchesCron(schedule, at + 1000, options)).toBe(!schedule.hasSeconds);
+          const until = (end: number) =>
+            occurrencesBetween(schedule, { after: before, through: end }, options);
+          expect([until(at - 1), until(at)]).toEqual([[], [at]]);
+        }
+        if (!isSatisfiable(schedule)) return;
+        const timing = { schedule: schedule.source, dialect: schedule.dialect, ...options };
+        expect(timetable(timing).between(after, through, 6)).toEqual(all);
+      }),
+    );
+  });
+
+  it("is found exactly if it lies within the horizon", () => {
+    fc.assert(
+      fc.property(schedules, instant, zoned, (schedule, from, options) => {
+        for (const search of [nextOccurrence, previousOccurrence]) {
+          const at = search(schedule, from, options);
+          if (at === undefined) continue;
+          const horizonMinutes = Math.ceil(Math.abs(at - from) / 60_000);
+          expect(search(schedule, from, { ...options, horizonMinutes })).toBe(at);
+          const shorter = { ...options, horizonMinutes: horizonMinutes - 1 };
+          expect(search(schedule, from, shorter)).toBeUndefined();
+        }
+      }),
+    );
+  });
+
+  it("is satisfiable exactly if it occurs", () => {
+    fc.assert(
+      fc.property(schedules, (schedule) => {
+        expect(isSatisfiable(schedule)).toBe(nextOccurrence(schedule, 0) !== undefined);
+      }),
+    );
+  });
+
+  it("keeps its meaning through JSON and through formatCron", () => {
+    fc.assert(
+      fc.property(schedules, instant, zoned, (schedule, after, options) => {
+        const formatted = parseSchedule(formatCron(schedule), { dialect: schedule.dialect });
+        const meaning = (one: typeof schedule) => [
+          occurrencesBetween(one, { after, through }, { ...options, limit: 5 }),
+          describeCron(one),
+          formatCron(one),
+        ];
+        expect(meaning(JSON.parse(JSON.stringify(schedule)))).toEqual(meaning(schedule));
+        expect(meaning(formatted)).toEqual(meaning(schedule));
+      }),
+    );
+  });
+
+  it("is read like parseCron's expression if it has no dialect", () => {
+    fc.assert(
+      fc.property(cronText(), instant, zoned, (text, after, options) => {
+        const [schedule, cron] = [parseSchedule(text), parseCron(text)].map((one) => [
+          nextOccurrence(one, after, options),
+          describeCron(one),
+          formatCron(one),
+          isSatisfiable(one),
+        ]);
+        expect(schedule).toEqual(cron);
+      }),
+    );
+  });
+});
+
+describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
+  const hasYear = dialect === "quartz" || dialect === "eventbridge";
+  const sunday = hasYear ? 1 : 0;
+  const field = (name: string, min: number, max: number, read: (at: Date) => number) => [
+    { name, min, max, read },
+  ];
+  const hasSecond = dialect === "quartz" || dialect === "cron-parser";
+  const fields = [
+    ...(hasSecond ? field("second", 0, 59, (at) => at.getUTCSeconds()) : []),
+    ...field("minute", 0, 59, (at) => at.getUTCMinutes()),
+    ...field("hour", 0, 23, (at) => at.getUTCHours()),
+    ...field("day of month", 1, 31, (at) => at.getUTCDate()),
+    ...field("month", 1, 12, (at) => at.getUTCMonth() + 1),
+    ...field("weekday", sunday, dialect === "kubernetes" ? 6 : 7, (at) => at.getUTCDay()),
+    ...(hasYear ? field("year", 1970, 2199, (at) => at.getUTCFullYear()) : []),
+  ];
+
+  it.each(fields)("$name is $min to $max, wherever it stands", ({ name, min, max, read }) => {
+    const unused = hasYear && (name === "weekday" ? "day of month" : "weekday");
+    const others = (other: string) => (other === unused ? "?" : "*");
+    const edges = [Math.max(min - 1, 0), min, max, max + 1];
+    const values = fc.oneof(fc.constantFrom(...edges), fc.integer({ min, max }));
+    const property = fc.property(values, fc.constantFrom("N", "N,N", "N-N/2"), (value, form) => {
+      const item = form.replaceAll("N", `${value}`);
+      const text = fields.map((one) => (one.name === name ? item : others(one.name))).join(" ");
+      const result = safeParseSchedule(text, { dialect });
+      expect(result.ok).toBe(value >= min && value <= max);
+      if (result.ok) {
+        const expected = name === "weekday" ? (value - sunday) % 7 : value;
+        expect(read(nextOccurrence(result.value, new Date(0)) as Date)).toBe(expected);
+      } else {
+        expect(result.diagnostics).toMatchObject([{ allowed: [`${min}-${max}`] }]);
+      }
+    });
+    fc.assert(property, { numRuns: 25, examples: edges.map((edge): [number, "N"] => [edge, "N"]) });
+  });
+});
+
+it("H has the values that cron-parser 5 gives it for the same seed", () => {
+  const field = fc.constantFrom("H", "H", "H/4", "H(1-5)", "H(2-6)/3", "H(2-3)/5", "H(1-99)", "*");
+  const texts = fc.array(field, { minLength: 5, maxLength: 6 }).map((all) => all.join(" "));
+  const seeds = fc.string({ minLength: 1, unit: "grapheme" });
+  fc.assert(
+    fc.property(texts, seeds, instant, (text, seed, after) => {
+      const schedule = parseSchedule(text, { dialect: "cron-parser", seed });
+      fc.pre(isSatisfiable(schedule));
+      const options = { hashSeed: seed, currentDate: after, tz: "UTC" };
+      const real = CronExpressionParser.parse(text, options).take(4);
+      const stored = parseSchedule(formatCron(schedule), { dialect: "cron-parser" });
+      for (const one of [schedule, stored]) {
+        const found = occurrencesBetween(one, { after, through }, { limit: 4 });
+        expect(found).toEqual(real.map((at) => at.getTime()));
+      }
+    }),
+  );
+});
