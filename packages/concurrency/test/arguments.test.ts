@@ -1,45 +1,44 @@
-import { describe, expect, it } from "vitest";
+// `wrong-arguments.test.ts` of `@mesh/declaration` covers every export. These pin the messages.
+import { expect, it } from "vitest";
 import {
   createSchedule,
+  debouncedDueAt,
   decideSchedule,
-  dueSet,
-  nextOccurrenceOf,
-  resetCheckpoint,
-  resumeSchedule,
-  suspendSchedule,
-  updateSchedule,
+  decideStarts,
+  recoverClock,
 } from "../src/index.ts";
-import { schedule } from "./example-schedule.ts";
+import { at, schedule } from "./example-schedule.ts";
 
-describe("arguments that are no instant are named", () => {
-  const state = schedule();
-  const bad = "2026-10-13T12:00Z" as unknown as number;
+const state = schedule({ schedule: "0 * * * *" });
+const date = (time: string): number => new Date(at(time)) as never;
 
-  it.each([
-    ["createSchedule", "now", () => createSchedule(state.spec, { uid: "s1", now: bad })],
-    ["updateSchedule", "now", () => updateSchedule(state, state.spec, { now: bad })],
-    ["suspendSchedule", "now", () => suspendSchedule(state, { now: bad })],
-    ["resumeSchedule", "now", () => resumeSchedule(state, { now: bad })],
-    ["resetCheckpoint", "at", () => resetCheckpoint(state, { at: bad })],
-    ["nextOccurrenceOf", "now", () => nextOccurrenceOf(state, { now: bad })],
-    ["dueSet", "now", () => dueSet(state, { now: bad })],
-    ["decideSchedule", "now", () => decideSchedule(state, [], { now: bad })],
-  ])("%s: %s", (_, argument, call) => {
-    expect(call).toThrow(TypeError);
-    expect(call).toThrow(`${argument} must be epoch milliseconds, found "2026-10-13T12:00Z"`);
-  });
+it("a ledger of Dates is refused, so that no run is created twice after a clock was ahead", () => {
+  const ahead = decideSchedule(state, [], { now: at("13:00") }).schedule;
+  expect(() => recoverClock(ahead, { now: at("12:10"), decided: [date("13:00")] })).toThrow(
+    new TypeError("decided[0] must be epoch milliseconds, found a Date: pass decided[0].getTime()"),
+  );
+});
 
-  it("the error for a Date says what to pass instead", () => {
-    const now = new Date(0) as unknown as number;
-    expect(() => decideSchedule(state, [], { now })).toThrow(
-      "now must be epoch milliseconds, found a Date: pass now.getTime()",
-    );
-  });
+it("debounced requests with Dates are refused", () => {
+  const requests = { firstAt: date("12:00"), lastAt: date("12:01") };
+  expect(() => debouncedDueAt({ seconds: 30 }, requests)).toThrow(
+    "requests.firstAt must be epoch milliseconds, found a Date",
+  );
+});
 
-  it("a uid that is no text is refused", () => {
-    const uid = 7 as unknown as string;
-    expect(() => createSchedule(state.spec, { uid, now: 0 })).toThrow(
-      "uid must be a non-empty string",
-    );
-  });
+it("the error for a Temporal value says what to pass instead", () => {
+  expect(() => decideSchedule(state, [], { now: { epochMilliseconds: 0 } as never })).toThrow(
+    "found a Temporal value: pass now.epochMilliseconds",
+  );
+});
+
+it("flow control accepts fractions of a millisecond and a pause without an end", () => {
+  const handler = { running: 0, pausedUntil: Infinity };
+  expect(decideStarts({ limits: {}, handler, now: 0.5 })).toEqual({ count: 0, reason: "paused" });
+});
+
+it("a uid that is not a string is refused", () => {
+  expect(() => createSchedule(state.spec, { uid: 7 as never, now: 0 })).toThrow(
+    "uid must be a non-empty string",
+  );
 });

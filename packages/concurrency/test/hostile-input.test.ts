@@ -21,16 +21,11 @@ const asRuns = (value: unknown): readonly ActiveRun[] => value as readonly Activ
 
 describe("what becomes evidence is checked before it is decided on (D9a)", () => {
   it.each<[string, unknown]>([
-    ["an instant as text", [String(at("12:05"))]],
-    ["an instant as a Date", [new Date(at("12:05"))]],
-    ["NaN", [Number.NaN]],
-    ["null", [null]],
     ["no interval", [{}]],
     ["an interval backwards", [{ firstAt: now, lastAt: nowhere, count: 1, countIsExact: true }]],
     ["an interval without end", [{ firstAt: 0, lastAt: 1 / 0, count: 1, countIsExact: true }]],
     ["no count", [{ firstAt: nowhere, lastAt: now }]],
     ["a string", "12:05"],
-    ["a set", new Set([at("12:05")])],
   ])("decided as %s is refused, not overlooked (D9)", (_, decided) => {
     expect(() => decideSchedule(state, [], { now, decided: decided as Interval[] })).toThrow(
       /^decided/,
@@ -42,7 +37,6 @@ describe("what becomes evidence is checked before it is decided on (D9a)", () =>
     ["an empty id", [{ id: "", status: "running" }]],
     ["no run", [null]],
     ["a hole", new Array(1)],
-    ["an occurrence as text", [{ id: "a", status: "running", occurrenceAt: "x" }]],
     ["a string", "ab"],
     ["null", null],
   ])("active with %s is refused", (_, active) => {

@@ -118,7 +118,9 @@ describe("errors", () => {
     const sources = readdirSync(folder, { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".ts"))
       .map((name) => readFileSync(new URL(name, folder), "utf8"));
-    const codes = [...sources.join("\n").matchAll(/"([a-z]+\.[a-z][a-zA-Z0-9-]+)"/g)]
+    // The name of a checked argument, such as `plan.steps`, is not a code.
+    const pattern = /(?<!check(?:Object|List|String)\([^"\n]*)"([a-z]+\.[a-z][a-zA-Z0-9-]+)"/g;
+    const codes = [...sources.join("\n").matchAll(pattern)]
       .map(([, code]) => code ?? "")
       .filter((code) => !/\.(json|ts|md|mesh|io|DeclarationError)$/.test(code));
     const known = new Set(EXAMPLES.map(([code]) => code));

@@ -1,3 +1,4 @@
+import { checkObject, checkString } from "./arguments.ts";
 import type { Diagnostic } from "./diagnostic.ts";
 
 /** A diagnostic with the name of its file, if the caller gave one. */
@@ -24,6 +25,8 @@ export function formatDiagnostic(
   diagnostic: SourceDiagnostic,
   source: string | { readonly text: string; readonly file?: string | undefined },
 ): string {
+  checkObject(diagnostic, "diagnostic");
+  if (typeof source !== "string") checkString(source?.text, "source or source.text");
   const { text, file = diagnostic.file } = typeof source === "string" ? { text: source } : source;
   const { severity, code, message, range, pointer, help, found, allowed } = diagnostic;
   const lines = [`${severity}[${code}]: ${visible(message)}`];

@@ -1,4 +1,12 @@
 export { argumentRangeError, argumentTypeError } from "./argument-error.ts";
+export {
+  checkList,
+  checkNumber,
+  checkObject,
+  checkString,
+  checkTime,
+  checkTimes,
+} from "./arguments.ts";
 export { formatDiagnostic, type SourceDiagnostic } from "./code-frame.ts";
 export { copyPlain, type Path, pointerTo, readPlain, setOwn } from "./copy-plain.ts";
 export { describeIssue } from "./describe-issue.ts";

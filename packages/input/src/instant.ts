@@ -1,4 +1,5 @@
-import { argumentRangeError, argumentTypeError } from "./argument-error.ts";
+import { argumentRangeError } from "./argument-error.ts";
+import { wrongTime } from "./arguments.ts";
 import { problem, quote } from "./diagnostic.ts";
 import type { Check } from "./shape.ts";
 
@@ -22,11 +23,7 @@ export function isInstant(value: unknown): value is Instant {
  * the argument and says what to pass.
  */
 export function checkInstant(value: unknown, argument: string): Instant {
-  if (typeof value !== "number") {
-    const isDate = Object.prototype.toString.call(value) === "[object Date]";
-    const found = isDate ? `a Date: pass ${argument}.getTime()` : quote(value);
-    throw argumentTypeError(`${argument} must be epoch milliseconds, found ${found}`);
-  }
+  if (typeof value !== "number") throw wrongTime(value, argument);
   if (!isInstant(value)) {
     const range = "whole milliseconds within the years 0000 to 9999";
     throw argumentRangeError(`${argument} must be ${range}, found ${value}`);

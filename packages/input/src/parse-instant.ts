@@ -34,6 +34,7 @@ const refused = (reason: string): ParsedInstant => ({ ok: false, reason });
  * month, uses the local time zone or rolls 30 February over. It truncates to milliseconds.
  */
 export function parseInstant(text: string): ParsedInstant {
+  if (typeof text !== "string") return refused("it is not a string");
   if (text.length > MAX_LENGTH) return refused("it is too long");
   const source = text.trim().toLowerCase().replace(/\s+/g, " ");
   const offset = OFFSET.exec(source);

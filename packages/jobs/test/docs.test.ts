@@ -67,7 +67,10 @@ describe("docs/reference/errors/jobs.md", () => {
         .map((file) => `${folder}/${file}`),
     );
     for (const file of sources) {
-      const found = read(file).matchAll(/"((?:shape|limit|name|job|version|state)\.[a-z-]+)"/g);
+      // The name of a checked argument, such as `job.spec`, is not a code.
+      const found = read(file).matchAll(
+        /(?<!check(?:Object|List|String)\([^"\n]*)"((?:shape|limit|name|job|version|state)\.[a-z-]+)"/g,
+      );
       for (const [, code] of found) used.add(code ?? "");
     }
     expect([...codes].sort()).toEqual([...used].sort());

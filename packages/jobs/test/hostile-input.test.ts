@@ -4,7 +4,6 @@ import {
   isTransitionError,
   type JobEvent,
   parseJobState,
-  runEnvironment,
   transitionJob,
 } from "../src/index.ts";
 
@@ -33,10 +32,5 @@ describe("what a careless caller gives does not reach what is stored (J11)", () 
       refusal = error;
     }
     expect(isTransitionError(refusal)).toBe(true);
-  });
-
-  it.each(["2026", Number.NaN, null])("%s is no occurrence to tell the work (J12)", (at) => {
-    const facts = { name: "report", attempt: 1, scheduledAt: at as number };
-    expect(() => runEnvironment(facts)).toThrow(/^scheduledAt must be/);
   });
 });

@@ -3,7 +3,7 @@ import { resetCheckpoint } from "../edit/schedule.ts";
 import type { Decision, Outcome } from "../model/decision.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
-import { checkList, checkState } from "../parse/arguments.ts";
+import { checkDecision, checkRows, checkState } from "../parse/arguments.ts";
 
 /**
  * A row of a ledger: what happened to one occurrence, or to several in a row. An instant or an
@@ -45,9 +45,9 @@ export function recoverClock(
   state: ScheduleState,
   options: { readonly now: Instant; readonly decided: readonly DecidedRow[] },
 ): ClockRecovery {
-  const now = checkInstant(options.now, "now");
   checkState(state);
-  checkList(options.decided, "decided");
+  const now = checkInstant(options?.now, "now");
+  checkRows(options.decided, "decided");
   const base = baseOf(state);
   const isAhead = base > now;
   const from = isAhead ? now : base;
@@ -73,8 +73,11 @@ export function recoverClock(
  */
 export function rememberDecided(
   decided: readonly Interval[],
-  { outcomes, evidence }: Decision,
+  decision: Decision,
 ): readonly Interval[] {
+  checkRows(decided, "decided");
+  checkDecision(decision, "decision");
+  const { outcomes, evidence } = decision;
   let next = decided;
   let through = evidence.baseAt;
   for (const outcome of outcomes) {

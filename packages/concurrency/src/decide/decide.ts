@@ -1,4 +1,4 @@
-import type { Diagnostic, Instant } from "@mesh/input";
+import { checkObject, type Diagnostic, type Instant } from "@mesh/input";
 import type {
   ActiveRun,
   Decision,
@@ -8,7 +8,7 @@ import type {
   Wake,
 } from "../model/decision.ts";
 import type { ScheduleState } from "../model/state.ts";
-import { findInvalidFields } from "../parse/arguments.ts";
+import { checkEvidence, findInvalidFields } from "../parse/arguments.ts";
 import { ScheduleStateError } from "../parse/errors.ts";
 import { findContradictions } from "../parse/invariants.ts";
 import { collectEvidence, type DecideOptions } from "./evidence.ts";
@@ -31,7 +31,7 @@ export function decideSchedule(
   active: readonly ActiveRun[],
   options: DecideOptions,
 ): Decision {
-  return decideFrom(collectEvidence(state, active, options), []);
+  return decideFrom(collectEvidence(state, active, options));
 }
 
 /**
@@ -40,21 +40,25 @@ export function decideSchedule(
  * Throws a `ScheduleStateError` if the facts contradict each other.
  */
 export function replayDecision(evidence: Evidence): Decision {
+  checkEvidence(evidence, "evidence");
   const problems: Diagnostic[] = [];
   findInvalidFields(evidence.schedule, "/schedule", problems);
-  return decideFrom(evidence, problems);
+  if (problems.length > 0) throw new ScheduleStateError("evidence", problems);
+  return decideFrom(evidence);
 }
 
 /**
  * The type of the Job event that stops the runs in `stopRunIds`. `Replace` deletes them.
  * `Supersede` cancels them, so that their records are kept.
  */
-export function stopRequest({ schedule }: Decision): "deleteRequested" | "cancelRequested" {
+export function stopRequest(decision: Decision): "deleteRequested" | "cancelRequested" {
+  const { schedule } = checkObject(decision, "decision");
   return schedule.spec.concurrencyPolicy === "Supersede" ? "cancelRequested" : "deleteRequested";
 }
 
 /** The decision for this evidence. It reads nothing else, which is what makes a replay exact. */
-function decideFrom(evidence: Evidence, problems: Diagnostic[]): Decision {
+function decideFrom(evidence: Evidence): Decision {
+  const problems: Diagnostic[] = [];
   findContradictions(evidence, problems);
   if (problems.length > 0) throw new ScheduleStateError("evidence", problems);
   const { schedule, now, baseAt } = evidence;

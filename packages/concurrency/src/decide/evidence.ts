@@ -46,7 +46,8 @@ export function dueSet(
   state: ScheduleState,
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): DueSet {
-  const now = checkInstant(options.now, "now");
+  checkState(state);
+  const now = checkInstant(options?.now, "now");
   const baseAt = baseOf(state);
   if (state.spec.suspended) return { baseAt, due: [], truncated: false };
   const window = openWindow(state.spec, options.zones);
@@ -65,11 +66,14 @@ export function nextOccurrenceOf(
   state: ScheduleState,
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): Instant | undefined {
-  const now = checkInstant(options.now, "now");
+  checkState(state);
+  const now = checkInstant(options?.now, "now");
   if (state.spec.suspended) return undefined;
   const after = Math.max(now - spreadOffsetMs(state), baseOf(state));
   return following(openWindow(state.spec, options.zones), after);
 }
+
+const ENGINE_ZONES: ZoneSource = /* @__PURE__ */ engineZones();
 
 /** Evidence that is not complete yet. */
 type Facts = { -readonly [K in keyof Evidence]: Evidence[K] };
@@ -80,7 +84,7 @@ export function collectEvidence(
   active: readonly ActiveRun[],
   options: DecideOptions,
 ): Evidence {
-  const now = checkInstant(options.now, "now");
+  const now = checkInstant(options?.now, "now");
   const { zones, namesInUse } = options;
   checkState(state);
   const decided = options.decided === undefined ? [] : copyDecided(options.decided);
@@ -88,7 +92,7 @@ export function collectEvidence(
   const facts: Facts = {
     v: 1,
     rules: 2,
-    zoneData: (zones ?? engineZones()).version,
+    zoneData: (zones ?? ENGINE_ZONES).version,
     schedule: state,
     active: copyRuns(active),
     now,

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkNumber, type Instant } from "@mesh/input";
 import type { Evidence, Outcome } from "../model/decision.ts";
 import { occurrenceName, secondsSuffix } from "../model/names.ts";
 import type { ScheduleSpec } from "../model/spec.ts";
@@ -77,8 +77,10 @@ export function passedOverIn({ rules, schedule, expired }: Evidence): Interval |
  */
 export function startableRuns(
   policy: ScheduleSpec["concurrencyPolicy"],
-  { active, waiting }: { readonly active: number; readonly waiting: number },
+  runs: { readonly active: number; readonly waiting: number },
 ): number {
+  const active = checkNumber(runs?.active, "runs.active");
+  const waiting = checkNumber(runs.waiting, "runs.waiting");
   if (policy === undefined || policy === "Allow" || policy === "Replace") return waiting;
   return active > 0 ? 0 : Math.min(1, waiting);
 }

@@ -2,6 +2,7 @@ import type { ZoneSource } from "@mesh/cron";
 import { argumentRangeError, argumentTypeError, checkInstant, type Instant } from "@mesh/input";
 import type { ActiveRun, Outcome } from "../model/decision.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
+import { checkState } from "../parse/arguments.ts";
 import { decideSchedule } from "./decide.ts";
 
 /** Something that happens in a simulation: a decision, a request to stop, or the end of a run. */
@@ -32,7 +33,8 @@ export function simulate(
     limit?: number | undefined;
   },
 ): readonly SimulatedStep[] {
-  const through = checkInstant(options.through, "through");
+  checkState(state);
+  const through = checkInstant(options?.through, "through");
   const runMs = checkSeconds(options.runSeconds, "runSeconds");
   const stopMs = checkSeconds(options.stopSeconds ?? 0, "stopSeconds");
   const limit = options.limit ?? MAX_STEPS;

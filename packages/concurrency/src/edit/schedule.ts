@@ -3,6 +3,7 @@ import { checkInstant, checkText, type Diagnostic, type Instant, problem } from 
 import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { type Interval, intervalOf, openWindow } from "../model/window.ts";
+import { checkState } from "../parse/arguments.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
 import { admitSpec } from "../parse/spec.ts";
 import { calendarWarnings, withoutStaleCheckpoint } from "./calendar-warnings.ts";
@@ -38,7 +39,7 @@ export function createSchedule(
     allowEnded?: boolean | undefined;
   },
 ): ScheduleState {
-  const createdAt = checkInstant(options.now, "now");
+  const createdAt = checkInstant(options?.now, "now");
   const uid = checkText(options.uid, "uid");
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
   if (!options.allowEnded) {
@@ -65,7 +66,8 @@ export function updateSchedule(
   spec: ScheduleInput,
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
-  const now = checkInstant(options.now, "now");
+  checkState(state);
+  const now = checkInstant(options?.now, "now");
   const { zones } = options;
   const suspended = state.spec.suspended === true;
   const next = admitSpec(spec, { zones, suspended });
@@ -93,7 +95,8 @@ export function updateSchedule(
 
 /** The schedule, suspended: nothing is due until it is resumed. Idempotent. */
 export function suspendSchedule(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
-  checkInstant(options.now, "now");
+  checkState(state);
+  checkInstant(options?.now, "now");
   return { schedule: state.spec.suspended ? state : withSuspended(state, true) };
 }
 
@@ -106,7 +109,8 @@ export function resumeSchedule(
   state: ScheduleState,
   options: { now: Instant; zones?: ZoneSource | undefined; catchUp?: boolean | undefined },
 ): ScheduleEdit {
-  const now = checkInstant(options.now, "now");
+  checkState(state);
+  const now = checkInstant(options?.now, "now");
   if (!state.spec.suspended) return { schedule: state };
   const resumed = withSuspended(state, false);
   return options.catchUp ? { schedule: resumed } : passOver(state, resumed, now, options.zones);
@@ -118,7 +122,8 @@ export function resumeSchedule(
  * not later than `at`, the schedule is returned unchanged.
  */
 export function resetCheckpoint(state: ScheduleState, options: { at: Instant }): ScheduleEdit {
-  const at = checkInstant(options.at, "at");
+  checkState(state);
+  const at = checkInstant(options?.at, "at");
   if (at >= baseOf(state)) return { schedule: state };
   const { effectiveFrom, heldAt: _, ...rest } = state;
   const lastScheduleAt = Math.min(state.lastScheduleAt ?? at, at);
@@ -135,7 +140,8 @@ export function restoreSchedule(
   state: ScheduleState,
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
-  const edit = passOver(state, state, checkInstant(options.now, "now"), options.zones);
+  checkState(state);
+  const edit = passOver(state, state, checkInstant(options?.now, "now"), options.zones);
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
 }
 

@@ -1,8 +1,9 @@
 import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
-import { checkInstant, type Instant } from "@mesh/input";
+import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
 import { type Interval, MINUTE } from "../model/window.ts";
+import { checkDecision } from "../parse/arguments.ts";
 import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
 
 const explanations: Readonly<Record<OutcomeReason | "excluded", string>> = {
@@ -38,6 +39,7 @@ export function explainReason(
   reason: OutcomeReason | "excluded",
   spec?: Pick<ScheduleSpec, "missed"> | number | undefined,
 ): string {
+  checkString(reason, "reason");
   const missed = typeof spec === "number" ? undefined : spec?.missed;
   if (reason !== "missed" || missed === undefined) return explanations[reason];
   return missed === "Latest"
@@ -55,6 +57,7 @@ export function explainDecision(
   decision: Decision,
   options: { zones?: ZoneSource | undefined } = {},
 ): string {
+  checkDecision(decision, "decision");
   const { evidence, outcomes, stopRunIds, wake } = decision;
   const { schedule, now, baseAt, active, due, truncated } = evidence;
   const { name, timezone = "UTC", concurrencyPolicy = "Allow", suspended } = schedule.spec;
@@ -99,6 +102,9 @@ export function explainOccurrence(
   at: Instant,
   options: { zones?: ZoneSource | undefined } = {},
 ): string | undefined {
+  for (const [i, decision] of checkList(decisions, "decisions").entries()) {
+    checkDecision(decision, `decisions[${i}]`);
+  }
   checkInstant(at, "at");
   const { zones } = options;
   const newest = decisions.reduce<Decision | undefined>(
@@ -147,6 +153,7 @@ export function resolveOccurrence(
   at: Instant,
   options: { zones?: ZoneSource | undefined } = {},
 ): Instant {
+  checkObject(spec, "spec");
   const minute = Math.floor(checkInstant(at, "at") / MINUTE) * MINUTE;
   if (!mayHaveSeconds(spec)) return minute;
   const times = timetable({ ...spec, excludedDates: undefined, endAt: undefined }, options);

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkList, checkObject, checkString, checkTimes, type Instant } from "@mesh/input";
 import type { ConcurrencyPolicy } from "../model/spec.ts";
 import { formatDuration, formatUtc, LATE_MS } from "./time.ts";
 
@@ -21,13 +21,25 @@ export interface RunTimes {
  * explainWait(run, { policy: "Queue", others: [earlier] });
  */
 export function explainWait(
-  { dueAt, createdAt, startedAt }: RunTimes,
+  run: RunTimes,
   facts: {
     readonly policy?: ConcurrencyPolicy | undefined;
     readonly others?: readonly RunTimes[] | undefined;
     readonly pause?: { readonly since: Instant; readonly until: Instant } | undefined;
   } = {},
 ): string | undefined {
+  const { dueAt, createdAt, startedAt } = checkTimes(
+    run,
+    "run",
+    ["dueAt", "createdAt"],
+    ["startedAt"],
+  );
+  const { others = [], pause } = checkObject(facts, "facts");
+  for (const [i, other] of checkList(others, "others").entries()) {
+    checkTimes(other, `others[${i}]`, [], ["endedAt"]);
+    checkString(other.id, `others[${i}].id`);
+  }
+  if (pause !== undefined) checkTimes(pause, "pause", ["since", "until"]);
   const isLate = createdAt - dueAt >= LATE_MS;
   const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE_MS;
   if (!isLate && !wasWaiting) return undefined;

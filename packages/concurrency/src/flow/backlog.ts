@@ -1,5 +1,6 @@
-import { decideWait, type WaitFacts, type WaitReason } from "./queue.ts";
-import { decideStarts, type FlowUsage } from "./starts.ts";
+import { checkList, checkNumber } from "@mesh/input";
+import { checkWorkers, decideWait, type WaitFacts, type WaitReason } from "./queue.ts";
+import { checkFlowFacts, decideStarts, type FlowUsage } from "./starts.ts";
 
 /** The due Jobs of one group, or those without a group. */
 export interface DueJobs {
@@ -30,6 +31,9 @@ export function decideBacklog(
   facts: Pick<WaitFacts, "limits" | "handler" | "workers" | "now">,
   due: readonly DueJobs[],
 ): readonly BacklogDecision[] {
+  checkFlowFacts(facts);
+  checkWorkers(facts.workers);
+  for (const jobs of checkList(due, "due")) checkNumber(jobs?.count, "due[].count");
   const { now } = facts;
   // All workers count as one, with the slots that their limit per process leaves them.
   const { perProcess = Infinity, ...concurrency } = facts.limits.concurrency ?? {};

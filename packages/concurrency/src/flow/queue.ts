@@ -1,4 +1,12 @@
-import type { Instant } from "@mesh/input";
+import {
+  checkList,
+  checkNumber,
+  checkObject,
+  checkString,
+  checkTime,
+  checkTimes,
+  type Instant,
+} from "@mesh/input";
 import { decideStarts, type FlowFacts, type StartDecision } from "./starts.ts";
 
 /** A Job's position among those of its handler and group. */
@@ -11,6 +19,8 @@ export interface QueuePosition {
 
 /** Sorts due Jobs in the order in which they start, unless their handler is `ordered`. */
 export function compareQueued(a: QueuePosition, b: QueuePosition): number {
+  checkPosition(a, "a");
+  checkPosition(b, "b");
   return b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
 }
 
@@ -25,9 +35,12 @@ export interface Debounce {
 
 /** When a debounced Job is due, given the first and last request that it stands for. */
 export function debouncedDueAt(
-  { seconds, maxSeconds = Infinity }: Omit<Debounce, "key">,
-  { firstAt, lastAt }: { readonly firstAt: Instant; readonly lastAt: Instant },
+  debounce: Omit<Debounce, "key">,
+  requests: { readonly firstAt: Instant; readonly lastAt: Instant },
 ): Instant {
+  const seconds = checkNumber(debounce?.seconds, "debounce.seconds");
+  const maxSeconds = checkNumber(debounce.maxSeconds ?? Infinity, "debounce.maxSeconds");
+  const { firstAt, lastAt } = checkTimes(requests, "requests", ["firstAt", "lastAt"]);
   return Math.ceil(Math.min(lastAt + seconds * 1000, firstAt + maxSeconds * 1000));
 }
 
@@ -60,9 +73,11 @@ export function decideWait(facts: WaitFacts): {
   readonly reason: WaitReason;
   readonly until?: Instant;
 } {
-  const { limits, group, dueAt, workers, now } = facts;
-  if (dueAt > now) return { reason: facts.delay, until: dueAt };
   const { reason, until } = decideStarts(facts);
+  const { limits, group, dueAt, workers, now } = facts;
+  checkTime(dueAt, "dueAt");
+  checkWorkers(workers);
+  if (dueAt > now) return { reason: checkString(facts.delay, "delay"), until: dueAt };
   if (reason !== "paused") {
     if (limits.ordered && group && facts.isBehindInGroup) return { reason: "ordered" };
     if (facts.isBehindSameKey) return { reason: "debounced" };
@@ -74,4 +89,18 @@ export function decideWait(facts: WaitFacts): {
       freeSlots > 0 && decideStarts({ ...facts, runningInProcess: running }).count > 0,
   );
   return { reason: hasSlot ? "ready" : "workersBusy" };
+}
+
+export function checkWorkers(workers: WaitFacts["workers"]): void {
+  for (const worker of checkList(workers, "workers")) {
+    checkNumber(worker?.freeSlots, "workers[].freeSlots");
+    checkNumber(worker.running, "workers[].running");
+  }
+}
+
+function checkPosition(position: QueuePosition, argument: string): void {
+  const { priority, dueAt, seq } = checkObject(position, argument);
+  checkNumber(priority, "priority");
+  checkTime(dueAt, "dueAt");
+  checkNumber(seq, "seq");
 }

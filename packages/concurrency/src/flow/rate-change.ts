@@ -1,5 +1,6 @@
-import type { Instant } from "@mesh/input";
+import { checkNumber, checkTime, type Instant } from "@mesh/input";
 import type { FlowLimits } from "./limits.ts";
+import { checkStarts } from "./starts.ts";
 
 /** A start may be dated this far ahead, to cover the time until its handler is called. */
 const LEAD_MS = 50;
@@ -33,6 +34,10 @@ export function carryStarts(
   change: RateChange,
   now: Instant,
 ): readonly CountedStarts[] {
+  checkStarts(starts);
+  checkNumber(change?.to?.perSeconds, "change.to.perSeconds");
+  if (change.from) checkNumber(change.from.perSeconds, "change.from.perSeconds");
+  checkTime(now, "now");
   const carried = new Map<string, CountedStarts>();
   for (const start of starts) {
     const expiresAt = Math.ceil(newExpiry(start.expiresAt, change, now));

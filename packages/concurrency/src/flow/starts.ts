@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkList, checkNumber, checkObject, checkTime, type Instant } from "@mesh/input";
 import type { FlowLimits } from "./limits.ts";
 
 /** What a handler, or one of its groups, is using now. */
@@ -45,6 +45,7 @@ export interface StartDecision {
  * decideStarts({ limits, handler: { running: 1 }, now: 0 }).count; // 2
  */
 export function decideStarts(facts: FlowFacts): StartDecision {
+  checkFlowFacts(facts);
   const { limits, handler, group, runningInProcess = 0, now } = facts;
   const { concurrency = {}, rateLimit, ordered } = limits;
   const pausedUntil = Math.max(handler.pausedUntil ?? now, group?.pausedUntil ?? now);
@@ -76,6 +77,8 @@ export function decideStarts(facts: FlowFacts): StartDecision {
  * dealStarts(4, [9, 0, 1]); // [0, 2, 0, 0]
  */
 export function dealStarts(total: number, allowed: readonly number[]): readonly number[] {
+  checkNumber(total, "total");
+  for (const count of checkList(allowed, "allowed")) checkNumber(count, "allowed[]");
   const turns: number[] = [];
   let open = allowed.map((_, index) => index);
   for (let round = 0; turns.length < total && open.length > 0; round += 1) {
@@ -83,6 +86,30 @@ export function dealStarts(total: number, allowed: readonly number[]): readonly 
     for (const index of open) if (turns.length < total) turns.push(index);
   }
   return turns;
+}
+
+/** Throws a `TypeError` or `RangeError` for a fact that is missing or has a wrong type. */
+export function checkFlowFacts(facts: FlowFacts): void {
+  const { limits, handler, group, now } = checkObject(facts, "facts");
+  const { rateLimit } = checkObject(limits, "limits");
+  if (rateLimit) checkNumber(rateLimit.starts, "limits.rateLimit.starts");
+  checkTime(now, "now");
+  checkUsage(handler, "handler");
+  if (group) checkUsage(group, "group");
+}
+
+function checkUsage(usage: FlowUsage, argument: string): void {
+  const { running, starts, pausedUntil } = checkObject(usage, argument);
+  checkNumber(running, `${argument}.running`);
+  checkTime(pausedUntil ?? 0, `${argument}.pausedUntil`);
+  if (starts !== undefined) checkStarts(starts);
+}
+
+export function checkStarts(starts: NonNullable<FlowUsage["starts"]>): void {
+  for (const start of checkList(starts, "starts")) {
+    checkTime(start?.expiresAt, "starts[].expiresAt");
+    checkNumber(start.count, "starts[].count");
+  }
 }
 
 /** Counts from the newest start, so that `until` is also right after the limit was lowered. */

@@ -1,4 +1,4 @@
-import { argumentRangeError, checkInstant, type Instant, isLabel } from "@mesh/input";
+import { argumentRangeError, checkInstant, checkString, type Instant, isLabel } from "@mesh/input";
 
 /** The maximum length of a schedule's name. A run's name then has 63, without its seconds. */
 export const MAX_SCHEDULE_NAME = 40;
@@ -12,6 +12,7 @@ const MAX_ID = 8;
  * occurrenceName("report", 1791882000000); // "report-202610130900"
  */
 export function occurrenceName(scheduleName: string, at: Instant): string {
+  checkString(scheduleName, "scheduleName");
   return `${scheduleName}-${minuteStamp(checkInstant(at, "at"))}`;
 }
 
@@ -29,6 +30,7 @@ export function secondsSuffix(at: Instant): string {
  * letters, digits or inner hyphens; any other id gives a `RangeError`.
  */
 export function triggerName(scheduleName: string, id: string): string {
+  checkString(scheduleName, "scheduleName");
   return `${scheduleName}-t${checkId(id)}`;
 }
 
@@ -37,6 +39,7 @@ export function triggerName(scheduleName: string, id: string): string {
  * {@link triggerName}.
  */
 export function backfillName(scheduleName: string, id: string, at: Instant): string {
+  checkString(scheduleName, "scheduleName");
   return `${scheduleName}-b${checkId(id)}-${minuteStamp(checkInstant(at, "at"))}`;
 }
 
@@ -45,6 +48,7 @@ export function backfillName(scheduleName: string, id: string, at: Instant): str
  * is as in {@link triggerName}.
  */
 export function rerunName(scheduleName: string, id: string, at: Instant): string {
+  checkString(scheduleName, "scheduleName");
   return `${scheduleName}-r${checkId(id)}-${minuteStamp(checkInstant(at, "at"))}`;
 }
 
@@ -60,7 +64,7 @@ export function rerunName(scheduleName: string, id: string, at: Instant): string
  * scheduleOfRun("report-tx1", "trigger:x1"); // "report"
  */
 export function scheduleOfRun(runName: string, origin?: string | number): string | undefined {
-  const name = /^(.+)-[0-9]{12}(?:s[0-5][0-9])?$/.exec(runName)?.[1];
+  const name = /^(.+)-[0-9]{12}(?:s[0-5][0-9])?$/.exec(checkString(runName, "runName"))?.[1];
   const [kind = "", id] = typeof origin === "string" ? origin.split(":") : [];
   if (id === undefined) return name;
   const [whole, end] = [name ?? runName, `-${kind[0]}${id}`];

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkObject, checkString, checkTime, type Instant } from "@mesh/input";
 import type { ScheduleSpec } from "./spec.ts";
 import type { Interval } from "./window.ts";
 
@@ -23,16 +23,19 @@ export interface ScheduleState {
 
 /** The base: everything up to this instant is decided, and what comes after it can be due. */
 export function baseOf(state: ScheduleState): Instant {
-  const base = state.lastScheduleAt ?? state.createdAt;
-  return Math.max(base, state.effectiveFrom ?? base);
+  const createdAt = checkTime(state?.createdAt, "state.createdAt");
+  const base = checkTime(state.lastScheduleAt ?? createdAt, "state.lastScheduleAt");
+  return Math.max(base, checkTime(state.effectiveFrom ?? base, "state.effectiveFrom"));
 }
 
 /**
  * How many milliseconds after each occurrence its run is due: whole seconds, less than
  * `spreadSeconds`. It depends only on that field and the `uid`, so every process agrees.
  */
-export function spreadOffsetMs({ uid, spec }: Pick<ScheduleState, "uid" | "spec">): number {
+export function spreadOffsetMs(state: Pick<ScheduleState, "uid" | "spec">): number {
+  const spec = checkObject(state?.spec, "state.spec");
   if (!spec.spreadSeconds) return 0;
+  const uid = checkString(state.uid, "state.uid");
   let hash = 0;
   for (let i = 0; i < uid.length; i++) {
     // Multiplicative hashing: ids that differ in one character land far apart.

@@ -2,13 +2,18 @@ import {
   argumentRangeError,
   argumentTypeError,
   checkInstant,
+  checkList,
+  checkNumber,
+  checkObject,
   checkText,
+  checkTime,
+  checkTimes,
   type Diagnostic,
   type Instant,
   isInstant,
   problem,
 } from "@mesh/input";
-import type { ActiveRun } from "../model/decision.ts";
+import type { ActiveRun, Decision, Evidence } from "../model/decision.ts";
 import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
@@ -50,6 +55,7 @@ export function findInvalidFields(
   check(isAbsentOr(startingDeadlineSeconds, 0, MAX_COUNT), "spec/startingDeadlineSeconds");
   check(isAbsentOr(spec.spreadSeconds, 0, MAX_SPREAD_SECONDS), "spec/spreadSeconds");
   check(suspended === undefined || typeof suspended === "boolean", "spec/suspended");
+  check(!("timeZone" in spec) || spec.timezone !== undefined, "spec/timeZone");
 }
 
 /** A copy of the runs for the evidence. Other fields of the caller's objects are left out. */
@@ -77,8 +83,8 @@ export function copyDecided(
 ): readonly (Instant | Interval)[] {
   return Array.from(checkList(decided, "decided"), (entry, i) => {
     const argument = `decided[${i}]`;
-    if (typeof entry === "number") return checkInstant(entry, argument);
-    const { count, countIsExact, ...ends } = checkObject(entry, argument);
+    if (!isRecord(entry)) return checkInstant(entry, argument);
+    const { count, countIsExact, ...ends } = entry;
     const firstAt = checkInstant(ends.firstAt, `${argument}.firstAt`);
     const lastAt = checkInstant(ends.lastAt, `${argument}.lastAt`);
     const interval = { firstAt, lastAt, count, countIsExact };
@@ -87,14 +93,54 @@ export function copyDecided(
   });
 }
 
-export function checkList<T>(value: readonly T[], argument: string): readonly T[] {
-  if (Array.isArray(value)) return value;
-  throw argumentTypeError(`${argument} must be a list`);
+/** Throws a `TypeError` or `RangeError` unless every instant of the decision is a number. */
+export function checkDecision(decision: Decision, argument: string): void {
+  const { evidence, outcomes, excluded = [], wake } = checkObject(decision, argument);
+  checkEvidence(evidence, `${argument}.evidence`);
+  checkState(evidence.schedule);
+  checkRows(outcomes, `${argument}.outcomes`);
+  checkRows(excluded, `${argument}.excluded`);
+  if (wake.kind === "at") checkTimes(wake, `${argument}.wake`, ["at"]);
 }
 
-function checkObject<T extends object>(value: T, argument: string): T {
-  if (typeof value === "object" && value !== null) return value;
-  throw argumentTypeError(`${argument} must be an object`);
+/** Checks the types of the instants. `findContradictions` checks their order. */
+export function checkEvidence(evidence: Evidence, argument: string): void {
+  checkTimes(evidence, argument, ["now", "baseAt"], ["nextAt", "nextExcludedAt"]);
+  const { due, excluded = [], expired, superseded } = evidence;
+  checkRows(due, `${argument}.due`);
+  checkRows(excluded, `${argument}.excluded`);
+  if (expired !== undefined) checkRow(expired, `${argument}.expired`);
+  if (superseded !== undefined) checkRow(superseded, `${argument}.superseded`);
+}
+
+/** One occurrence, or several in a row. */
+type Row =
+  | Instant
+  | Interval
+  | { readonly outcome: "create"; readonly at: Instant; readonly standsFor?: Interval };
+
+export function checkRows(rows: readonly Row[], argument: string): void {
+  for (const [i, row] of checkList(rows, argument).entries()) checkRow(row, `${argument}[${i}]`);
+}
+
+function checkRow(row: Row, argument: string): void {
+  if (!isRecord(row)) checkTime(row, argument);
+  else if ("outcome" in row && row.outcome === "create") {
+    checkTimes(row, argument, ["at"]);
+    if (row.standsFor) checkRow(row.standsFor, `${argument}.standsFor`);
+  } else {
+    const { count, countIsExact } = checkTimes(row as Interval, argument, ["firstAt", "lastAt"]);
+    checkNumber(count, `${argument}.count`);
+    if ("outcome" in row || typeof countIsExact === "boolean") return;
+    throw argumentTypeError(`${argument}.countIsExact must be true or false`);
+  }
+}
+
+/** False for a `Date` or a Temporal value, which is meant as an instant and not as an interval. */
+function isRecord(row: Row): row is Exclude<Row, Instant> {
+  return (
+    typeof row === "object" && row !== null && !("getTime" in row || "epochMilliseconds" in row)
+  );
 }
 
 function isInterval({ firstAt, lastAt, count, countIsExact }: Interval): boolean {

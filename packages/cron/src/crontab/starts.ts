@@ -1,3 +1,4 @@
+import { argumentRangeError, checkNumber, checkObject, checkString } from "@mesh/input";
 import { type Dialect, KUBERNETES, readField, VIXIE } from "../dialects/fields.ts";
 import { notesOfLine, splitWords } from "../dialects/notes.ts";
 import { monthOf } from "../model/calendar.ts";
@@ -53,7 +54,12 @@ const IN_STEP = 4 * HOURS;
  * @example dialectStarts("0 0 1 * 1", { dialect: "vixie", after: 0, limit: 3 })
  */
 export function dialectStarts(schedule: string, options: StartsOptions): readonly number[] {
-  const { dialect, dst, limit } = options;
+  checkString(schedule, "schedule");
+  const { dialect, dst, limit } = checkObject(options, "options");
+  checkNumber(limit, "limit");
+  if (dialect !== "vixie" && dialect !== "kubernetes") {
+    throw argumentRangeError(`dialect must be vixie or kubernetes, not ${String(dialect)}`);
+  }
   const read = readSchedule(schedule, dialect === "vixie" ? VIXIE : KUBERNETES);
   if (read === undefined) return [];
   const zone = zoneIn(options);

@@ -1,9 +1,14 @@
 import type { Instant } from "@mesh/input";
 import { PERIOD_START } from "../model/calendar.ts";
-import type { ZoneOffset, ZoneSource } from "./source.ts";
+import { withArgumentChecks, type ZoneOffset, type ZoneSource } from "./source.ts";
 
 /** The engine's zone data. All calls without `zones` share it. */
-export const ENGINE: ZoneSource = engineZones();
+export const ENGINE: ZoneSource = {
+  version: "engine",
+  zoneNames: () => Intl.supportedValuesOf("timeZone"),
+  findZone,
+  zoneOffsets: (name, { from, through }) => scanOffsets(formatterOf(name), from, through),
+};
 
 /**
  * The time zone data of the JavaScript engine (`Intl`), which is the default source. `version` is
@@ -11,12 +16,7 @@ export const ENGINE: ZoneSource = engineZones();
  * Node.js, pass `process.versions.tz`.
  */
 export function engineZones(options?: { readonly version?: string | undefined }): ZoneSource {
-  return {
-    version: options?.version ?? "engine",
-    zoneNames: () => Intl.supportedValuesOf("timeZone"),
-    findZone,
-    zoneOffsets: (name, { from, through }) => scanOffsets(formatterOf(name), from, through),
-  };
+  return withArgumentChecks({ ...ENGINE, version: options?.version ?? ENGINE.version });
 }
 
 // The scan reads one offset per stride. It would miss two changes within one stride if the second

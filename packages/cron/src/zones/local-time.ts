@@ -1,3 +1,4 @@
+import { checkObject } from "@mesh/input";
 import { monthOf } from "../model/calendar.ts";
 import { instantOf, type When } from "../model/instant.ts";
 import type { ZoneSource } from "./source.ts";
@@ -19,7 +20,7 @@ export function localTime(
   options: { readonly timeZone: string; readonly zones?: ZoneSource | undefined },
 ): LocalTime {
   const instant = instantOf(at, "at");
-  const zone = zoneIn(options);
+  const zone = zoneIn(checkObject(options, "options"));
   const seconds = offsetSecondsAt(zone, instant);
   const localMinute = Math.floor((instant + seconds * 1000) / 60_000);
   const local = formatMinute(localMinute);

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkString, checkTimes, type Instant } from "@mesh/input";
 
 /** An offset from UTC and the instant from which it is used. */
 export interface ZoneOffset {
@@ -26,4 +26,16 @@ export interface ZoneSource {
     name: string,
     window: { readonly from: Instant; readonly through: Instant },
   ): readonly ZoneOffset[];
+}
+
+/** The source with a check of the arguments of `zoneOffsets`, which users can call directly. */
+export function withArgumentChecks(source: ZoneSource): ZoneSource {
+  return {
+    ...source,
+    zoneOffsets: (name, window) =>
+      source.zoneOffsets(
+        checkString(name, "name"),
+        checkTimes(window, "window", ["from", "through"]),
+      ),
+  };
 }

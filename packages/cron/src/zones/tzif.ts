@@ -1,6 +1,6 @@
-import { argumentRangeError } from "@mesh/input";
+import { argumentRangeError, checkObject, checkString } from "@mesh/input";
 import { type PosixRule, parsePosixRule, ruleChanges } from "./posix-rule.ts";
-import type { ZoneOffset, ZoneSource } from "./source.ts";
+import { withArgumentChecks, type ZoneOffset, type ZoneSource } from "./source.ts";
 
 /**
  * Compiled files of the tz database, such as those under `/usr/share/zoneinfo`, by zone name.
@@ -25,7 +25,7 @@ interface ZoneFile {
  * the files under `right/` do.
  */
 export function tzifZones(files: TzifFiles, options: { readonly version: string }): ZoneSource {
-  const names = Object.keys(files);
+  const names = Object.keys(checkObject(files, "files"));
   const spellings = new Map(names.map((name) => [name.toLowerCase(), name]));
   const read = new Map<string, ZoneFile>();
   const fileOf = (name: string): ZoneFile => {
@@ -37,12 +37,12 @@ export function tzifZones(files: TzifFiles, options: { readonly version: string 
     }
     return file;
   };
-  return {
-    version: options.version,
+  return withArgumentChecks({
+    version: checkString(options?.version, "version"),
     zoneNames: () => names,
-    findZone: (name) => spellings.get(name.toLowerCase()),
+    findZone: (name) => spellings.get(checkString(name, "name").toLowerCase()),
     zoneOffsets: (name, { from, through }) => offsetsIn(fileOf(name), from, through),
-  };
+  });
 }
 
 function offsetsIn(file: ZoneFile, from: number, through: number): readonly ZoneOffset[] {

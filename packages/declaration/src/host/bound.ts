@@ -1,4 +1,6 @@
 import {
+  checkList,
+  checkNumber,
   copyPlain,
   type Diagnostic,
   type ParseResult,
@@ -72,12 +74,25 @@ export function safeParseDeclaration(
   return { ok: true, value: copy as HostDeclaration, warnings: [] };
 }
 
+const MAXIMA = [
+  "declarationBytes",
+  "resources",
+  "schedules",
+  "memory",
+  "cpu",
+  "fileBytes",
+] as const;
+
 interface CheckedCopy {
   readonly copy?: unknown;
   readonly diagnostics: readonly Diagnostic[];
 }
 
 function checkCopy(value: unknown, bound: HostBound): CheckedCopy {
+  checkList(bound?.roots, "bound.roots");
+  checkList(bound.registries ?? [], "bound.registries");
+  // Nothing compares as greater than a missing maximum, so it would allow everything.
+  for (const name of MAXIMA) checkNumber(bound.maximum?.[name], `bound.maximum.${name}`);
   const plain = copyPlain(value);
   if (plain.problem !== undefined) return { diagnostics: [toDiagnostic(plain.problem)] };
   const findings = checkFindings(plain.value, bound, plain);

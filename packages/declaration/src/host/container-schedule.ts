@@ -1,4 +1,5 @@
 import type { ScheduleSpec } from "@mesh/concurrency";
+import { checkObject, checkString } from "@mesh/input";
 import type { ContainerResource } from "../model/manifest.ts";
 import { MAX_SCHEDULE_NAME } from "../values/names.ts";
 import { textHash } from "./content-hash.ts";
@@ -12,13 +13,13 @@ import { textHash } from "./content-hash.ts";
  * @example
  * scheduleFromContainer({ name: "sync", schedule: "0 3 * * *" })?.concurrencyPolicy; // "Skip"
  */
-export function scheduleFromContainer({
-  name,
-  schedule,
-}: Pick<ContainerResource, "name" | "schedule">): ScheduleSpec | undefined {
+export function scheduleFromContainer(
+  container: Pick<ContainerResource, "name" | "schedule">,
+): ScheduleSpec | undefined {
+  const { name, schedule } = checkObject(container, "container");
   if (schedule === undefined) return undefined;
   return {
-    name: scheduleName(name),
+    name: scheduleName(checkString(name, "container.name")),
     schedule,
     timezone: "UTC",
     concurrencyPolicy: "Skip",

@@ -1,3 +1,4 @@
+import { checkList, checkObject, checkTime, checkTimes } from "@mesh/input";
 import {
   type AppliedResource,
   type AppliedState,
@@ -75,6 +76,8 @@ export function planApply(
   applied: AppliedState,
   { removeData = false }: { readonly removeData?: boolean | undefined } = {},
 ): Plan {
+  checkList(declaration?.modules, "declaration.modules");
+  checkApplied(applied);
   const known = new Map<string, AppliedResource>();
   for (const record of applied.resources) known.set(idOf(record), record);
   const steps = declaration.modules.flatMap((module) => moduleSteps(module, known));
@@ -90,7 +93,7 @@ export function planApply(
 
 /** Whether there is nothing to do: every step is `keep`. */
 export function isCurrent(plan: Plan): boolean {
-  return plan.steps.every(({ action }) => action === "keep");
+  return checkList(plan?.steps, "plan.steps").every(({ action }) => action === "keep");
 }
 
 /**
@@ -100,8 +103,11 @@ export function isCurrent(plan: Plan): boolean {
 export function recordStep(
   applied: AppliedState,
   step: PlanStep,
-  { at }: { readonly at: number },
+  options: { readonly at: number },
 ): AppliedState {
+  checkList(applied?.resources, "applied.resources");
+  checkObject(step, "step");
+  const at = checkTime(options?.at, "at");
   const others = applied.resources.filter((record) => idOf(record) !== idOf(step));
   switch (step.action) {
     case "keep":
@@ -119,6 +125,13 @@ export function emptyAppliedState(): AppliedState {
 }
 
 const REMOVAL_ORDER = { container: 0, file: 1, directory: 2 } as const;
+
+/** A time that is `null` would count as present, so that its container would never run. */
+function checkApplied(applied: AppliedState): void {
+  for (const record of checkList(applied?.resources, "applied.resources")) {
+    checkTimes(record, "applied.resources[]", [], ["ranOnceAt", "installedAt"]);
+  }
+}
 
 function idOf({ module, key }: StepPlace): string {
   return `${module} ${key}`;

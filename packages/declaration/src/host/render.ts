@@ -1,4 +1,4 @@
-import { argumentRangeError } from "@mesh/input";
+import { argumentRangeError, checkList, checkObject, checkString } from "@mesh/input";
 import type {
   HostContainer,
   HostDeclaration,
@@ -20,8 +20,11 @@ import { contentHash } from "./content-hash.ts";
  */
 export function renderDeclaration(
   modules: readonly ModuleManifest[],
-  { node, generation }: { readonly node: string; readonly generation: number },
+  options: { readonly node: string; readonly generation: number },
 ): HostDeclaration {
+  checkList(modules, "modules");
+  const { node, generation } = checkObject(options, "options");
+  checkString(node, "node");
   if (!Number.isSafeInteger(generation) || generation < 0) {
     throw argumentRangeError(`generation must be a whole number from 0, found ${generation}`);
   }

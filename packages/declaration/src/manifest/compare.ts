@@ -2,7 +2,12 @@ import { admitSchedule, parseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
 import { resourceKey } from "../model/declaration.ts";
-import type { Manifest, ModuleManifest, ModuleResource } from "../model/manifest.ts";
+import {
+  checkParsed,
+  type Manifest,
+  type ModuleManifest,
+  type ModuleResource,
+} from "../model/manifest.ts";
 import { safeParseImageReference } from "../values/image-reference.ts";
 import { DEFAULT_REQUESTS, safeParseQuantity } from "../values/quantity.ts";
 
@@ -30,6 +35,8 @@ export interface ManifestComparison {
  * is. Both manifests must come from `parseManifest`.
  */
 export function compareManifests(before: Manifest, after: Manifest): ManifestComparison {
+  checkParsed(before, "before");
+  checkParsed(after, "after");
   const changes: ManifestChange[] = [];
   if (before.kind === "Module" && after.kind === "Module") {
     return { changes, before: alignModule(changes, before, after) };

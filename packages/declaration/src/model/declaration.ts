@@ -1,4 +1,4 @@
-import { argumentRangeError } from "@mesh/input";
+import { argumentRangeError, checkString } from "@mesh/input";
 
 /** A directory in a declaration. */
 export interface HostDirectory {
@@ -91,7 +91,10 @@ export function resourceKey(
     | { readonly type: "directory" | "file"; readonly path: string }
     | { readonly type: "container"; readonly name: string },
 ): string {
-  return `${resource.type}:${resource.type === "container" ? resource.name : resource.path}`;
+  checkString(resource?.type, "resource.type");
+  return resource.type === "container"
+    ? `container:${checkString(resource.name, "resource.name")}`
+    : `${resource.type}:${checkString(resource.path, "resource.path")}`;
 }
 
 /** The type and the name (or path) in a key. Throws a `RangeError` for an unknown type. */

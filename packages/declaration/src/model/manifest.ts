@@ -1,4 +1,5 @@
 import type { ScheduleSpec } from "@mesh/concurrency";
+import { argumentTypeError, checkObject, checkString } from "@mesh/input";
 import type { JobSpec } from "@mesh/jobs";
 
 /** A directory of a module, for its data or configuration. */
@@ -92,6 +93,7 @@ export type ContainerKind = "service" | "runOnce" | "scheduled";
 export function containerKind(
   container: Pick<ContainerResource, "run-once" | "schedule">,
 ): ContainerKind {
+  checkObject(container, "container");
   if (container["run-once"] === true) return "runOnce";
   return container.schedule === undefined ? "service" : "scheduled";
 }
@@ -104,6 +106,18 @@ export function scheduleFromManifest(cronJob: CronJobManifest): {
   schedule: ScheduleSpec;
   jobTemplate: JobTemplate;
 } {
+  checkParsed(cronJob, "cronJob");
   const { kind: _, jobTemplate, ...schedule } = cronJob;
   return { schedule, jobTemplate };
+}
+
+/** Throws a `TypeError` for the usual mistakes in a manifest that `parseManifest` has not seen. */
+export function checkParsed(manifest: Manifest, argument: string): void {
+  checkObject(manifest, argument);
+  if (manifest.kind !== "CronJob") return;
+  if ("timeZone" in manifest)
+    throw argumentTypeError(`write timezone, not timeZone, in ${argument}`);
+  const { startAt = "", endAt = "" } = manifest;
+  checkString(startAt, `${argument}.startAt`);
+  checkString(endAt, `${argument}.endAt`);
 }

@@ -63,6 +63,10 @@ function invalidValue(code: string, message: string, found: string, help: string
 }
 
 function refuseEarly(text: string): Problem | undefined {
+  if (typeof text !== "string") {
+    const help = `write it as ${EXAMPLE}`;
+    return { code: "shape.type", message: "the image must be a string", found: quote(text), help };
+  }
   if (text === "") {
     return invalidValue("shape.empty", "the image is empty", text, `write it as ${EXAMPLE}`);
   }

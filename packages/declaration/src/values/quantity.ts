@@ -1,4 +1,4 @@
-import { type ParseResult, quote } from "@mesh/input";
+import { argumentRangeError, type ParseResult, quote } from "@mesh/input";
 import { unwrap } from "../model/errors.ts";
 import {
   describe,
@@ -68,6 +68,9 @@ export function safeParseQuantity(
 }
 
 function safeParse(text: string, kind: QuantityKind): ParseResult<CpuQuantity | MemoryQuantity> {
+  if (kind !== "cpu" && kind !== "memory") {
+    throw argumentRangeError(`kind must be cpu or memory, found ${quote(kind)}`);
+  }
   const { value, problem } = readQuantity(text, kind);
   if (problem !== undefined) {
     return { ok: false, diagnostics: [toDiagnostic({ ...problem, path: [] })] };

@@ -1,4 +1,4 @@
-import { utf8Length } from "@mesh/input";
+import { checkString, utf8Length } from "@mesh/input";
 import type { CST, Document, ParsedNode, YAMLError } from "yaml";
 import { Composer, isScalar, Lexer, LineCounter, Parser } from "yaml";
 import { quoteSchedule, type YamlFinding, type YamlText } from "./finding.ts";
@@ -23,6 +23,7 @@ export const CONTROL =
  * For an anchor, only its first use is returned, not its aliases.
  */
 export function readYaml(text: string, { many }: { many: boolean }): YamlText {
+  checkString(text, "text");
   const lines = new LineCounter();
   const early = tooLarge(text) ?? controlCharacter(text, lines);
   if (early !== undefined) return { documents: [], findings: [early], lines };

@@ -1,5 +1,6 @@
+import { checkObject } from "@mesh/input";
 import { Document, Scalar, visit } from "yaml";
-import type { Manifest } from "../model/manifest.ts";
+import { checkParsed, type Manifest } from "../model/manifest.ts";
 import { CONTROL } from "./document.ts";
 import { AMBIGUOUS } from "./node.ts";
 
@@ -8,6 +9,7 @@ import { AMBIGUOUS } from "./node.ts";
  * about the text.
  */
 export function formatManifestYaml(manifest: Manifest): string {
+  checkParsed(manifest, "manifest");
   const isInterval = manifest.kind === "CronJob" && manifest.schedule === "";
   return formatYaml(isInterval ? { ...manifest, schedule: undefined } : manifest);
 }
@@ -18,6 +20,7 @@ export function formatManifestYaml(manifest: Manifest): string {
  * written as escapes.
  */
 export function formatYaml(value: object): string {
+  checkObject(value, "value");
   const document = new Document(value, { aliasDuplicateObjects: false });
   visit(document, {
     Scalar: (_, node) => {

@@ -1,5 +1,11 @@
 import { argumentRangeError } from "@mesh/input";
-import type { ArchivedTasks, JobState, Task } from "../model/job.ts";
+import {
+  type ArchivedTasks,
+  checkState,
+  checkTask,
+  type JobState,
+  type Task,
+} from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
 /** `crashIsolationMs` reads the current task and the two before it. */
@@ -14,11 +20,13 @@ export function archiveTasks<S extends JobPolicy>(
   state: JobState<S>,
   keep: number,
 ): { readonly state: JobState<S>; readonly tasks: readonly Task[] } {
+  checkState(state);
   if (!Number.isInteger(keep) || keep < MIN_KEPT) {
     throw argumentRangeError(`keep must be a whole number of at least ${MIN_KEPT}, found ${keep}`);
   }
   const tasks = state.tasks.slice(0, -keep);
   if (tasks.length === 0) return { state, tasks };
+  tasks.forEach(checkTask);
   const before = state.job.archived;
   const started = tasks.filter(({ startedAt }) => startedAt !== undefined);
   const firstStartedAt = before?.firstStartedAt ?? started[0]?.startedAt;

@@ -1,4 +1,4 @@
-import { checkInstant, checkText, type Instant, problem } from "@mesh/input";
+import { checkInstant, checkObject, checkText, type Instant, problem } from "@mesh/input";
 import { currentTask, type Job, type JobState, type Mutable, type Task } from "../model/job.ts";
 import type { JobPolicy, JobSpec } from "../model/spec.ts";
 import { TransitionError } from "../parse/errors.ts";
@@ -30,7 +30,12 @@ export function createJob<S extends JobPolicy>(
     readonly nameInUse?: boolean | undefined;
   },
 ): Creation<S> {
-  const { jobId, namespace, taskId = `${jobId}-1`, nameInUse = false } = context;
+  const {
+    jobId,
+    namespace,
+    taskId = `${jobId}-1`,
+    nameInUse = false,
+  } = checkObject(context, "context");
   checkText(jobId, "jobId");
   checkText(namespace, "namespace");
   checkText(taskId, "taskId");

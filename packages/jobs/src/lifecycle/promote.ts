@@ -1,6 +1,7 @@
-import type { Instant } from "@mesh/input";
+import { checkTime, type Instant } from "@mesh/input";
 import {
   assignableAt,
+  checkState,
   copyJob,
   copyLiveTask,
   currentTask,
@@ -17,7 +18,8 @@ export function promoteJob<S extends JobPolicy>(
   state: JobState<S>,
   at: Instant,
 ): JobState<S> | undefined {
-  const now = Math.max(at, state.job.updatedAt);
+  checkState(state);
+  const now = Math.max(checkTime(at, "at"), state.job.updatedAt);
   if ((assignableAt(state) ?? now) <= now) return undefined;
   const job = copyJob(state.job);
   job.updatedAt = now;

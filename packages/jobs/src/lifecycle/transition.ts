@@ -1,6 +1,7 @@
-import { type Instant, problem } from "@mesh/input";
+import { type Diagnostic, type Instant, instant, problem } from "@mesh/input";
 import type { CancelEvent, RetryEvent, TransitionEvent } from "../model/event.ts";
 import {
+  checkState,
   copyJob,
   copyLiveTask,
   currentTask,
@@ -34,8 +35,9 @@ export function transitionJob<S extends JobPolicy>(
   event: TransitionEvent,
   options: { readonly nextTaskId?: string | undefined } = {},
 ): Transition<S> {
-  if (!isJobEvent(event)) throw notAnEvent();
+  if (!isJobEvent(event)) throw notAnEvent(event);
   if (typeof state?.job !== "object") throw notAState();
+  checkState(state);
   // A Job's time never runs backwards. Adding 0 turns -0, which JSON cannot represent, into 0.
   const at = Math.max(event.at, state.job.updatedAt) + 0;
   const { nextTaskId } = options;
@@ -153,9 +155,15 @@ function resume<S extends JobPolicy>(state: JobState<S>, at: Instant): Transitio
   return advanced(withTask(state, next, startable), [startEffect(startable)]);
 }
 
-function notAnEvent(): TransitionError {
+function notAnEvent(event: TransitionEvent): TransitionError {
+  const times: Diagnostic[] = [];
+  if (event?.type !== undefined) instant(event.at, "/at", times);
+  if (event?.type === "taskSnoozed") instant(event.until, "/until", times);
+  const causes = times.map(
+    ({ pointer, message, found }) => `; ${pointer} ${message}, found ${found}`,
+  );
   return new TransitionError([
-    problem("job.event", "", "this is not a job event", {
+    problem("job.event", "", `this is not a job event${causes.join("")}`, {
       help: "read untyped data with parseJobEvent, which says what is wrong with it",
     }),
   ]);

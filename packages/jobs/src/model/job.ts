@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkList, checkObject, checkString, checkTime, type Instant } from "@mesh/input";
 import type { JobPolicy, JobSpec } from "./spec.ts";
 
 /** The status of a Job. `succeeded` and `cancelled` are final, and `failed` unless retried. */
@@ -104,17 +104,20 @@ export interface Task {
 
 /** True if a Job with this status has ended. Only `retryRequested` can then change it. */
 export function isTerminalJob(status: JobStatus): boolean {
+  checkString(status, "status");
   return status === "succeeded" || status === "failed" || status === "cancelled";
 }
 
 /** True if a task with this status has ended. A task that has not ended is live. */
 export function isTerminalTask(status: TaskStatus): boolean {
+  checkString(status, "status");
   return status === "stopped" || status === "failed" || status === "removed";
 }
 
 /** The newest task. Every Job has one, and no other task can be live. */
 export function currentTask(state: JobState<JobPolicy>): Task {
-  return state.tasks[state.tasks.length - 1] as Task;
+  const tasks = checkList(state?.tasks, "state.tasks");
+  return tasks[tasks.length - 1] as Task;
 }
 
 /**
@@ -124,10 +127,49 @@ export function currentTask(state: JobState<JobPolicy>): Task {
  * with the state and sort a queue by it.
  */
 export function assignableAt(state: JobState<JobPolicy>): Instant | undefined {
+  checkState(state);
   const { actualStatus, notBefore, createdAt } = currentTask(state);
   const { status, suspendedAt } = state.job;
   if (actualStatus !== "pending" || suspendedAt !== undefined) return undefined;
   return isTerminalJob(status) ? undefined : (notBefore ?? createdAt);
+}
+
+/**
+ * Throws a `TypeError` or `RangeError` unless the instants of the Job and its current task are
+ * numbers, which they may not be in a state built from database columns. It runs before each
+ * transition, so the full check is left to `parseJobState`.
+ */
+export function checkState(state: JobState<JobPolicy>): void {
+  checkTask(currentTask(state));
+  const {
+    createdAt,
+    updatedAt,
+    completedAt = 0,
+    suspendedAt = 0,
+    deletedAt = 0,
+    budget,
+  } = checkObject(state.job, "state.job");
+  checkTime(createdAt, "job.createdAt");
+  checkTime(updatedAt, "job.updatedAt");
+  checkTime(completedAt, "job.completedAt");
+  checkTime(suspendedAt, "job.suspendedAt");
+  checkTime(deletedAt, "job.deletedAt");
+  if (budget) checkTime(budget.startedAt, "job.budget.startedAt");
+}
+
+export function checkTask(task: Task): void {
+  const {
+    createdAt,
+    updatedAt,
+    notBefore = 0,
+    startedAt = 0,
+    snoozedAt = 0,
+  } = checkObject(task, "state.tasks[]");
+  checkTime(createdAt, "task.createdAt");
+  checkTime(updatedAt, "task.updatedAt");
+  checkTime(notBefore, "task.notBefore");
+  checkTime(startedAt, "task.startedAt");
+  checkTime(snoozedAt, "task.snoozedAt");
 }
 
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };

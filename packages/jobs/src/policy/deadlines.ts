@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkObject, checkTime, type Instant } from "@mesh/input";
 import {
   currentTask,
   isTerminalJob,
@@ -11,10 +11,13 @@ import type { JobPolicy } from "../model/spec.ts";
 
 /** The instant of the Job's deadline, if it has one. Each retry budget has its own. */
 export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
-  const seconds = job.budget?.deadlineSeconds ?? job.spec.activeDeadlineSeconds;
-  return seconds === undefined
-    ? undefined
-    : (job.budget?.startedAt ?? job.createdAt) + seconds * 1000;
+  const spec = checkObject(job?.spec, "job.spec");
+  const seconds = job.budget?.deadlineSeconds ?? spec.activeDeadlineSeconds;
+  if (seconds === undefined) return undefined;
+  const startedAt = job.budget
+    ? checkTime(job.budget.startedAt, "job.budget.startedAt")
+    : checkTime(job.createdAt, "job.createdAt");
+  return startedAt + seconds * 1000;
 }
 
 /**

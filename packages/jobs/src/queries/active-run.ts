@@ -1,5 +1,5 @@
-import type { Instant } from "@mesh/input";
-import { currentTask, isTerminalTask, type JobState } from "../model/job.ts";
+import { checkTime, type Instant } from "@mesh/input";
+import { checkState, currentTask, isTerminalTask, type JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
 /**
@@ -17,6 +17,8 @@ export function activeRun(
   state: JobState<JobPolicy>,
   { occurrenceAt }: { occurrenceAt?: Instant | undefined } = {},
 ): ActiveRun | undefined {
+  checkState(state);
+  if (occurrenceAt !== undefined) checkTime(occurrenceAt, "occurrenceAt");
   const { id, status } = state.job;
   if (isTerminalTask(currentTask(state).actualStatus)) return undefined;
   return {

@@ -1,3 +1,4 @@
+import { checkObject } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "../model/job.ts";
 
 /**
@@ -18,8 +19,9 @@ export function decideApplication(
   known: { readonly status: JobStatus; readonly isSame: boolean } | undefined,
   options: { readonly replace: boolean },
 ): JobApplication {
+  checkObject(options, "options");
   if (known === undefined) return "create";
-  if (known.isSame) return "unchanged";
+  if (checkObject(known, "known").isSame) return "unchanged";
   if (!isTerminalJob(known.status)) return "active";
   return options.replace ? "replace" : "ended";
 }

@@ -1,3 +1,4 @@
+import { checkList, checkString } from "@mesh/input";
 import type { JobStatus } from "../model/job.ts";
 
 /** A Job that must succeed before another starts. `expired` means removed without a success. */
@@ -20,6 +21,10 @@ export type DependencyDecision =
  * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
  */
 export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision {
+  for (const dependency of checkList(dependencies, "dependencies")) {
+    checkString(dependency?.id, "dependencies[].id");
+    checkString(dependency.status, "dependencies[].status");
+  }
   const blockedBy = dependencies.filter(({ status }) => status !== "succeeded");
   const unsatisfiable = blockedBy.find(
     ({ status }) => status === "cancelled" || status === "expired",

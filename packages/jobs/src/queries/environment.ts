@@ -1,5 +1,12 @@
-import { argumentRangeError, checkInstant, type Instant } from "@mesh/input";
-import type { JobState } from "../model/job.ts";
+import {
+  argumentRangeError,
+  checkInstant,
+  checkNumber,
+  checkObject,
+  checkString,
+  type Instant,
+} from "@mesh/input";
+import { checkState, type JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
 /** The metadata that a run can read from its environment. An absent field sets no variable. */
@@ -34,10 +41,11 @@ export interface RunFacts {
  * runEnvironment({ name: "report", attempt: 2, runId: "j1" }).MESH_ATTEMPT; // "2"
  */
 export function runEnvironment(facts: RunFacts): Readonly<Record<string, string>> {
+  checkObject(facts, "facts");
   const { name, attempt, runId, scheduledAt, standsFor, taskId, namespace, module } = facts;
   return {
-    MESH_NAME: name,
-    MESH_ATTEMPT: String(attempt),
+    MESH_NAME: checkString(name, "name"),
+    MESH_ATTEMPT: String(checkNumber(attempt, "attempt")),
     ...(runId === undefined ? {} : { MESH_RUN_ID: runId }),
     ...(scheduledAt === undefined
       ? {}
@@ -46,7 +54,7 @@ export function runEnvironment(facts: RunFacts): Readonly<Record<string, string>
       ? {}
       : {
           MESH_MISSED_SINCE: formatInstant(standsFor.firstAt, "standsFor.firstAt"),
-          MESH_MISSED_COUNT: String(standsFor.count),
+          MESH_MISSED_COUNT: String(checkNumber(standsFor.count, "standsFor.count")),
         }),
     ...(taskId === undefined ? {} : { MESH_TASK_ID: taskId }),
     ...(namespace === undefined ? {} : { MESH_NAMESPACE: namespace }),
@@ -71,8 +79,11 @@ export function attemptEnvironment(
     readonly standsFor?: RunFacts["standsFor"];
   },
 ): Readonly<Record<string, string>> {
+  checkState(state);
   const { job, tasks } = state;
-  const { taskId, occurrenceAt, standsFor } = attempt;
+  const { taskId, occurrenceAt, standsFor } = checkObject(attempt, "attempt");
+  checkString(taskId, "taskId");
+  if (occurrenceAt !== undefined) checkInstant(occurrenceAt, "occurrenceAt");
   const task = tasks.find(({ id }) => id === taskId);
   if (task === undefined) throw argumentRangeError(`Job ${job.id} has no task ${taskId}`);
   return runEnvironment({

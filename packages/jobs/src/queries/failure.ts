@@ -1,3 +1,4 @@
+import { checkObject, checkString } from "@mesh/input";
 import type { IgnoredReason } from "../model/event.ts";
 import type { FailureReason, JobReason, JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
@@ -26,7 +27,8 @@ const explanations: Readonly<Record<JobReason | FailureReason | IgnoredReason, s
  * Why the Job or its last finished attempt failed, unless the work exited by itself. Where there is
  * a reason, `lastExitCode` may be a placeholder or belong to an earlier attempt.
  */
-export function failureReasonOf({ job, tasks }: JobState<JobPolicy>): FailureReason | undefined {
+export function failureReasonOf(state: JobState<JobPolicy>): FailureReason | undefined {
+  const { job, tasks } = checkObject(state, "state");
   if (job.reason === "deadlineExceeded") return job.reason;
   return [...tasks].reverse().find(({ exitCode }) => exitCode !== undefined)?.failureReason;
 }
@@ -37,12 +39,12 @@ export function explainFailure(failure: {
   readonly message?: string | undefined;
   readonly exitCode?: number | undefined;
 }): string {
-  const { reason, message, exitCode } = failure;
+  const { reason, message, exitCode } = checkObject(failure, "failure");
   const parts = [reason && explainJobReason(reason), message?.split("\n")[0]];
   return parts.filter(Boolean).join(": ") || (exitCode ? `exit code ${exitCode}` : "");
 }
 
 /** A reason as readable text: why a Job or a task failed, or why an event was ignored. */
 export function explainJobReason(reason: JobReason | FailureReason | IgnoredReason): string {
-  return explanations[reason];
+  return explanations[checkString(reason, "reason")];
 }

@@ -1,6 +1,13 @@
-import type { Instant } from "@mesh/input";
+import { checkObject, checkString, checkTime, type Instant } from "@mesh/input";
 import type { JobEvent } from "../model/event.ts";
-import { currentTask, isTerminalJob, type JobState, type Task } from "../model/job.ts";
+import {
+  checkState,
+  checkTask,
+  currentTask,
+  isTerminalJob,
+  type JobState,
+  type Task,
+} from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { attemptDeadlineOf } from "../policy/deadlines.ts";
 import { decideRetry, isLastAttempt } from "../policy/retry.ts";
@@ -12,17 +19,17 @@ import { decideRetry, isLastAttempt } from "../policy/retry.ts";
  */
 export function lateSuccess(
   state: JobState<JobPolicy>,
-  {
-    taskId,
-    at,
-    isUnrecorded = false,
-  }: {
+  attempt: {
     readonly taskId: string;
     readonly at: Instant;
     /** The attempt was never stored, so it could not be declared lost either. */
     readonly isUnrecorded?: boolean | undefined;
   },
 ): JobEvent | undefined {
+  checkState(state);
+  const { taskId, at, isUnrecorded = false } = checkObject(attempt, "attempt");
+  checkString(taskId, "taskId");
+  checkTime(at, "at");
   const lost = state.tasks.find(({ id }) => id === taskId);
   const { id, desiredStatus } = currentTask(state);
   if (lost === undefined || !(isUnrecorded || isLost(lost))) return undefined;
@@ -39,6 +46,7 @@ export function lateSuccess(
  * at least a minute.
  */
 export function crashIsolationMs(state: JobState<JobPolicy>): number {
+  checkState(state);
   const { job, tasks } = state;
   const leastMs = freezeSuspicion(state)?.isolationMs ?? 0;
   const last = tasks.at(-2);
@@ -90,7 +98,10 @@ export function isLossTimeout(state: JobState<JobPolicy>, at: Instant): boolean 
   return suspicion.isRepeated || at >= (attemptDeadlineOf(state) ?? at);
 }
 
-const durationOf = (task: Task): number => task.updatedAt - (task.startedAt ?? task.createdAt);
+function durationOf(task: Task): number {
+  checkTask(task);
+  return task.updatedAt - (task.startedAt ?? task.createdAt);
+}
 
 function isLost(task: Task | undefined): task is Task {
   return task?.failureReason === "nodeLost";

@@ -1,4 +1,4 @@
-import type { Instant } from "@mesh/input";
+import { checkNumber, checkObject, checkTime, type Instant } from "@mesh/input";
 
 /** What a worker knows about a Job that it has claimed, just before it would call the handler. */
 export interface StartFacts {
@@ -20,7 +20,11 @@ export interface StartFacts {
  * decideStart({ deadlineAt: 5_000, heldUntil: 35_000, leaseMs: 30_000, now: 5_000 }); // "expire"
  */
 export function decideStart(facts: StartFacts): "start" | "expire" | "release" {
-  const { deadlineAt = Infinity, heldUntil, leaseMs, now } = facts;
+  const { deadlineAt = Infinity, heldUntil, leaseMs, now } = checkObject(facts, "facts");
+  checkTime(deadlineAt, "deadlineAt");
+  checkTime(heldUntil, "heldUntil");
+  checkNumber(leaseMs, "leaseMs");
+  checkTime(now, "now");
   if (now >= deadlineAt) return "expire";
   return heldUntil - now >= (2 * leaseMs) / 3 ? "start" : "release";
 }

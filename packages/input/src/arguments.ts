@@ -1,0 +1,73 @@
+import { argumentRangeError, argumentTypeError } from "./argument-error.ts";
+import { quote } from "./diagnostic.ts";
+
+// Each check returns its value, or throws an error that names the argument. They run on hot paths,
+// so they test only what JavaScript would otherwise coerce into a wrong result.
+
+export function checkObject<T>(value: T, argument: string): T {
+  if (typeof value === "object" && value !== null) return value;
+  throw wrongArgument(value, argument, "an object");
+}
+
+export function checkList<T>(value: readonly T[], argument: string): readonly T[] {
+  if (Array.isArray(value)) return value;
+  throw wrongArgument(value, argument, "a list");
+}
+
+/** Unlike `checkText`, accepts an empty string. */
+export function checkString<T extends string>(value: T, argument: string): T {
+  if (typeof value === "string") return value;
+  throw wrongArgument(value, argument, "a string");
+}
+
+/** Accepts every number but `NaN`. */
+export function checkNumber(value: unknown, argument: string): number {
+  if (isNumber(value)) return value;
+  throw wrongArgument(value, argument, "a number");
+}
+
+/** Accepts epoch milliseconds. Unlike `checkInstant`, also fractions and `Infinity` for "never". */
+export function checkTime(value: unknown, argument: string): number {
+  if (isNumber(value)) return value;
+  throw wrongTime(value, argument);
+}
+
+/** Accepts an object whose named fields pass {@link checkTime}. */
+export function checkTimes<T>(
+  value: T,
+  argument: string,
+  required: readonly (keyof T & string)[],
+  optional: readonly (keyof T & string)[] = [],
+): T {
+  checkObject(value, argument);
+  const field =
+    required.find((name) => !isNumber(value[name])) ??
+    optional.find((name) => value[name] !== undefined && !isNumber(value[name]));
+  if (field === undefined) return value;
+  throw wrongTime(value[field], `${argument}.${field}`);
+}
+
+/** The error for a value that is not epoch milliseconds, with its conversion if it has one. */
+export function wrongTime(value: unknown, argument: string): Error {
+  let found = quote(value);
+  if (Object.prototype.toString.call(value) === "[object Date]") {
+    found = `a Date: pass ${argument}.getTime()`;
+  } else if ("epochMilliseconds" in Object(value)) {
+    found = `a Temporal value: pass ${argument}.epochMilliseconds`;
+  }
+  return wrongArgument(value, argument, "epoch milliseconds", found);
+}
+
+function isNumber(value: unknown): value is number {
+  return typeof value === "number" && !Number.isNaN(value);
+}
+
+function wrongArgument(
+  value: unknown,
+  argument: string,
+  wanted: string,
+  found: string = quote(value),
+): Error {
+  const error = Number.isNaN(value) ? argumentRangeError : argumentTypeError;
+  return error(`${argument} must be ${wanted}, found ${found}`);
+}
