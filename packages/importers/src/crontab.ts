@@ -191,7 +191,10 @@ function noUser(place: string): Diagnostic {
 /** Replaces advice for callers of the library with advice that someone who imports can follow. */
 function betterHelp(error: Diagnostic): Diagnostic {
   if (error.help?.includes("dialect")) {
-    const help = "remove the seconds and the year; to run more than once a minute, use a loop";
+    // Removing a field is not enough: programs with six fields also number weekdays differently.
+    const help =
+      "a crontab has no seconds or year: write a CronJob with this schedule, " +
+      "and set its dialect to the program that ran it";
     return { ...error, help };
   }
   if (error.found !== "@reboot") return error;

@@ -48,8 +48,8 @@ function readFields(text: string, timeZone: string): OfeliaSchedule {
   const [zone = "", fields = ""] = splitZone(text);
   const [, seconds, five] = /^(\S+)\s+((?:\S+\s+){4}\S+)$/.exec(fields) ?? [];
   if (seconds !== undefined && !/^\d+$/.test(seconds)) {
-    const message = `${text} fires several times a minute, which a cron expression cannot`;
-    return refused(message, "write it as an interval, such as @every 10s");
+    const message = `${text} fires several times a minute, which five fields cannot`;
+    return refused(message, helpForSeconds(fields));
   }
   if (Number(seconds) > 59) return refused(`second ${seconds} is out of range`, "use 0 to 59");
   const notes: string[] = [];
@@ -67,6 +67,14 @@ function readFields(text: string, timeZone: string): OfeliaSchedule {
         ? []
         : dialectStarts(schedule, { dialect: "kubernetes", timeZone, ...line, ...search }),
   };
+}
+
+/** Suggests an interval only if it has the same occurrences as the six fields. */
+function helpForSeconds(fields: string): string {
+  const [isEveryMinute, step = 1] =
+    /^(?:\*|(?:\*|0|0-59)\/(\d+))(?:\s+[*?]){5}$/.exec(fields) ?? [];
+  if (isEveryMinute && 60 % Number(step) === 0) return `write it as an interval: @every ${step}s`;
+  return "write a CronJob with dialect: cron-parser, which has seconds";
 }
 
 /** `CRON_TZ=…` before the fields, and the fields. */

@@ -79,6 +79,9 @@ describe("mesh import compose", () => {
 
   it.each([
     [{ schedule: "*/10 * * * * *", image }, "fires several times a minute"],
+    [{ schedule: "*/15 * * * * *", image }, "write it as an interval: @every 15s"],
+    [{ schedule: "*/7 * * * * *", image }, "dialect: cron-parser"],
+    [{ schedule: "*/10 0 9 * * *", image }, "dialect: cron-parser"],
     [{ schedule: "@every 500ms", image }, "is not an interval of whole seconds"],
     [{ schedule: "@every soon", image }, "is not an interval of whole seconds"],
     [{ schedule: "0 0 24 * * *", image }, "hour value 24 is out of range"],

@@ -13,12 +13,24 @@ export function checkSchedule(
   findings: Findings,
   path: Path,
   text: string,
-  admitted: ParseResult<unknown> = admitCron(text),
+  admitted: ParseResult<unknown> = admitForContainer(text),
 ): void {
   const help = /^\s*@reboot\b/i.test(text) ? { help: AT_START } : {};
   for (const diagnostic of admitted.ok ? admitted.warnings : admitted.diagnostics) {
     findings.add(path, { ...problemOf(diagnostic), ...innerOf(text, diagnostic), ...help });
   }
+}
+
+/** Like `admitCron`, but help that names a dialect also says where one can be set. */
+function admitForContainer(text: string): ParseResult<unknown> {
+  const result = admitCron(text);
+  if (result.ok) return result;
+  const diagnostics = result.diagnostics.map((one) =>
+    one.help?.includes("dialect")
+      ? { ...one, help: `${one.help}; only a CronJob has a dialect` }
+      : one,
+  );
+  return { ok: false, diagnostics };
 }
 
 /** What there is instead of `@reboot`. */
