@@ -3,6 +3,7 @@ import {
   checkSchedule,
   createSchedule,
   decideSchedule,
+  explainOccurrence,
   nextOccurrenceOf,
   parseEvidence,
   replayDecision,
@@ -18,13 +19,17 @@ type Fields = Omit<ScheduleInput, "name">;
 const create = (fields: Fields) =>
   createSchedule({ name: "s", ...fields }, { uid: "u", now: START });
 
+const quartz = (schedule: string): Fields => ({ schedule, dialect: "quartz" });
+const eventbridge = (schedule: string): Fields => ({ schedule, dialect: "eventbridge" });
+
 describe("a schedule with a dialect", () => {
   it.each<[Fields, string, string]>([
     [{ schedule: "@daily", dialect: "vixie" }, "Once", "All"],
     [{ schedule: "@daily", dialect: "vixie", dst: "Literal" }, "Literal", "All"],
     [{ schedule: "@daily", dialect: "kubernetes" }, "Literal", "All"],
     [{ schedule: "30 0 9 * * *", dialect: "cron-parser" }, "Once", "All"],
-    [{ schedule: "0/5 * * * * ?", dialect: "quartz" }, "Literal", "Latest"],
+    [{ schedule: "0/5 * * * * ?", dialect: "quartz" }, "Once", "Latest"],
+    [{ schedule: "cron(0 9 * * ? *)", dialect: "eventbridge" }, "Once", "All"],
   ])("%j has dst %s and missed %s", (fields, dst, missed) => {
     expect(create(fields).spec).toMatchObject({ ...fields, dst, missed });
   });
@@ -44,6 +49,9 @@ describe("a schedule with a dialect", () => {
     [{ schedule: "0 9 * * 5" }, { schedule: "0 0 9 ? * 6", dialect: "quartz" }, undefined],
     [{ schedule: "0 9 1 * 5" }, { schedule: "0 9 1 * 5", dialect: "kubernetes" }, 1],
     [{ schedule: "0 9 * * 5" }, { schedule: "1 0 9 ? * 6", dialect: "quartz" }, 1],
+    [quartz("0 0 9 ? * 6 2027"), eventbridge("cron(0 9 ? * FRI 2027)"), undefined],
+    [quartz("0 0 9 ? * 6 2027"), quartz("0 0 9 ? * 6 2028"), 1],
+    [quartz("0 0 9 ? * 6"), { ...quartz("0 0 9 ? * 6"), dst: "Literal" }, 1],
   ])("an edit from %j to %j skips a backlog only if it changes the times", (from, to, count) => {
     const edit = updateSchedule(create(from), { name: "s", ...to }, { now: START + DAY });
     expect(edit.schedule.spec).toMatchObject(to);
@@ -59,7 +67,14 @@ describe("a schedule with a dialect", () => {
     [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [differs, same]],
     [{ schedule: "30 2 1 * MON", dialect: "cron-parser" }, []],
     [{ schedule: "* * * * * *", dialect: "cron-parser" }, []],
-    [{ schedule: "0 30 2 * * ?", dialect: "quartz" }, [same, differs]],
+    [{ schedule: "0 30 2 * * ?", dialect: "quartz" }, [differs, differs]],
+    [{ ...quartz("0 30 2 * * ?"), dst: "Literal" }, [same, differs]],
+    [quartz("0 30 2 * * ? 2030"), []],
+    [eventbridge("30 2 * * ? *"), [differs, same]],
+    [{ ...eventbridge("30 2 * * ? *"), dst: "Literal" }, [same, differs]],
+    [eventbridge("0 2,3 * * ? *"), [same, same]],
+    [eventbridge("30 * * * ? *"), []],
+    [eventbridge("30 2 28 3 ? 2027"), [differs]],
     [{ schedule: "0 30 * * * ?", dialect: "quartz" }, [differs]],
   ])("%j gets the warnings %j for clock changes", (fields, codes) => {
     expect(warningsOf(fields).map(({ code }) => code)).toEqual(codes);
@@ -73,6 +88,28 @@ describe("a schedule with a dialect", () => {
         "cron-parser moves a skipped time to the same minute of the next hour",
       help: "set dst to the behaviour that you want; it is Once now",
     });
+  });
+});
+
+describe("a schedule with years", () => {
+  const ended = { name: "s", ...eventbridge("0 9 * * ? 2025-2026") };
+
+  it("is created only with allowEnded once they are over, and explains its end", () => {
+    expect(() => create(ended)).toThrow("can never run");
+    expect(checkSchedule(ended, { now: START })).toMatchObject([
+      { code: "timing.never", severity: "warning", pointer: "/schedule" },
+    ]);
+    const state = createSchedule(ended, { uid: "u", now: START, allowEnded: true });
+    const decision = decideSchedule(state, [], { now: START + DAY });
+    expect(decision.outcomes).toEqual([]);
+    expect(explainOccurrence([decision], Date.parse("2027-01-01T09:00Z"))).toContain(
+      "the schedule ends with the year 2026",
+    );
+  });
+
+  it("waits for a year that is far ahead", () => {
+    const state = create(eventbridge("0 9 L 1 ? 2150"));
+    expect(nextOccurrenceOf(state, { now: START })).toBe(Date.parse("2150-01-31T09:00Z"));
   });
 });
 

@@ -112,8 +112,8 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     },
     dialect: {
       description:
-        "Reads schedule as this program does, with its names, macros, seconds and rule for the " +
-        "two day fields. cron-parser is the library behind BullMQ and pg-boss.",
+        "Reads schedule as this program does, with its names, macros, seconds, years and rule " +
+        "for the two day fields. cron-parser is the library behind BullMQ and pg-boss.",
       examples: ["cron-parser", "vixie"],
     },
     everySeconds: {
@@ -152,7 +152,7 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       description:
         "What happens to a time that is skipped or repeated when clocks change. Literal: a " +
         "skipped time does not occur, a repeated time occurs twice. Once: both occur once, " +
-        "which is the default with the dialects cron-parser and vixie.",
+        "which is the default with every dialect except kubernetes.",
       examples: ["Once"],
       default: "Literal",
     },

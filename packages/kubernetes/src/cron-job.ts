@@ -65,9 +65,12 @@ function scheduleOf(reporter: Reporter, manifest: CronJobManifest): string {
 /** The schedule of another dialect, if five fields can express it. */
 function dialectText(reporter: Reporter, { schedule, dialect }: CronJobManifest): string {
   const admitted = admitSchedule(schedule, { dialect });
-  const { expressions = [], seconds = [] } = admitted.ok ? admitted.value : {};
+  const { expressions = [], seconds = [], years } = admitted.ok ? admitted.value : {};
   const [first, second, third] = expressions;
-  const isPlain = seconds.at(-1) === 0 && expressions.every((rule) => !rule.monthlyPosition);
+  const isPlain =
+    years === undefined &&
+    seconds.at(-1) === 0 &&
+    expressions.every((rule) => !rule.monthlyPosition);
   if (isPlain && first && !second) return cronText(reporter, ["schedule"], first.cron.source);
   if (
     isPlain &&
@@ -82,7 +85,7 @@ function dialectText(reporter: Reporter, { schedule, dialect }: CronJobManifest)
     return fields.with(2, `${first.cron.dayOfMonth}`).with(4, `${second.cron.dayOfWeek}`).join(" ");
   }
   reporter.fail("kubernetes.schedule", ["schedule"], {
-    message: "Kubernetes has no equivalent of seconds, L and #",
+    message: "Kubernetes has no equivalent of seconds, years, L and #",
     found: JSON.stringify(schedule),
     help: "use five plain fields, and check the time in the container",
   });

@@ -411,12 +411,18 @@ it.each([
   ["vixie", "0 9 * * SAT,7", "0 9 * * 0,6"],
   ["vixie", "0 9 1,15 * MON", "0 9 1,15 * 1"],
   ["quartz", "0 0 9 ? * 2", "0 9 * * 1"],
+  ["eventbridge", "cron(0 9 ? * 2 *)", "0 9 * * 1"],
 ] as const)("writes the %s schedule %j as %j", (dialect, schedule, expected) => {
   expect(at(only(cronJob({ schedule, dialect })), "spec", "schedule")).toBe(expected);
 });
 
-it.each(["30 0 9 * * *", "0 9 L * *"])("refuses the cron-parser schedule %j", (schedule) => {
-  const { objects, diagnostics } = toKubernetes(cronJob({ schedule, dialect: "cron-parser" }));
+it.each([
+  ["cron-parser", "30 0 9 * * *"],
+  ["cron-parser", "0 9 L * *"],
+  ["quartz", "0 0 9 * * ? 2030"],
+  ["eventbridge", "0 9 * * ? 2030-2032"],
+] as const)("refuses the %s schedule %j", (dialect, schedule) => {
+  const { objects, diagnostics } = toKubernetes(cronJob({ schedule, dialect }));
   expect(objects).toEqual([]);
   expect(diagnostics[0]).toMatchObject({ code: "kubernetes.schedule", pointer: "/schedule" });
 });

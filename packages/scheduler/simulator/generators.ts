@@ -110,7 +110,8 @@ const IN_DIALECT = {
   "cron-parser": "10/20 * * L * FRI,SAT",
   vixie: "* * 29,30 JAN 7",
   kubernetes: "0/1 * ? * *",
-  quartz: "45 * * ? * *",
+  quartz: "45 * * ? * * 2026-2028",
+  eventbridge: "cron(* * ? * 6,7 2027)",
 };
 
 export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
@@ -119,7 +120,7 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
     name,
     key,
     schedule: one("* * * * *", "*/2 * * * *", "0 0 * * *"),
-    dialect: one("cron-parser", "cron-parser", "vixie", "kubernetes", "quartz"),
+    dialect: one("cron-parser", "cron-parser", "vixie", "kubernetes", "quartz", "eventbridge"),
     everySeconds: one(7, 20),
     timezone: one("Europe/Belgrade"),
     dst: one("Once"),

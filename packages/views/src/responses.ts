@@ -40,7 +40,13 @@ export interface ScheduleRow {
     /** Empty with `everySeconds`. */
     readonly schedule: string;
     /** The program whose reading of `schedule` applies; absent for the five strict fields. */
-    readonly dialect?: "cron-parser" | "vixie" | "kubernetes" | "quartz" | undefined;
+    readonly dialect?:
+      | "cron-parser"
+      | "vixie"
+      | "kubernetes"
+      | "quartz"
+      | "eventbridge"
+      | undefined;
     readonly everySeconds?: number | undefined;
     readonly monthlyPosition?: number | undefined;
     readonly excludedDates?: readonly string[] | undefined;
@@ -51,7 +57,7 @@ export interface ScheduleRow {
     readonly concurrencyPolicy?: string | undefined;
     readonly missed?: string | undefined;
     readonly startingDeadlineSeconds?: number | undefined;
-    readonly dst?: "Once" | undefined;
+    readonly dst?: "Literal" | "Once" | undefined;
     readonly suspended?: boolean | undefined;
   };
   readonly createdAt: At;

@@ -1,6 +1,6 @@
 import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
 import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
-import { checkTiming, describeTiming, timetable, type ZoneSource } from "@mesh/cron";
+import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
 import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
 import type { Command } from "commander";
 import { badInput } from "../errors/command-error.ts";
@@ -58,21 +58,22 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         );
       }
       const simulated = specs.map((spec) => {
-        if (checkTiming(spec, { after: from, zones: s.zones }).length > 0)
-          return { spec, steps: [] };
-        const schedule = createSchedule(spec, { uid: "simulated", now: from });
+        const creation = { uid: "simulated", now: from, zones: s.zones, allowEnded: true };
+        const schedule = createSchedule(spec, creation);
+        const hasEnded = timetable(schedule.spec, { zones: s.zones }).first(from) === undefined;
+        if (hasEnded) return { spec, steps: [], hasEnded };
         const steps = [
           ...simulate(schedule, { through, runSeconds, limit, zones: s.zones }),
-          ...excludedSteps(spec, { from, through }, s.zones),
+          ...excludedSteps(schedule.spec, { from, through }, s.zones),
         ];
         return { spec, steps: steps.sort((a, b) => a.at - b.at).slice(0, limit) };
       });
       show(context, simulated, () =>
-        simulated.flatMap(({ spec, steps }, at) => [
+        simulated.flatMap(({ spec, steps, hasEnded = false }, at) => [
           ...(at === 0 ? [] : [""]),
           context.paint(titleOf(spec), "bold"),
           ...(steps.length === 0
-            ? [nothingDue(spec, through)]
+            ? [nothingDue(spec, through, hasEnded)]
             : tableLines(steps, columnsFor(spec, s), context.paint).map((line) => `  ${line}`)),
         ]),
       );
@@ -95,10 +96,15 @@ function excludedSteps(
 }
 
 /** Why the table is empty: no occurrence is left, or the next is beyond the simulated span. */
-function nothingDue({ suspended, endAt }: ScheduleSpec, through: number): string {
+function nothingDue(
+  { suspended, endAt }: ScheduleSpec,
+  through: number,
+  hasEnded: boolean,
+): string {
   if (suspended === true) return "  no occurrences: the schedule is suspended";
   if (endAt !== undefined && Date.parse(endAt) <= through)
     return `  no occurrences: the schedule ends at ${endAt}`;
+  if (hasEnded) return "  no occurrences: the schedule has ended";
   return `  no occurrences through ${utcText(through)}; extend --through, up to 366d`;
 }
 

@@ -1,4 +1,4 @@
-import { timetable } from "@mesh/cron";
+import { checkSchedule } from "@mesh/concurrency";
 import {
   compareManifests,
   emptyAppliedState,
@@ -9,6 +9,7 @@ import {
   planApply,
   recordStep,
   renderDeclaration,
+  scheduleFromManifest,
 } from "@mesh/declaration";
 import type { ApplyAnswer } from "@mesh/protocol";
 import { lineDiff, paintDiff } from "../output/line-diff.ts";
@@ -116,11 +117,12 @@ function timeLines(
     paint,
   );
   const resume = lineFor(`resume ${manifest.name}`);
-  const hasEnded =
-    manifest.endAt !== undefined &&
-    timetable(manifest, { zones: s.zones }).first(s.now()) === undefined;
-  const whyNone = hasEnded
-    ? "ended: no occurrence is left up to endAt"
+  const { schedule } = scheduleFromManifest(manifest);
+  const ended = checkSchedule(schedule, { now: s.now(), zones: s.zones }).find(
+    ({ code }) => code === "timing.never",
+  );
+  const whyNone = ended
+    ? `ended: no occurrence is left${ended.pointer === "/endAt" ? " up to endAt" : ""}`
     : `suspended: ${resume} starts runs again`;
   return [
     ...table,

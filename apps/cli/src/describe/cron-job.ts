@@ -25,7 +25,7 @@ export function cronJobLines(
 ): readonly string[] {
   const { paint, reader } = context;
   const { spec } = view.schedule;
-  const cron = admitSchedule(spec.schedule, spec);
+  const cron = admitSchedule(spec.schedule, { dialect: spec.dialect });
   const both = (at: number | undefined) => (at === undefined ? undefined : bothTexts(at, reader));
   return [
     ...fieldLines(

@@ -39,6 +39,14 @@ describe("mesh simulate", () => {
     expect((await until("2026-01-01T00:00Z")).out).toContain("the schedule ends at");
   });
 
+  it("uses the dst of a stored schedule, and reports when its years are over", async () => {
+    const timing = 'schedule: "30 2 28 3 ? 2027"\ndialect: eventbridge\ntimezone: Europe/Belgrade';
+    const from = (at: string) =>
+      mesh([...ask, "--from", at], { stdin: stdin("Allow").replace(/schedule:.*/, timing) });
+    expect((await from("2027-03-28T00:59:00Z")).out).toContain("report-202703280100 starts");
+    expect((await from("2028-01-01T00:00:00Z")).out).toContain("the schedule has ended");
+  });
+
   it("shows an excluded date between the runs around it, within the limit", async () => {
     const text = stdin("Allow").replace("* * * * *", "0 9,18 * * *");
     const { out } = await mesh([...ask, "--through", "3d", "--limit", "4"], {

@@ -54,13 +54,15 @@ it("status suggests a backfill of 1000 occurrences for a long gap of an interval
   expect(await scene.cli(`${line} --dry-run`)).toMatchObject({ exitCode: 0 });
 });
 
-it("apply and why do not call a schedule suspended that has ended", async () => {
+it.each([
+  { schedule: "1 12 * * *", endAt: "2026-10-01T00:00Z" },
+  { schedule: "1 12 * * ? 2025", dialect: "eventbridge" },
+])("apply and why do not call a schedule suspended that has ended: %j", async (timing) => {
   const scene = await startScene();
   await createDump(scene);
   const manifest = {
     name: "dump",
-    schedule: "1 12 * * *",
-    endAt: "2026-10-01T00:00Z",
+    ...timing,
     jobTemplate: { image: IMAGE },
   };
   const { out } = await scene.cli("apply -f - -n shop", JSON.stringify(manifest));

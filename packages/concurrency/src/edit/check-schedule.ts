@@ -48,7 +48,7 @@ interface Change {
 
 function clockChanges(
   spec: ScheduleSpec,
-  { expressions: [rule], dst }: Recurrence,
+  { expressions: [rule] }: Recurrence,
   { now, zones }: { readonly now: Instant; readonly zones: ZoneSource },
 ): readonly Diagnostic[] {
   const timeZone = spec.timezone ?? "UTC";
@@ -64,19 +64,36 @@ function clockChanges(
     // The times on the wall clock that the change skips or repeats.
     const affected = wallTimes(spec, jump > 0 ? local - jump : local, Math.abs(jump));
     if (affected.length === 0 || isOutOfBounds(spec, { at, jump })) return [];
-    const found = warning({ ...spec, dst: spec.dst ?? dst }, { at, jump }, affected, zones);
-    const difference = differenceOf(spec, { at, jump });
+    const found = warning(spec, { at, jump }, affected, zones);
+    const difference = differenceOf(spec, { at, jump }, zones);
     if (difference === undefined) return isHourly ? [] : [found];
     const message = `${found.message}; ${difference}`;
     return [{ ...found, code: "schedule.dialect-clock-change", message }];
   });
 }
 
-/** What the dialect does at a clock change, if no setting of `dst` does the same. */
-function differenceOf({ dialect }: ScheduleSpec, { jump }: Change): string | undefined {
-  if (dialect === "quartz" && jump < 0) return "Quartz runs only the second of two equal times";
-  if (dialect !== "cron-parser" || jump < 0) return undefined;
-  return "cron-parser moves a skipped time to the same minute of the next hour";
+/** What the dialect does at a clock change, if it differs and no `dst` reproduces its rule. */
+function differenceOf(
+  spec: ScheduleSpec,
+  { at, jump }: Change,
+  zones: ZoneSource,
+): string | undefined {
+  const runAfterGap = (dst: DaylightSaving | undefined): Instant | undefined =>
+    timetable({ ...spec, dst }, { zones }).first(at - 1, at + MINUTE - 1);
+  const addsRun = (): boolean => runAfterGap(spec.dst) !== runAfterGap("Literal");
+  switch (spec.dialect) {
+    case "cron-parser":
+      if (jump < 0) return undefined;
+      return "cron-parser moves a skipped time to the same minute of the next hour";
+    case "quartz":
+      if (jump < 0) return "Quartz runs only the second of two equal times";
+      return addsRun() ? "Quartz leaves a skipped time out" : undefined;
+    case "eventbridge":
+      if (jump > 0) return addsRun() ? "EventBridge leaves a skipped time out" : undefined;
+      return spec.dst === "Once" ? undefined : "EventBridge runs only the first of two equal times";
+    default:
+      return undefined;
+  }
 }
 
 function isOutOfBounds({ startAt, endAt }: ScheduleSpec, { at, jump }: Change): boolean {

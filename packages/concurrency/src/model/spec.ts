@@ -28,7 +28,7 @@ export interface ScheduleSpec extends Timing {
   readonly schedule: string;
   /** An IANA name, such as `Europe/Belgrade`; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** If absent, `Once` with the dialects `cron-parser` and `vixie`, and otherwise `Literal`. */
+  /** If absent, `Once` with every dialect except `kubernetes`, and otherwise `Literal`. */
   readonly dst?: DaylightSaving | undefined;
   /** Delays every run by a stable offset of less than this, at most 86 400. */
   readonly spreadSeconds?: number | undefined;
@@ -57,7 +57,6 @@ export interface ScheduleInput extends Omit<ScheduleSpec, "schedule" | "startAt"
 }
 
 export const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
-export const DIALECTS = ["cron-parser", "vixie", "kubernetes", "quartz"] as const;
 export const MISSED = ["All", "Latest", "None"] as const;
 
 /** The default of `missedScheduleLimit`. */

@@ -1,9 +1,9 @@
 import {
   admitSchedule,
   admitTimeZone,
+  CRON_DIALECTS,
   checkTiming,
   type Recurrence,
-  type Timing,
   type ZoneSource,
 } from "@mesh/cron";
 import {
@@ -26,7 +26,6 @@ import {
 import { MAX_SCHEDULE_NAME } from "../model/names.ts";
 import {
   DEFAULT_LIMIT,
-  DIALECTS,
   MAX_COUNT,
   MAX_LIMIT,
   MAX_SPREAD_SECONDS,
@@ -61,7 +60,7 @@ export function admitSpec(
     ...defined("endAt", copy.endAt),
     ...defined("spreadSeconds", copy.spreadSeconds || undefined),
     timezone: copy.timezone ?? "UTC",
-    dst: copy.dst ?? recurrence?.dst ?? "Literal",
+    dst: copy.dst,
     concurrencyPolicy: copy.concurrencyPolicy ?? "Allow",
     missed: copy.missed ?? (isFrequent ? "Latest" : "All"),
     missedScheduleLimit: copy.missedScheduleLimit ?? DEFAULT_LIMIT,
@@ -72,7 +71,7 @@ export function admitSpec(
   };
 }
 
-/** A copy of the spec, with its errors and warnings. */
+/** A copy of the spec, with its errors and warnings. A valid one has the `dst` to be stored. */
 export function inspectSpec(
   spec: unknown,
   zones: ZoneSource | undefined,
@@ -89,7 +88,7 @@ export function inspectSpec(
   const { schedule, dialect, timezone } = Object(copy) as Partial<ScheduleSpec>;
   let recurrence: Recurrence | undefined;
   // The text cannot be judged in a dialect that the shape has refused.
-  const isReadable = dialect === undefined || DIALECTS.includes(dialect);
+  const isReadable = dialect === undefined || CRON_DIALECTS.includes(dialect);
   if (typeof schedule === "string" && schedule !== "" && isReadable) {
     // This also refuses an expression that no date can match.
     const admitted = admitSchedule(schedule, { dialect });
@@ -101,8 +100,10 @@ export function inspectSpec(
     const admitted = admitTimeZone(timezone, { zones });
     if (!admitted.ok) problems.push(...at("/timezone", admitted.diagnostics));
   }
-  if (problems.length === 0) problems.push(...checkTiming(copy as Timing, { zones }));
-  return { copy: copy as ScheduleSpec, problems, warnings, recurrence };
+  const given = copy as ScheduleSpec;
+  if (problems.length > 0) return { copy: given, problems, warnings, recurrence };
+  const timed = { ...given, dst: given.dst ?? recurrence?.dst ?? "Literal" };
+  return { copy: timed, problems: checkTiming(timed, { zones }), warnings, recurrence };
 }
 
 const name: Check = (value, pointer, problems) => {
@@ -136,7 +137,7 @@ export const specShape: Check = /* @__PURE__ */ later(() => {
     startAt: text,
     endAt: text,
     spreadSeconds: wholeNumber(0, MAX_SPREAD_SECONDS),
-    dialect: oneOf(DIALECTS),
+    dialect: oneOf(CRON_DIALECTS),
   };
   const anyString: Check = (value, pointer, problems) => {
     if (value !== "") text(value, pointer, problems);

@@ -38,13 +38,14 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
   findings.add(["name"], checkLabel(manifest.name, "a schedule's name", MAX_SCHEDULE_NAME));
   const before = findings.all.length;
   const { schedule, dialect } = manifest;
-  if (schedule)
-    checkSchedule(findings, ["schedule"], schedule, admitSchedule(schedule, { dialect }));
+  const admitted = schedule ? admitSchedule(schedule, { dialect }) : undefined;
+  if (admitted) checkSchedule(findings, ["schedule"], schedule, admitted);
   if (manifest.timezone !== undefined) {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    for (const found of checkTiming(manifest)) {
+    const dst = manifest.dst ?? (admitted?.ok ? admitted.value.dst : undefined);
+    for (const found of checkTiming({ ...manifest, dst })) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }

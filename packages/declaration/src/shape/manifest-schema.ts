@@ -1,3 +1,4 @@
+import { CRON_DIALECTS } from "@mesh/cron";
 import type { FailureRule } from "@mesh/jobs";
 import * as v from "valibot";
 
@@ -189,7 +190,7 @@ export const cronJobSchema = closedMap("CronJob", {
   kind: v.optional(v.literal("CronJob")),
   name: nonEmpty,
   schedule: nonEmpty,
-  dialect: v.optional(v.picklist(["cron-parser", "vixie", "kubernetes", "quartz"])),
+  dialect: v.optional(v.picklist(CRON_DIALECTS)),
   everySeconds: v.optional(whole(1, MAX_SECONDS)),
   monthlyPosition: v.optional(whole(-31, 31)),
   excludedDates: v.optional(v.array(text)),

@@ -88,12 +88,12 @@ function manifestOf({ spec, template }: NonNullable<Edited["before"]>): CronJobM
 }
 
 const SHOWN = 3;
-/** The rarest expression, such as a Monday the 29th of February, occurs within 40 years. */
-const FAR = 40 * 366 * 86_400_000;
+/** Later than any year that an expression can name. */
+const FAR = Date.UTC(2500, 0);
 
 /** The next occurrences; none while nothing comes due. */
 function nextOf(spec: ScheduleSpec, now: number, zones: ZoneSource | undefined): readonly number[] {
-  return spec.suspended ? [] : timetable(spec, { zones }).between(now, now + FAR, SHOWN);
+  return spec.suspended ? [] : timetable(spec, { zones }).between(now, FAR, SHOWN);
 }
 
 async function apply(

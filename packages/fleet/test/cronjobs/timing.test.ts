@@ -44,3 +44,21 @@ it("runs a schedule in its dialect, and compares manifests by that dialect's def
     error: { diagnostics: [{ help: expect.stringContaining("set dialect to") }] },
   });
 });
+
+it("previews a schedule with years as it is stored, however far ahead they are", async () => {
+  const { mesh } = await startBench();
+  const apply = (schedule: string) =>
+    mesh.applyCronJob("default", {
+      ...minutely,
+      schedule,
+      dialect: "eventbridge",
+      timezone: "Europe/Belgrade",
+    });
+  await expect(apply("0 9 * * ? 2020")).rejects.toMatchObject({
+    error: { diagnostics: [{ code: "timing.never", pointer: "/schedule" }] },
+  });
+  // The clock skips its only occurrence.
+  expect((await apply("30 2 28 3 ? 2027")).next?.after).toEqual([Date.parse("2027-03-28T01:00Z")]);
+  expect((await apply("30 2 28 3 ? 2027")).outcome).toBe("unchanged");
+  expect((await apply("0 9 1 1 ? 2099")).next?.after).toEqual([Date.parse("2099-01-01T08:00Z")]);
+});

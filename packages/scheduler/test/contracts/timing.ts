@@ -25,6 +25,9 @@ export function timingContract(name: string, storeAt: StoreAt): void {
           list.map((fields) => ({ name: "s", ...fields, jobTemplate: { work: "a" } })),
           { owner: "app" },
         ),
+      setClock(seconds: number) {
+        now = START + seconds * 1000;
+      },
       /** Returns the occurrences that ran since the last call, in seconds from the start. */
       async runAt(seconds: number) {
         now = START + seconds * 1000;
@@ -118,6 +121,32 @@ export function timingContract(name: string, storeAt: StoreAt): void {
       await expect(scheduler.enqueue({ work: "a", id: "s-202610230001s10" })).rejects.toThrow(
         "could belong to a schedule's run",
       );
+    });
+
+    it("ends a schedule after its years, and still syncs it at startup", async () => {
+      const { scheduler, apply, sync, runAt } = setUp();
+      const typed = { schedule: "cron(1 0 23 OCT ? 2026)", dialect: "eventbridge" } as const;
+      await sync(typed);
+      expect([await runAt(60), await runAt(366 * DAY)]).toEqual([[60], []]);
+      expect((await scheduler.schedules())[0]?.nextRunAt).toBeUndefined();
+      expect(await apply(typed)).toMatchObject({ warnings: [{ code: "timing.never" }] });
+      const other = { ...typed, name: "other" };
+      await expect(apply(other)).rejects.toThrow("can never run");
+      expect(await sync(typed, other)).toMatchObject({ unchanged: 1, created: 1 });
+    });
+
+    it("keeps a due run when a quartz schedule of preview 4 gets the default dst", async () => {
+      const { scheduler, sync, setClock, runAt } = setUp();
+      const typed = { schedule: "0 1 0 * * ?", dialect: "quartz" } as const;
+      // Preview 4 filled in this default before it stored the spec.
+      await sync({ ...typed, dst: "Literal" });
+      expect(await runAt(60)).toEqual([60]);
+      expect(await scheduler.schedules()).toMatchObject([{ spec: { dst: "Literal" } }]);
+      setClock(DAY + 70);
+      expect(await sync(typed)).toMatchObject({ updated: 1 });
+      expect(await sync(typed)).toMatchObject({ unchanged: 1 });
+      expect(await scheduler.schedules()).toMatchObject([{ spec: { dst: "Once" } }]);
+      expect(await runAt(DAY + 70)).toEqual([DAY + 60]);
     });
 
     it("refuses a text without its dialect, and an unknown dialect, and stores nothing", async () => {
