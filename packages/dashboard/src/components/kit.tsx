@@ -1,5 +1,5 @@
 import { isTimeZone } from "@mesh/cron";
-import { type At, formatCount } from "@mesh/views";
+import { type At, formatCount, type ScheduleRow } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import type { Proposal } from "../api/actions.ts";
 import { useNow } from "../api/connection.ts";
@@ -20,8 +20,13 @@ export const to = {
   jobList: (filter: JobFilter) => withQuery("#/jobs", filter),
   job: (namespace: string, id: string) => `#/jobs/${namespace}/${encodeURIComponent(id)}`,
   nodes: "#/nodes",
-  try: (expression: string, zone: string, dst?: "Once") =>
-    `#/try?${new URLSearchParams({ e: expression, tz: zone, ...(dst ? { dst } : {}) })}`,
+  try: ({ schedule, timezone = "UTC", dialect, dst }: ScheduleRow["spec"]) =>
+    `#/try?${new URLSearchParams({
+      e: schedule,
+      tz: timezone,
+      ...(dialect && { dialect }),
+      ...(dst && { dst }),
+    })}`,
 };
 
 const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;

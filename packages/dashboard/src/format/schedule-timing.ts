@@ -16,7 +16,7 @@ export function timingOf(row: Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">
     return {
       words: () => describe(spec),
       next: spec.suspended ? undefined : next,
-      hasEnded: next === undefined && spec.endAt !== undefined,
+      hasEnded: next === undefined,
       upcoming: (through: number, limit: number): readonly number[] =>
         spec.suspended ? [] : times.between(now, through, limit),
       marks: (span: Span, after = now): readonly Drawn[] =>

@@ -1,5 +1,6 @@
 import {
   type CronExpression,
+  type CronSchedule,
   engineZones,
   type Instant,
   nextOccurrence,
@@ -13,7 +14,7 @@ import { DAY, MINUTE, SECOND } from "../format/times.ts";
 /** The time zone in which an expression is read, and the rule for skipped and repeated times. */
 export interface Reading {
   readonly timeZone: string;
-  readonly dst?: "Once" | undefined;
+  readonly dst?: "Literal" | "Once" | undefined;
 }
 
 /** A change of the clock. The two times are what it shows, as if they were UTC. */
@@ -49,26 +50,31 @@ export const isSkip = ({ from, to }: ClockChange): boolean => to > from;
 
 /** The next change that skips times of the expression and the next that repeats some, by date. */
 export function nextTouches(
-  cron: CronExpression,
+  schedule: CronSchedule,
   reading: Reading,
   changes: readonly ClockChange[],
 ): readonly Touch[] {
   const found: Touch[] = [];
   for (const change of changes) {
     if (found.some((other) => isSkip(other) === isSkip(change))) continue;
-    const times = changedTimes(cron, change);
-    if (times.length === 0 || keepsPace(cron, reading, change)) continue;
-    const before = previousOccurrence(cron, change.at, reading);
-    const after = nextOccurrence(cron, change.at - MINUTE, reading);
+    if (schedule.expressions.every(({ cron }) => keepsPace(cron, reading, change))) continue;
+    const times = changedTimes(schedule, change);
+    if (times.length === 0) continue;
+    const before = previousOccurrence(schedule, change.at, reading);
+    const after = nextOccurrence(schedule, change.at - 1, reading);
     found.push({ ...change, times, before, after });
   }
   return found;
 }
 
-/** The times of the expression that a change skips or repeats. */
-export function changedTimes(cron: CronExpression, { from, to }: ClockChange): readonly string[] {
-  const window = { after: Math.min(from, to) - MINUTE, through: Math.max(from, to) - MINUTE };
-  return occurrencesBetween(cron, window, { limit: Number.POSITIVE_INFINITY }).map(shown);
+/** The minutes of the expression that a change skips or repeats. */
+export function changedTimes(
+  cron: CronExpression | CronSchedule,
+  { from, to }: ClockChange,
+): readonly string[] {
+  const window = { after: Math.min(from, to) - 1, through: Math.max(from, to) - 1 };
+  const times = occurrencesBetween(cron, window, { limit: Number.POSITIVE_INFINITY });
+  return [...new Set(times.map(shown))];
 }
 
 /** Whether `dst: "Once"` means anything for it: a `*` stands for the time that passes. */
@@ -88,9 +94,9 @@ function keepsPace(cron: CronExpression, { dst }: Reading, { from, to }: ClockCh
 export const shown = (local: Instant): string => new Date(local).toISOString().slice(11, 16);
 
 /** `02:30 does not exist that night, so there is no run.` */
-export function sayTouch(touch: Touch, cron: CronExpression, { dst }: Reading): string {
+export function sayTouch(touch: Touch, { expressions }: CronSchedule, { dst }: Reading): string {
   const { from, to, times } = touch;
-  const isOnce = dst === "Once" && hasFixedTime(cron);
+  const isOnce = dst === "Once" && expressions.some(({ cron }) => hasFixedTime(cron));
   const isOne = times.length === 1;
   const night = new Date(Math.min(from, to)).getUTCHours() < 6 ? "that night" : "that day";
   if (isSkip(touch)) {

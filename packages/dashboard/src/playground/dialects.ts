@@ -8,6 +8,7 @@ import {
   occurrences,
   occurrencesBetween,
   safeParseCron,
+  safeParseSchedule,
 } from "@mesh/cron";
 import { type CrontabLine, convertCrontab } from "@mesh/cron/crontab";
 import { clock, day, HOUR, MINUTE } from "../format/times.ts";
@@ -37,6 +38,9 @@ export interface Elsewhere {
   readonly why?: string | undefined;
   /** Together they mean here what the line means there. */
   readonly here?: readonly string[] | undefined;
+  /** The settings that `here` needs for that. */
+  readonly timeZone?: string | undefined;
+  readonly dst?: Reading["dst"];
   /** This means there what the line means here. */
   readonly there?: string | undefined;
 }
@@ -59,12 +63,17 @@ const PROGRAMS = [
 /** What Vixie cron, Kubernetes and Quartz make of a line, if their clocks are in the same zone. */
 export function readElsewhere(text: string, question: Question): readonly Elsewhere[] {
   const parsed = safeParseCron(text);
-  return PROGRAMS.map(({ name, of, dialect, own }) => {
+  return PROGRAMS.map(({ name, of, dialect, own }): Elsewhere => {
     const [line] = convertCrontab(text, { dialect });
-    if (!parsed.ok) return { name, of, ...meaning(line, own.test(text.trim())) };
-    const cron = parsed.value;
-    if (dialect === "quartz") return { name, of, ...inQuartz(cron, question) };
-    return { name, of, ...compare(cron, line, question) };
+    const program = { name, of, timeZone: line?.timeZone, dst: line?.dst };
+    if (parsed.ok) {
+      if (dialect === "quartz") return { ...program, ...inQuartz(parsed.value, question) };
+      return { ...program, ...compare(parsed.value, line, question) };
+    }
+    const there = safeParseSchedule(text, { dialect });
+    if (!there.ok) return { ...program, ...meaning(line, own.test(text.trim())) };
+    const here = line?.expressions.map(({ source }) => source);
+    return { ...program, verdict: "Accepted", why: describeCron(there.value), here };
   });
 }
 

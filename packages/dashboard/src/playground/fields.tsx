@@ -1,10 +1,19 @@
-import { type Diagnostic, describeCron, parseCron } from "@mesh/cron";
+import { CRON_DIALECTS, type CronDialect, type Diagnostic } from "@mesh/cron";
 import { useMemo, useState } from "preact/hooks";
 import { viewerZone } from "../format/times.ts";
+import type { Reading } from "./clock-changes.ts";
 import type { Correction } from "./corrections.ts";
 import { sentence } from "./dialects.ts";
 
 // The fields of "Try an expression", each with its error and suggested fixes.
+
+/** What a button puts into the form. Only the time zone is kept if it is absent. */
+export interface Choice {
+  readonly expression: string;
+  readonly dialect?: CronDialect | undefined;
+  readonly timeZone?: string | undefined;
+  readonly dst?: Reading["dst"];
+}
 
 interface LineProps {
   readonly text: string;
@@ -13,13 +22,13 @@ interface LineProps {
 }
 
 /** An expression that is still being typed is not shown as an error. */
-const isUnfinished = ({ code, found }: Diagnostic): boolean =>
-  code === "cron.fields" && Number(found) < 5;
+const isUnfinished = (text: string, { code }: Diagnostic): boolean =>
+  code.endsWith(".fields") && text.trim().split(/\s+/).length < 5;
 
 /** The expression, with carets under its error. */
 export function LineField({ text, error, onText }: LineProps) {
   const [scrolled, setScrolled] = useState(0);
-  const isWrong = error !== undefined && !isUnfinished(error);
+  const isWrong = error !== undefined && !isUnfinished(text, error);
   const start = (isWrong && error.range?.start.offset) || 0;
   const end = (isWrong && error.range?.end.offset) || 0;
   return (
@@ -48,27 +57,83 @@ export function LineField({ text, error, onText }: LineProps) {
 }
 
 interface ParseErrorProps {
+  readonly text: string;
   readonly error: Diagnostic;
   readonly corrections: readonly Correction[];
-  readonly onTry: (correction: Correction) => void;
+  readonly onTry: (choice: Choice) => void;
 }
 
-/** What is wrong with the expression, and what can be written for it. */
-export function ParseError({ error, corrections, onTry }: ParseErrorProps) {
+/** What is wrong with the expression, and what it means in the dialects that accept it. */
+export function ParseError({ text, error, corrections, onTry }: ParseErrorProps) {
+  // The strict parser's help would repeat the corrections. A dialect's says how to stay in it.
+  const isRepeated = corrections.length > 0 && error.code.startsWith("cron.");
   return (
     <>
-      <p class={isUnfinished(error) ? "quiet" : "bad"}>{sentence(error.message)}</p>
-      {corrections.length === 0 && <p class="quiet">{sentence(error.help ?? "")}</p>}
-      {corrections.map((correction) => (
-        <p class="row" key={correction.expression}>
-          <span class="quiet">Write</span>
-          <button type="button" class="code" onClick={() => onTry(correction)}>
-            {correction.expression}
-          </button>
-          {describeCron(parseCron(correction.expression))}
-          {correction.timeZone && <span class="quiet">{correction.timeZone}</span>}
+      <p class={isUnfinished(text, error) ? "quiet" : "bad"}>{sentence(error.message)}</p>
+      {error.help && !isRepeated && <p class="quiet">{sentence(error.help)}</p>}
+      {corrections.map(({ expression, dialects, description, timeZone }) => (
+        <p class="row" key={description}>
+          <span class="quiet">
+            Read {expression === text.trim() ? "it" : <code>{expression}</code>} as
+          </span>
+          {dialects.map((dialect) => (
+            <button
+              key={dialect ?? STRICT}
+              type="button"
+              onClick={() => onTry({ expression, dialect, timeZone })}
+            >
+              {dialect ?? STRICT}
+            </button>
+          ))}
+          {description}
+          {timeZone && <span class="quiet">{timeZone}</span>}
         </p>
       ))}
+    </>
+  );
+}
+
+const STRICT = "five strict fields";
+
+/** The dialect with this name, if there is one. */
+export const dialectOf = (name: string | null): CronDialect | undefined =>
+  CRON_DIALECTS.find((dialect) => dialect === name);
+
+interface DialectProps {
+  readonly dialect: CronDialect | undefined;
+  readonly seed: string | undefined;
+  readonly onDialect: (dialect: CronDialect | undefined) => void;
+  readonly onSeed: (seed: string | undefined) => void;
+}
+
+export function DialectFields({ dialect, seed, onDialect, onSeed }: DialectProps) {
+  return (
+    <>
+      <label>
+        Dialect
+        <select
+          value={dialect ?? ""}
+          onChange={(event) => onDialect(dialectOf(event.currentTarget.value))}
+        >
+          <option value="">{STRICT}</option>
+          {CRON_DIALECTS.map((name) => (
+            <option key={name} value={name}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </label>
+      {dialect === "cron-parser" && (
+        <label>
+          Seed for H
+          <input
+            value={seed ?? ""}
+            spellcheck={false}
+            autocomplete="off"
+            onInput={(event) => onSeed(event.currentTarget.value || undefined)}
+          />
+        </label>
+      )}
     </>
   );
 }

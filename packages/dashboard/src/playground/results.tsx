@@ -1,5 +1,5 @@
-import { type CronExpression, type Instant, localTime, occurrencesBetween } from "@mesh/cron";
-import { clock, DAY, day, fromNow, viewerZone } from "../format/times.ts";
+import { type CronSchedule, type Instant, localTime, occurrencesBetween } from "@mesh/cron";
+import { clock, DAY, day, fromNow, seconds, viewerZone } from "../format/times.ts";
 import {
   type ClockChange,
   hasFixedTime,
@@ -9,11 +9,12 @@ import {
   shown,
 } from "./clock-changes.ts";
 import type { Elsewhere } from "./dialects.ts";
+import type { Choice } from "./fields.tsx";
 
 // What an expression means: in times, when clocks change, and to other programs.
 
 interface ResultProps {
-  readonly cron: CronExpression;
+  readonly cron: CronSchedule;
   readonly reading: Reading;
   readonly now: Instant;
 }
@@ -26,13 +27,18 @@ export function NextTimes({ cron, reading, now }: ResultProps) {
   const { timeZone } = reading;
   const window = { after: now, through: now + AHEAD };
   const next = occurrencesBetween(cron, window, { ...reading, limit: MOST });
+  const time = cron.hasSeconds ? seconds : clock;
   const isAway = timeZone !== viewerZone;
   if (next.length === 0) {
     // Such as 02:30 on a Sunday that is 29 March, when the clock of Belgrade always skips it.
     return (
       <section>
         <h2>No next time</h2>
-        <p class="card">The clock of {timeZone} never shows it.</p>
+        <p class="card">
+          {cron.years
+            ? "No occurrence is left in its years."
+            : `The clock of ${timeZone} never shows it.`}
+        </p>
       </section>
     );
   }
@@ -57,11 +63,11 @@ export function NextTimes({ cron, reading, now }: ResultProps) {
                 <tr key={at}>
                   <td>{shortDay(at, now, timeZone)}</td>
                   <td>
-                    <b>{clock(at, timeZone)}</b>
+                    <b>{time(at, timeZone)}</b>
                     {fold === "second" && " again"}
                   </td>
                   <td class="quiet">{offset}</td>
-                  {isAway && <td class="quiet">{clock(at)}</td>}
+                  {isAway && <td class="quiet">{time(at)}</td>}
                   <td class="quiet">{fromNow(at, now).replace(/(\d\d d) .*/, "$1")}</td>
                 </tr>
               );
@@ -78,14 +84,16 @@ const shortDay = (at: Instant, now: Instant, timeZone: string): string =>
 
 interface ClockProps extends ResultProps {
   readonly changes: readonly ClockChange[];
-  readonly onDst: (dst: "Once" | undefined) => void;
+  readonly onDst: (dst: Reading["dst"]) => void;
 }
 
 export function WhenClocksChange({ cron, reading, now, changes, onDst }: ClockProps) {
   const { timeZone, dst } = reading;
   const touches = nextTouches(cron, reading, changes);
+  const isFixed = cron.expressions.some((rule) => hasFixedTime(rule.cron));
+  const time = cron.hasSeconds ? seconds : clock;
   const run = (at: Instant): string =>
-    `${shortDay(at, at, timeZone)} ${clock(at, timeZone)} ${localTime(at, { timeZone }).offset}`;
+    `${shortDay(at, at, timeZone)} ${time(at, timeZone)} ${localTime(at, { timeZone }).offset}`;
   return (
     <section>
       <h2>When the clock changes</h2>
@@ -111,12 +119,18 @@ export function WhenClocksChange({ cron, reading, now, changes, onDst }: ClockPr
             )}
           </div>
         ))}
-        {hasFixedTime(cron) && (touches.length > 0 || dst === "Once") && (
+        {cron.skipsGaps && isFixed && touches.length > 0 && (
+          <p class="quiet">
+            This is what a schedule in Mesh does. The original program leaves a skipped time out,
+            and runs a repeated time once.
+          </p>
+        )}
+        {isFixed && (touches.length > 0 || dst !== cron.dst) && (
           <label class="row">
             <input
               type="checkbox"
               checked={dst === "Once"}
-              onChange={(event) => onDst(event.currentTarget.checked ? "Once" : undefined)}
+              onChange={(event) => onDst(event.currentTarget.checked ? "Once" : "Literal")}
             />
             Run such a time exactly once <code class="quiet">dst: "Once"</code>
           </label>
@@ -137,19 +151,17 @@ const SIGNS = {
 
 interface ElsewhereProps {
   readonly results: readonly Elsewhere[];
-  /** What is offered already. */
-  readonly offered: readonly string[];
-  readonly onTry: (expression: string) => void;
+  readonly onTry: (choice: Choice) => void;
 }
 
-export function ElsewhereTable({ results, offered, onTry }: ElsewhereProps) {
+export function ElsewhereTable({ results, onTry }: ElsewhereProps) {
   return (
     <section class="try-wide">
       <h2>In other schedulers</h2>
       <div class="card try-elsewhere">
         <table>
           <tbody>
-            {results.map(({ name, of, verdict, why, here = [], there }) => (
+            {results.map(({ name, of, verdict, why, here = [], there, timeZone, dst }) => (
               <tr key={name}>
                 <th scope="row">
                   {name} <span class="quiet">{of}</span>
@@ -159,11 +171,16 @@ export function ElsewhereTable({ results, offered, onTry }: ElsewhereProps) {
                 </td>
                 <td>
                   {why}
-                  {here.some((text) => !offered.includes(text)) && (
+                  {here.length > 0 && (
                     <p class="row">
                       <span class="quiet">{here.length > 1 ? "Here, use both:" : "Here:"}</span>
                       {here.map((text) => (
-                        <button key={text} type="button" class="code" onClick={() => onTry(text)}>
+                        <button
+                          key={text}
+                          type="button"
+                          class="code"
+                          onClick={() => onTry({ expression: text, timeZone, dst })}
+                        >
                           {text}
                         </button>
                       ))}

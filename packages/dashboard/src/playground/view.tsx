@@ -1,24 +1,33 @@
 import {
   admitTimeZone,
-  type CronExpression,
+  type CronDialect,
+  type CronSchedule,
   describeCron,
   isSatisfiable,
-  safeParseCron,
+  safeParseSchedule,
 } from "@mesh/cron";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import "../styles/playground.css";
 import { useNow } from "../api/connection.ts";
 import { MINUTE, viewerZone } from "../format/times.ts";
 import { clockChanges, type Reading } from "./clock-changes.ts";
-import { type Correction, correctionsOf } from "./corrections.ts";
-import { readElsewhere } from "./dialects.ts";
-import { CopyLink, LineField, ParseError, ZoneField } from "./fields.tsx";
+import { correctionsOf } from "./corrections.ts";
+import { readElsewhere, sentence } from "./dialects.ts";
+import {
+  type Choice,
+  CopyLink,
+  DialectFields,
+  dialectOf,
+  LineField,
+  ParseError,
+  ZoneField,
+} from "./fields.tsx";
 import { ElsewhereTable, NextTimes, WhenClocksChange } from "./results.tsx";
 
 // What does this crontab line mean here, and what did it mean there?
 
 export interface TryProps {
-  /** `e`: the expression, `tz`: its time zone, `dst`: `Once` or absent. */
+  /** `e`: the expression, `tz`: its time zone, and optionally `dialect`, `seed` and `dst`. */
   readonly params: URLSearchParams;
   /** Gets what belongs into the address, a moment after the last key. */
   readonly onParams: (next: URLSearchParams) => void;
@@ -26,6 +35,8 @@ export interface TryProps {
 
 interface Form extends Reading {
   readonly expression: string;
+  readonly dialect: CronDialect | undefined;
+  readonly seed: string | undefined;
 }
 
 /** Some systems have no zone, or one that only they know. */
@@ -35,14 +46,18 @@ function readForm(params: URLSearchParams): Form {
   return {
     expression: (params.get("e") ?? "").replace(/[\r\n]+/g, " "),
     timeZone: params.get("tz") || home,
-    dst: params.get("dst") === "Once" ? "Once" : undefined,
+    dialect: dialectOf(params.get("dialect")),
+    seed: params.get("seed") || undefined,
+    dst: (["Literal", "Once"] as const).find((dst) => dst === params.get("dst")),
   };
 }
 
-function writeForm({ expression, timeZone, dst }: Form): URLSearchParams {
-  if (expression === "") return new URLSearchParams();
-  const once = dst === undefined ? {} : { dst };
-  return new URLSearchParams({ e: expression, tz: timeZone, ...once });
+function writeForm({ expression, timeZone, dialect, seed, dst }: Form): URLSearchParams {
+  return new URLSearchParams({
+    ...(expression !== "" && { e: expression, tz: timeZone, ...(dst && { dst }) }),
+    ...(dialect && { dialect }),
+    ...(seed && { seed }),
+  });
 }
 
 /** Browsers refuse to change the address with each key. */
@@ -70,24 +85,30 @@ function useForm({ params, onParams }: TryProps): [Form, (change: Partial<Form>)
   return [form, (change) => set((before) => ({ ...before, ...change }))];
 }
 
+/** A setting that was made for one dialect does not carry over to another. */
+const DEFAULTS = { dialect: undefined, seed: undefined, dst: undefined };
+
 const HINT = "Minute, hour, day of month, month and weekday; or a whole line of a crontab.";
 
 export function TryView(props: TryProps) {
   const [form, change] = useForm(props);
-  const { expression, dst } = form;
+  const { expression, dialect, seed } = form;
   const isEmpty = expression.trim() === "";
-  const result = useMemo(() => safeParseCron(expression), [expression]);
+  const result = useMemo(
+    () => safeParseSchedule(expression, { dialect, seed }),
+    [expression, dialect, seed],
+  );
   const cron = result.ok ? result.value : undefined;
   const error = isEmpty || result.ok ? undefined : result.diagnostics[0];
-  const corrections = useMemo(() => (error ? correctionsOf(expression) : []), [expression]);
+  const corrections = useMemo(() => (error ? correctionsOf(expression) : []), [result]);
   const zone = useMemo(() => admitTimeZone(form.timeZone), [form.timeZone]);
   // While a zone is being typed, the result stays as it was.
   const known = useRef(home);
   if (zone.ok) known.current = zone.value;
   const timeZone = known.current;
   const status = useRef<HTMLDivElement>(null);
-  const onTry = (next: Correction): void => {
-    change({ expression: next.expression, timeZone: next.timeZone ?? timeZone });
+  const onTry = (next: Choice): void => {
+    change({ ...DEFAULTS, ...next, timeZone: next.timeZone ?? timeZone });
     // The button that was pressed may be gone.
     status.current?.focus();
   };
@@ -103,18 +124,32 @@ export function TryView(props: TryProps) {
             onText={(text) => change({ expression: text })}
           />
           <div id="try-status" aria-live="polite" tabIndex={-1} ref={status}>
-            {isEmpty && <p class="quiet">{HINT}</p>}
+            {isEmpty && dialect === undefined && <p class="quiet">{HINT}</p>}
             {cron && <p class="try-meaning">{describeCron(cron)}</p>}
-            {error && <ParseError error={error} corrections={corrections} onTry={onTry} />}
+            {result.ok &&
+              result.warnings.map(({ message }) => (
+                <p class="quiet" key={message}>
+                  {sentence(message)}
+                </p>
+              ))}
+            {error && (
+              <ParseError text={expression} error={error} corrections={corrections} onTry={onTry} />
+            )}
           </div>
         </div>
-        <div>
+        <div class="try-settings">
+          <DialectFields
+            dialect={dialect}
+            seed={seed}
+            onDialect={(next) => change({ ...DEFAULTS, dialect: next })}
+            onSeed={(next) => change({ seed: next })}
+          />
           <ZoneField
             timeZone={form.timeZone}
             error={zone.ok ? undefined : zone.diagnostics[0]}
             onZone={(name) => change({ timeZone: name })}
           />
-          {cron && <CopyLink params={writeForm({ expression, timeZone, dst })} />}
+          {cron && <CopyLink params={writeForm({ ...form, timeZone })} />}
         </div>
       </div>
       {isEmpty ? (
@@ -122,9 +157,8 @@ export function TryView(props: TryProps) {
       ) : (
         <Result
           cron={cron}
-          corrections={corrections}
           onTry={onTry}
-          form={{ expression, timeZone, dst }}
+          form={{ ...form, timeZone }}
           onDst={(next) => change({ dst: next })}
         />
       )}
@@ -134,28 +168,28 @@ export function TryView(props: TryProps) {
 
 interface ResultProps {
   readonly form: Form;
-  readonly cron: CronExpression | undefined;
-  readonly corrections: readonly Correction[];
-  readonly onTry: (next: Correction) => void;
-  readonly onDst: (dst: "Once" | undefined) => void;
+  readonly cron: CronSchedule | undefined;
+  readonly onTry: (next: Choice) => void;
+  readonly onDst: (dst: Reading["dst"]) => void;
 }
 
-function Result({ form, cron, corrections, onTry, onDst }: ResultProps) {
-  const { expression, timeZone, dst } = form;
+function Result({ form, cron, onTry, onDst }: ResultProps) {
+  // The default of `dst` is that of a stored schedule.
+  const { expression, dialect, timeZone, dst = cron?.dst } = form;
   const time = useNow();
   const now = time - (time % MINUTE);
   const changes = useMemo(() => clockChanges(timeZone, now), [timeZone, now]);
   const results = useMemo(
-    () => readElsewhere(expression, { timeZone, dst, now, changes }),
-    [expression, dst, changes],
+    () => (dialect ? [] : readElsewhere(expression, { timeZone, dst, now, changes })),
+    [expression, dialect, dst, changes],
   );
   const reading = { timeZone, dst };
-  const isKnown = cron !== undefined || results.some(({ verdict }) => verdict !== "Not accepted");
+  const isKnown = results.some(({ verdict }) => cron !== undefined || verdict !== "Not accepted");
   return (
     <div class="try-result">
       {cron && isSatisfiable(cron) && (
         <>
-          <NextTimes cron={cron} reading={reading} now={now} />
+          <NextTimes cron={cron} reading={reading} now={cron.hasSeconds ? time : now} />
           <WhenClocksChange
             cron={cron}
             reading={reading}
@@ -165,35 +199,30 @@ function Result({ form, cron, corrections, onTry, onDst }: ResultProps) {
           />
         </>
       )}
-      {isKnown && (
-        <ElsewhereTable
-          results={results}
-          offered={corrections.map(({ expression: text }) => text)}
-          onTry={(text) => onTry({ expression: text })}
-        />
-      )}
+      {isKnown && <ElsewhereTable results={results} onTry={onTry} />}
     </div>
   );
 }
 
-const EXAMPLES = [
+const EXAMPLES: readonly (readonly [text: string, what: string, dialect?: CronDialect])[] = [
   ["0 9 * * 1-5", "every workday at 09:00"],
   ["*/15 8-17 * * *", "every quarter of an hour by day"],
   ["0 9 15-21 * 5", "the third Friday of a month"],
   ["30 2 * * *", "a time that some nights do not have"],
   ["0 0 13 * 5", "Friday the 13th, or every 13th and every Friday?"],
   ["0 9 * * MON-FRI /usr/bin/report", "a line from a crontab"],
-  ["0 0/5 14 ? * 2-6", "a schedule of Quartz"],
-] as const;
+  ["0 0/5 14 ? * 2-6", "a schedule of Quartz", "quartz"],
+  ["cron(0 18 L * ? *)", "a schedule of EventBridge", "eventbridge"],
+];
 
 function Examples({ onTry }: Pick<ResultProps, "onTry">) {
   return (
     <section>
       <h2>For example</h2>
       <ul class="card try-examples">
-        {EXAMPLES.map(([text, what]) => (
+        {EXAMPLES.map(([text, what, dialect]) => (
           <li key={text}>
-            <button type="button" class="code" onClick={() => onTry({ expression: text })}>
+            <button type="button" class="code" onClick={() => onTry({ expression: text, dialect })}>
               {text}
             </button>
             {what}

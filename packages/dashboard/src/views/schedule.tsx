@@ -65,7 +65,7 @@ function Known(props: {
 }) {
   const { row, now, hasQueue } = props;
   const { namespace, spec, problem } = row;
-  const { timezone = "UTC", suspended, concurrencyPolicy = "Allow" } = spec;
+  const { suspended, concurrencyPolicy = "Allow" } = spec;
   const { missed = spec.everySeconds === undefined ? "All" : "Latest", excludedDates = [] } = spec;
   const isFiltered = spec.monthlyPosition || excludedDates.length || spec.startAt || spec.endAt;
   const zone = describedZone(spec)?.replaceAll("_", " ");
@@ -103,14 +103,8 @@ function Known(props: {
       ) : null}
       {spec.schedule === "" ? null : (
         <p class="quiet">
-          <code>{spec.schedule}</code> ·{" "}
-          {spec.dialect === undefined ? (
-            <a href={to.try(spec.schedule, timezone, spec.dst)}>
-              {isFiltered ? "try the expression alone" : "try it"}
-            </a>
-          ) : (
-            `${spec.dialect} dialect`
-          )}
+          <code>{spec.schedule}</code> · {spec.dialect && `${spec.dialect} dialect · `}
+          <a href={to.try(spec)}>{isFiltered ? "try the expression alone" : "try it"}</a>
         </p>
       )}
       {problem === undefined ? null : <ErrorMessage error={new Error(problem)} />}

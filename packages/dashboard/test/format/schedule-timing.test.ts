@@ -56,3 +56,11 @@ it.each([
 ])("the times of %j need seconds: %s", (spec, expected) => {
   expect(needsSeconds({ schedule: "", ...spec })).toBe(expected);
 });
+
+it.each([
+  [2020, true],
+  [2090, false],
+])("a schedule for the year %i has ended: %s", (year, hasEnded) => {
+  const spec = { schedule: `0 9 * * ? ${year}`, dialect: "eventbridge" } as const;
+  expect(timingOf({ spec }, now).hasEnded).toBe(hasEnded);
+});

@@ -1,4 +1,4 @@
-import { localTime, parseCron } from "@mesh/cron";
+import { localTime, parseSchedule } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
 import {
   clockChanges,
@@ -12,7 +12,7 @@ const belgrade: Reading = { timeZone: "Europe/Belgrade" };
 const once: Reading = { ...belgrade, dst: "Once" };
 
 function touches(text: string, reading: Reading) {
-  const cron = parseCron(text);
+  const cron = parseSchedule(text);
   return nextTouches(cron, reading, clockChanges(reading.timeZone, now)).map((touch) => ({
     says: sayTouch(touch, cron, reading),
     runs: [touch.before, touch.after].map((at) => at && localTime(at, reading).local),
@@ -81,5 +81,15 @@ describe("what a change of the clock does to an expression", () => {
 
   it("a zone whose clock does not change touches nothing", () => {
     expect(clockChanges("Asia/Tokyo", now)).toEqual([]);
+  });
+});
+
+it("a schedule with seconds and years is affected only in those years", () => {
+  const schedule = parseSchedule("15,45 59 1,2 * * ? 2029", { dialect: "quartz" });
+  const [spring] = nextTouches(schedule, once, clockChanges(once.timeZone, now));
+  expect(spring).toMatchObject({
+    times: ["02:59"],
+    before: Date.parse("2029-03-25T00:59:45Z"),
+    after: Date.parse("2029-03-25T01:00:15Z"),
   });
 });

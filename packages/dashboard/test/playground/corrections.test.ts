@@ -1,41 +1,48 @@
-import { isTimeZone, safeParseCron } from "@mesh/cron";
+import { describeCron, parseSchedule } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
 import { correctionsOf } from "../../src/playground/corrections.ts";
 
-const texts = (text: string): readonly string[] =>
-  correctionsOf(text).map(({ expression }) => expression);
-
-describe("what can be written for an invalid expression", () => {
+describe("what is offered for a refused expression", () => {
   it.each([
-    ["a name", "0 9 * * MON-FRI", ["0 9 * * 1-5"]],
-    ["a fault in two fields", "0 9 * JAN MON", ["0 9 * 1 1"]],
-    ["7 for Sunday", "0 9 * * 5-7", ["0 9 * * 5-6,0"]],
-    ["a word", "@daily", ["0 0 * * *"]],
-    ["a question mark", "0 9 ? * 1", ["0 9 * * 1"]],
-    ["a step on a value", "5/15 * * * *", ["5 * * * *", "5-59/15 * * * *"]],
-    ["a range that wraps", "0 22-4 * * *", ["0 22-23,0-4 * * *", "0 4-22 * * *"]],
-    ["a wrong range in a list", "0 1,9-5 * * *", ["0 1,9-23,0-5 * * *", "0 1,5-9 * * *"]],
-    ["seconds or a year", "0 0 9 * * *", ["0 9 * * *", "0 0 9 * *"]],
-    ["a no-break space", "0 9 * *\u00a01", ["0 9 * * 1"]],
-    ["a command", "0 9 * * 1-5 /usr/bin/report", ["0 9 * * 1-5"]],
-    ["a longer command", "0 9 * * MON /usr/bin/report to the boss", ["0 9 * * 1"]],
-    ["a line that is switched off", "# 0 9 * * *", ["0 9 * * *"]],
-    ["a line of Quartz, which counts from Sunday", "0 0 12 ? * 2-6", ["0 12 * * 1-5"]],
-  ])("%s: %s", (_, text, wanted) => {
-    expect(safeParseCron(text).ok).toBe(false);
-    expect(texts(text)).toEqual(wanted);
+    ["0 9 * * MON-FRI", [["cron-parser", "vixie", "kubernetes"]]],
+    ["0 9 */2 * MON", [["cron-parser", "kubernetes"], ["vixie"]]],
+    ["0 12 * * ? *", [["cron-parser"], ["eventbridge"]]],
+    ["0 0 12 ? * 2-6", [["cron-parser"], ["quartz"]]],
+    ["0 0 9 * * ? 2030", [["quartz"]]],
+    ["cron(0 12 * * ? *)", [["eventbridge"]]],
+    ["0 0 L * *", [["cron-parser"]]],
+  ])("%s is kept, with one description for each of %j", (text, groups) => {
+    const corrections = correctionsOf(text);
+    expect(corrections.map(({ dialects }) => dialects)).toEqual(groups);
+    for (const { expression, dialects, description } of corrections) {
+      expect(expression).toBe(text);
+      for (const dialect of dialects) {
+        expect(description).toBe(describeCron(parseSchedule(text, { dialect })));
+      }
+    }
   });
 
-  it("a time zone before the fields is kept", () => {
-    const [only] = correctionsOf("TZ=Asia/Tokyo 0 9 * * *");
-    expect(only).toEqual({ expression: "0 9 * * *", timeZone: "Asia/Tokyo" });
-    expect(isTimeZone(only?.timeZone ?? "")).toBe(true);
+  it.each([
+    ["0 9 * *\u00a01", { expression: "0 9 * * 1" }],
+    ["# 0 9 * * *", { expression: "0 9 * * *" }],
+    ["0 9 1 * 1 /usr/bin/report -x", { expression: "0 9 1 * 1", dialects: ["vixie"] }],
+    [
+      "TZ=Asia/Tokyo 0 9 * * *",
+      { expression: "0 9 * * *", dialects: ["kubernetes"], timeZone: "Asia/Tokyo" },
+    ],
+  ])("the fields are taken from %j", (text, expected) => {
+    expect(correctionsOf(text)).toMatchObject([expected]);
   });
 
-  it.each(["0 9 * *", "0 24 * * *", "0 0 L * *", "@reboot", "hello"])(
-    "%s: there is nothing to offer",
-    (text) => {
-      expect(texts(text)).toEqual([]);
-    },
-  );
+  it.each([
+    "0 9 * *",
+    "0 24 * * *",
+    "0 22-4 * * *",
+    "0 9 * * * 2030",
+    "0 0 9 * * H",
+    "@reboot",
+    "#",
+  ])("%s: there is nothing to offer", (text) => {
+    expect(correctionsOf(text)).toEqual([]);
+  });
 });

@@ -84,14 +84,20 @@ describe("what a line that is refused here means elsewhere", () => {
     ["@reboot", "No equivalent", "Not accepted", "Not accepted"],
     ["@every 90m", "Not accepted", "No equivalent", "Not accepted"],
     ["0 0 L * *", "Not accepted", "Not accepted", "Not accepted"],
-    ["0 0 12 L * ?", "Not accepted", "Not accepted", "No equivalent"],
-    ["30 0 12 * * ?", "Not accepted", "Not accepted", "No equivalent"],
+    ["0 0 12 L * ?", "Not accepted", "Not accepted", "Accepted"],
+    ["30 0 12 * * ?", "Not accepted", "Not accepted", "Accepted"],
+    ["0 0 12 15W * ?", "Not accepted", "Not accepted", "No equivalent"],
     ["TZ=Asia/Tokyo 0 9 * * *", "Not accepted", "Accepted", "Not accepted"],
     ["# a comment", "Not accepted", "Not accepted", "Not accepted"],
     ["PATH=/usr/bin", "Not accepted", "Not accepted", "Not accepted"],
   ])("%s: %s by cron, %s by Kubernetes, %s by Quartz", (text, ...verdicts) => {
     const { vixie, kubernetes, quartz } = elsewhere(text);
     expect([vixie?.verdict, kubernetes?.verdict, quartz?.verdict]).toEqual(verdicts);
+  });
+
+  it("what to write here comes with the line's time zone and dst", () => {
+    expect(elsewhere("TZ=Asia/Tokyo 0 9 * * *").kubernetes?.timeZone).toBe("Asia/Tokyo");
+    expect(elsewhere("30 2 * * SUN").vixie).toMatchObject({ here: ["30 2 * * 0"], dst: "Once" });
   });
 
   it("an accepted line reports when it runs, and what to write here", () => {
