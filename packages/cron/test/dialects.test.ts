@@ -75,6 +75,7 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     ["vixie", "*/30 2 * * *", undefined, "10-31T00:30 10-31T01:00"],
     ["kubernetes", "30 2 * * *", undefined, "10-31T00:30 10-31T01:30"],
     ["quartz", "0 */30 2 * * ?", undefined, "10-31T00:30 11-01T01:00"],
+    ["quartz", "0 30 0-23 * * ?", "Once", "10-31T00:30 10-31T02:30"],
     ["quartz", "0 30 * * * ?", undefined, "10-31T00:30 10-31T01:30"],
     ["cron-parser", "*/30 2 * * *", undefined, "10-31T00:30 11-01T01:00"],
     ["cron-parser", "30 0-23 * * *", undefined, "10-31T00:30 10-31T01:30"],

@@ -3,7 +3,9 @@
 // it depends on the other three.
 import { createRequire } from "node:module";
 import { inspect, isDeepStrictEqual } from "node:util";
-import type { Diagnostic, Timetable } from "@mesh/cron";
+import { checkSchedule } from "@mesh/concurrency";
+import { checkTiming, type Diagnostic, type Timetable } from "@mesh/cron";
+import { activeRun, createJob } from "@mesh/jobs";
 import { describe, expect, it } from "vitest";
 import { type Call, RETURNED, TABLES } from "./valid-calls.ts";
 
@@ -212,3 +214,11 @@ class TemporalValue {
     throw new TypeError("do not use valueOf");
   }
 }
+
+it.each([1.8e12, new Date(1.8e12), "2027-01-01"])("%j in place of options is refused", (at) => {
+  const spec = { name: "report", schedule: "0 9 * * *" };
+  const { state } = createJob({ name: "report" }, { jobId: "a", namespace: "default", now: 0 });
+  expect(() => checkSchedule(spec, at as never)).toThrow("options must be an object: { now }");
+  expect(() => checkTiming(spec, at as never)).toThrow("{ after }");
+  expect(() => activeRun(state, at as never)).toThrow("{ occurrenceAt }");
+});

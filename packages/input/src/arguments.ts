@@ -9,6 +9,17 @@ export function checkObject<T>(value: T, argument: string): T {
   throw wrongArgument(value, argument, "an object");
 }
 
+/** Throws for an instant in place of optional options. The index that `map` passes is none. */
+export function checkOptions<T>(options: T, field: string): T {
+  const isTime =
+    typeof options === "number"
+      ? !(options < 2 ** 32)
+      : ["getTime", "epochMilliseconds", "charAt"].some((name) => name in Object(options));
+  if (isTime || options === null)
+    throw wrongArgument(options, "options", `an object: { ${field} }`);
+  return options;
+}
+
 export function checkList<T>(value: readonly T[], argument: string): readonly T[] {
   if (Array.isArray(value)) return value;
   throw wrongArgument(value, argument, "a list");

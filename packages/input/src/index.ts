@@ -3,6 +3,7 @@ export {
   checkList,
   checkNumber,
   checkObject,
+  checkOptions,
   checkString,
   checkTime,
   checkTimes,

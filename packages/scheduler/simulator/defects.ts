@@ -26,7 +26,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "last-attempt-ignores-backoff": {
     file: "jobs/src/policy/retry.ts",
-    edit: ["at + Math.round(seconds * 1000) >=", "at >="],
+    edit: ["if (at >= deadline) return", "if (now >= deadline) return"],
   },
   "sibling-step-repeats": inScheduler("handlers/context", "await steps.close()", "false"),
   "wrapped-snooze-fails": inScheduler("handlers/context", " && !steps.hasSnoozed()"),

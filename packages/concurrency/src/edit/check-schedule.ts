@@ -7,7 +7,7 @@ import {
   timetable,
   type ZoneSource,
 } from "@mesh/cron";
-import { checkInstant, type Diagnostic, type Instant } from "@mesh/input";
+import { checkInstant, checkOptions, type Diagnostic, type Instant } from "@mesh/input";
 import type { DaylightSaving, ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
@@ -29,7 +29,7 @@ export function checkSchedule(
   spec: ScheduleInput,
   options: { readonly now?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
-  const { now, zones = engineZones() } = options;
+  const { now, zones = engineZones() } = checkOptions(options, "now");
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0 || now === undefined) return [...problems, ...warnings];

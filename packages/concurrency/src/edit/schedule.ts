@@ -76,8 +76,12 @@ export function updateSchedule(
   const resumes = suspended && next.suspended !== true;
   const edited = { ...state, spec: next, generation: state.generation + 1 };
   const backlog = { after: baseOf(state), through: now, zones };
+  // Version 0.2 stored `Literal` as the default of `quartz`. Applying the same spec after an
+  // upgrade must not drop the runs that came due during the restart.
+  const adoptsDefault = next.dialect === "quartz" && spec.dst === undefined;
+  const stored = adoptsDefault ? { ...state.spec, dst: next.dst } : state.spec;
   const keepsBacklog =
-    !resumes && sameTiming(state.spec, next) && sameOccurrences(state.spec, next, backlog);
+    !resumes && sameTiming(stored, next) && sameOccurrences(stored, next, backlog);
   const moved = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
   const edit = { ...moved, schedule: withoutStaleCheckpoint(moved.schedule, state.spec, zones) };
   const warnings = calendarWarnings({
@@ -216,7 +220,7 @@ function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
 function meaningOf({ schedule, dialect }: ScheduleSpec): string {
   const admitted = admitSchedule(schedule, { dialect });
   if (!admitted.ok) return schedule;
-  const { expressions, seconds } = admitted.value;
+  const { expressions, seconds, years } = admitted.value;
   const values = expressions.map(({ cron, ...rule }) => ({ ...cron, ...rule, source: undefined }));
-  return JSON.stringify([seconds, values]);
+  return JSON.stringify([seconds, values, years]);
 }

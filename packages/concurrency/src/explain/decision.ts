@@ -1,4 +1,4 @@
-import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
+import { admitSchedule, describeTiming, localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
@@ -208,6 +208,11 @@ function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | un
     return `the schedule starts at ${formatUtc(Date.parse(startAt))}`;
   if (endAt && at > Date.parse(endAt))
     return `the schedule ends at ${formatUtc(Date.parse(endAt))}`;
+  const admitted = spec.dialect && admitSchedule(spec.schedule, { dialect: spec.dialect });
+  const lastYear = admitted?.ok ? admitted.value.years?.at(-1) : undefined;
+  const { local } = localTime(at, { timeZone: spec.timezone ?? "UTC", zones });
+  if (lastYear !== undefined && Number.parseInt(local, 10) > lastYear)
+    return `the schedule ends with the year ${lastYear}`;
   if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return explanations.excluded;
   if (occursWith({ dst: "Literal" })) return "dst Once starts a local time only once";
   if (occursWith({ monthlyPosition: undefined, excludedDates: undefined })) {

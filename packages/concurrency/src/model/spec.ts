@@ -1,5 +1,5 @@
 import type { Timing } from "@mesh/cron";
-import type { Instant } from "@mesh/input";
+import { checkObject, type Instant } from "@mesh/input";
 
 /**
  * What to do if an occurrence comes due while a run is active. `Allow`: start the new run as well.
@@ -73,5 +73,6 @@ export function limitOf(spec: ScheduleSpec): number {
 
 /** Whether occurrences may fall between whole minutes, so that the names of runs need seconds. */
 export function mayHaveSeconds(spec: Timing): boolean {
+  checkObject(spec, "spec");
   return spec.everySeconds !== undefined || spec.dialect !== undefined;
 }

@@ -68,7 +68,7 @@ export const QUARTZ: Dialect = {
   anyDay: /^/,
   macros: {},
   isQuartzLike: true,
-  isFixedTime: omitsAnHour,
+  isFixedTime: (minute, hour, hours) => hours.length < 24 || !/[*/]/.test(minute + hour),
 };
 
 /** Amazon EventBridge, according to its documentation: Quartz without seconds. */
@@ -86,12 +86,8 @@ export const CRON_PARSER: Dialect = {
   // Only the whole field counts: neither `*/1` nor `1,*` matches.
   anyDay: /^[*?]$/,
   macros: /* @__PURE__ */ cronParserMacros(),
-  isFixedTime: omitsAnHour,
+  isFixedTime: (_minute, _hour, hours) => hours.length < 24,
 };
-
-function omitsAnHour(_minute: string, _hour: string, hours: readonly number[]): boolean {
-  return hours.length < 24;
-}
 
 function cronParserMacros(): Dialect["macros"] {
   const { "@midnight": _, ...common } = MACROS;
@@ -197,7 +193,7 @@ function expandRange(first: number, last: number, step: number, { key, min, max 
 }
 
 function syntaxNote(text: string, { name }: FieldRule, dialect: Dialect): Note {
-  if (dialect === CRON_PARSER && /^H(\(\d+-\d+\))?(\/\d+)?$/.test(text)) {
+  if (dialect.name === CRON_PARSER.name && /^H(\(\d+-\d+\))?(\/\d+)?$/.test(text)) {
     return {
       code: "no-equal",
       message: `${name} has ${text}, which needs a seed`,

@@ -1,4 +1,5 @@
 import {
+  checkOptions,
   type Diagnostic,
   type Instant,
   parseInstant,
@@ -23,7 +24,7 @@ export function checkTiming(
   timing: Timing,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
-  timeZoneOf(timing, options);
+  timeZoneOf(timing, checkOptions(options, "after"));
   const after = options.after === undefined ? -1 : instantOf(options.after, "after");
   const problems = [...findConflicts(timing), ...checkNumbers(timing), ...checkDates(timing)];
   if (problems.length > 0) return problems;

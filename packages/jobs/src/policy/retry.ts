@@ -1,5 +1,13 @@
-import { argumentRangeError, type Instant } from "@mesh/input";
 import {
+  argumentRangeError,
+  checkNumber,
+  checkObject,
+  checkString,
+  checkTime,
+  type Instant,
+} from "@mesh/input";
+import {
+  checkState,
   currentTask,
   isTerminalJob,
   type Job,
@@ -49,6 +57,8 @@ export function decideRetry(
  * has ended, fails then, or reaches its deadline during the backoff.
  */
 export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean {
+  checkState(state);
+  checkTime(at, "at");
   const { job } = state;
   const { retry } = decideRetry(job, { ...currentTask(state), exitCode: 1 }, at);
   if (retry === false || isTerminalJob(job.status)) return true;
@@ -87,12 +97,15 @@ const LONGEST_SECONDS = 1_000_000_000;
  */
 export function retryDelaySeconds(
   backoff: Backoff | undefined,
-  { failures, jobId }: { failures: number; jobId: string },
+  options: { failures: number; jobId: string },
 ): number {
+  const { failures, jobId } = checkObject(options, "options");
   if (!Number.isSafeInteger(failures) || failures < 1) {
     throw argumentRangeError(`failures must be a whole number from 1, found ${failures}`);
   }
   if (backoff === undefined || backoff.kind === "None") return 0;
+  checkNumber(backoff.delaySeconds, "backoff.delaySeconds");
+  if (backoff.jitter) checkString(jobId, "jobId");
   // The factor must stay finite, because 0 seconds times infinity is not a number.
   const seconds =
     backoff.kind === "Constant"

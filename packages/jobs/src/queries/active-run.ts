@@ -1,4 +1,4 @@
-import { checkTime, type Instant } from "@mesh/input";
+import { checkOptions, checkTime, type Instant } from "@mesh/input";
 import { checkState, currentTask, isTerminalTask, type JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
@@ -15,9 +15,10 @@ export interface ActiveRun {
 /** The Job as an active run, or `undefined` if none of its tasks is live. */
 export function activeRun(
   state: JobState<JobPolicy>,
-  { occurrenceAt }: { occurrenceAt?: Instant | undefined } = {},
+  options: { occurrenceAt?: Instant | undefined } = {},
 ): ActiveRun | undefined {
   checkState(state);
+  const { occurrenceAt } = checkOptions(options, "occurrenceAt");
   if (occurrenceAt !== undefined) checkTime(occurrenceAt, "occurrenceAt");
   const { id, status } = state.job;
   if (isTerminalTask(currentTask(state).actualStatus)) return undefined;
