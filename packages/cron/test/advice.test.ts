@@ -8,6 +8,8 @@ function only(text: string): Diagnostic {
   return found;
 }
 
+const ONCE = "; with dst Once, a clock change neither skips nor repeats it";
+
 describe("what admission says to an expression of another program", () => {
   it.each([
     // Words of a crontab.
@@ -29,7 +31,9 @@ describe("what admission says to an expression of another program", () => {
       "0 9 * * * 2026",
       "no dialect accepts it either: set the one that it was written for to see why",
     ],
-    ["0 0 9 * * *", "write 0 9 * * * (at 09:00)"],
+    ["0 0 9 * * *", "write 0 9 * * * (at 09:00) if the first field is seconds"],
+    ["cron(30 2 * * ? *)", `write 30 2 * * *${ONCE}`],
+    ["rate(5 minutes)", "use an interval: everySeconds"],
     ["cron(0 9 ? * 2-6 *)", "write 0 9 * * 1-5"],
     ["0/5 * * * * ?", 'set dialect to "cron-parser" or "quartz", where it runs every 5 seconds'],
     ["30 0 9 * * *", 'set dialect to "cron-parser", where it runs at 09:00:30'],

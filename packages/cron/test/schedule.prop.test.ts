@@ -38,11 +38,12 @@ describe("a parsed schedule of any dialect", () => {
     fc.assert(
       fc.property(schedules, instant, zoned, (schedule, after, options) => {
         const all = occurrencesBetween(schedule, { after, through }, { ...options, limit: 6 });
-        const iterator = occurrences(schedule, { after, through }, options);
+        expect([...occurrences(schedule, { after, through }, { ...options, limit: 6 })]).toEqual(
+          all,
+        );
         for (const [index, at] of all.entries()) {
           const before = all[index - 1] ?? after;
           expect(at).toBeGreaterThan(before);
-          expect(iterator.next().value).toBe(at);
           expect(nextOccurrence(schedule, before, options)).toBe(at);
           expect(nextOccurrence(schedule, at - 1, options)).toBe(at);
           expect(previousOccurrence(schedule, at + 1, options)).toBe(at);

@@ -3,8 +3,15 @@
 // it depends on the other three.
 import { createRequire } from "node:module";
 import { inspect, isDeepStrictEqual } from "node:util";
-import { checkSchedule } from "@mesh/concurrency";
-import { checkTiming, type Diagnostic, type Timetable } from "@mesh/cron";
+import { checkSchedule, createSchedule, decideStarts } from "@mesh/concurrency";
+import {
+  checkTiming,
+  type Diagnostic,
+  occurrences,
+  parseCron,
+  type Timetable,
+  timetable,
+} from "@mesh/cron";
 import { activeRun, createJob } from "@mesh/jobs";
 import { describe, expect, it } from "vitest";
 import { type Call, RETURNED, TABLES } from "./valid-calls.ts";
@@ -221,4 +228,16 @@ it.each([1.8e12, new Date(1.8e12), "2027-01-01"])("%j in place of options is ref
   expect(() => checkSchedule(spec, at as never)).toThrow("options must be an object: { now }");
   expect(() => checkTiming(spec, at as never)).toThrow("{ after }");
   expect(() => activeRun(state, at as never)).toThrow("{ occurrenceAt }");
+});
+
+it("a field in the wrong argument is refused", () => {
+  const spec = { name: "report", schedule: "0 9 * * *" };
+  const extra = { timeZone: "Asia/Tokyo", backoffLimit: 3 };
+  const context = { uid: "a", jobId: "a", namespace: "default", now: 0, after: 0, ...extra };
+  expect(() => createSchedule(spec, context)).toThrow("timeZone belongs in the spec");
+  expect(() => createJob({ name: "report" }, context)).toThrow("backoffLimit belongs in the spec");
+  expect(() => occurrences(parseCron("0 9 * * *"), context, { limit: 1 })).toThrow("timeZone");
+  expect(() => timetable(spec, { dialect: "vixie" } as never)).toThrow("dialect belongs");
+  const facts = { limits: { concurrency: 5 as never }, handler: { running: 9 }, now: 0 };
+  expect(() => decideStarts(facts)).toThrow("limits.concurrency");
 });

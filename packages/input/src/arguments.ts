@@ -20,6 +20,14 @@ export function checkOptions<T>(options: T, field: string): T {
   return options;
 }
 
+/** Throws if the options have one of these fields and the spec lacks it: it would be ignored. */
+export function checkMisplaced(spec: object, options: object, fields: readonly string[]): void {
+  for (const name of fields) {
+    if (Object(options)[name] === undefined || Object(spec)[name] !== undefined) continue;
+    throw argumentTypeError(`${name} belongs in the spec, which is the first argument`);
+  }
+}
+
 export function checkList<T>(value: readonly T[], argument: string): readonly T[] {
   if (Array.isArray(value)) return value;
   throw wrongArgument(value, argument, "a list");

@@ -1,6 +1,7 @@
 export { argumentRangeError, argumentTypeError } from "./argument-error.ts";
 export {
   checkList,
+  checkMisplaced,
   checkNumber,
   checkObject,
   checkOptions,

@@ -68,14 +68,17 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         ];
         return { spec, steps: steps.sort((a, b) => a.at - b.at).slice(0, limit) };
       });
-      show(context, simulated, () =>
-        simulated.flatMap(({ spec, steps, hasEnded = false }, at) => [
-          ...(at === 0 ? [] : [""]),
-          context.paint(titleOf(spec), "bold"),
-          ...(steps.length === 0
-            ? [nothingDue(spec, through, hasEnded)]
-            : tableLines(steps, columnsFor(spec, s), context.paint).map((line) => `  ${line}`)),
-        ]),
+      show(
+        context,
+        simulated.map(({ spec, steps }) => ({ spec, steps })),
+        () =>
+          simulated.flatMap(({ spec, steps, hasEnded = false }, at) => [
+            ...(at === 0 ? [] : [""]),
+            context.paint(titleOf(spec), "bold"),
+            ...(steps.length === 0
+              ? [nothingDue(spec, through, hasEnded)]
+              : tableLines(steps, columnsFor(spec, s), context.paint).map((line) => `  ${line}`)),
+          ]),
       );
     });
 }

@@ -1,5 +1,12 @@
 import { admitSchedule, checkTiming, type ZoneSource } from "@mesh/cron";
-import { checkInstant, checkText, type Diagnostic, type Instant, problem } from "@mesh/input";
+import {
+  checkInstant,
+  checkMisplaced,
+  checkText,
+  type Diagnostic,
+  type Instant,
+  problem,
+} from "@mesh/input";
 import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { type Interval, intervalOf, openWindow } from "../model/window.ts";
@@ -41,6 +48,7 @@ export function createSchedule(
 ): ScheduleState {
   const createdAt = checkInstant(options?.now, "now");
   const uid = checkText(options.uid, "uid");
+  checkMisplaced(spec, options, ["timezone", "timeZone", "dst", "dialect", "concurrencyPolicy"]);
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
   if (!options.allowEnded) {
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });

@@ -48,6 +48,7 @@ export function decideStarts(facts: FlowFacts): StartDecision {
   checkFlowFacts(facts);
   const { limits, handler, group, runningInProcess = 0, now } = facts;
   const { concurrency = {}, rateLimit, ordered } = limits;
+  checkObject(concurrency, "limits.concurrency");
   const pausedUntil = Math.max(handler.pausedUntil ?? now, group?.pausedUntil ?? now);
   if (pausedUntil === Infinity) return { count: 0, reason: "paused" };
   if (pausedUntil > now) return { count: 0, reason: "paused", until: pausedUntil };

@@ -1,7 +1,8 @@
 import type { Diagnostic } from "@mesh/input";
 import { describeCron } from "../format/describe.ts";
 import type { CronSchedule } from "../model/schedule.ts";
-import { isSatisfiable } from "../parse/parse.ts";
+import { USE_DIALECT } from "../parse/diagnose.ts";
+import { bitsOf, isSatisfiable } from "../parse/parse.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
 import { macroAdvice } from "./steps.ts";
 
@@ -19,11 +20,15 @@ export function adviseStrict(text: string, error: Diagnostic, takesDialect: bool
   return { ...error, ...(help && { help }), ...macroAdvice(words) };
 }
 
-/** The error of a dialect. If the fields are laid out as in another, the help names that one. */
+/** The error of a dialect. If another accepts the text, the help says what it means there. */
 export function adviseDialect(text: string, error: Diagnostic): Diagnostic {
-  const help = error.found === text.trim() && helpToChoose(readingsOf(text));
-  if (!help) return error;
-  return { ...error, help: `if it is from another program, ${help}; otherwise ${error.help}` };
+  if (error.code === "crontab.too-long") return error;
+  const words = text.trim().split(/\s+/);
+  const other = helpToChoose(readingsOf(text));
+  const help = other
+    ? `if it is from another program, ${other}; otherwise ${error.help}`
+    : error.code === "crontab.fields" && hasCommand(words) && REMOVE_COMMAND;
+  return { ...error, ...(help && { help }), ...macroAdvice(words) };
 }
 
 /** The schedules that the dialects read from a text, by their description. */
@@ -48,10 +53,21 @@ function helpToRewrite([only, other]: Readings, takesDialect: boolean): string |
   const [meaning, schedules] = only;
   const [shortest] = schedules.flatMap(strictText).sort((a, b) => a.length - b.length);
   if (shortest === undefined) return undefined;
-  // With six fields, the writer may have meant a year where the dialect has read seconds.
-  const write = `write ${shortest}${schedules[0]?.hasSeconds ? ` (${meaning})` : ""}`;
+  const write = [
+    `write ${shortest}`,
+    // The writer may have meant a year at the end, where the dialect has read seconds.
+    schedules[0]?.hasSeconds ? ` (${meaning}) if the first field is seconds` : "",
+    schedules.some(needsOnce) ? "; with dst Once, a clock change neither skips nor repeats it" : "",
+  ].join("");
   return takesDialect ? `${write}; to keep the text as it is, ${setDialect(schedules)}` : write;
 }
+
+/** Nearly all clock changes affect an hour from 01:00 to 03:59. */
+const needsOnce = ({ dst, expressions }: CronSchedule): boolean =>
+  dst === "Once" &&
+  expressions.some(
+    ({ cron }) => bitsOf(cron).fixedTime && cron.hour.some((hour) => hour >= 1 && hour <= 3),
+  );
 
 function strictText({ expressions: [rule, other], seconds, years }: CronSchedule): string[] {
   const isStrict = rule && !other && !rule.monthlyPosition && !years && seconds.at(-1) === 0;
@@ -72,21 +88,23 @@ const setDialect = (schedules: readonly CronSchedule[]): string =>
 
 const SIXTH_FIELD = /^(?:[\d*?,/#LWH()-]|sun|mon|tue|wed|thu|fri|sat)+$/i;
 
+const REMOVE_COMMAND =
+  "remove what follows the five fields: a schedule does not include the command";
+
+const hasCommand = (words: readonly string[]): boolean => !SIXTH_FIELD.test(words[5] ?? "*");
+
 /** Help for a text that no dialect accepts. */
-function helpWithout(words: readonly string[], { code, found = "" }: Diagnostic): string | false {
-  const sixth = words[5];
+function helpWithout(words: readonly string[], error: Diagnostic): string | false {
+  const { code, found = "", help } = error;
   if (/[\u2010-\u2015\u2212]/.test(found)) return "write a plain hyphen";
-  if (code === "cron.fields" && sixth !== undefined) {
-    return SIXTH_FIELD.test(sixth)
-      ? "no dialect accepts it either: set the one that it was written for to see why"
-      : "remove what follows the five fields: a schedule does not include the command";
-  }
-  if (code !== "cron.extension") return false;
+  if (code === "cron.fields" && hasCommand(words)) return REMOVE_COMMAND;
+  if (help !== USE_DIALECT) return false;
   if (/^H/.test(found)) return "choose a number, or parse it as cron-parser with a seed";
   if (found.includes("~")) return "choose a number: nothing is picked at random";
   const day = Number(/^(\d+)W$/.exec(found)?.[1]);
   if (day > 1 && day < 28 && words[2] === found && /^[*?]$/.test(words[4] ?? "")) {
     return `use three schedules: day ${day} with weekday 1-5, ${day - 1} with 5, ${day + 1} with 1`;
   }
-  return /^L|W$/.test(found) && "let the work check the date";
+  if (/^L|W$/.test(found)) return "let the work check the date";
+  return "no dialect accepts it either: set the one that it was written for to see why";
 }

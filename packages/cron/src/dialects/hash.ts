@@ -1,5 +1,6 @@
 import type { FieldRule } from "../model/field-rules.ts";
 import { CRON_PARSER, SECOND } from "./fields.ts";
+import type { AddNote } from "./notes.ts";
 import type { SixFields } from "./schedule.ts";
 
 // cron-parser's `H` stands for a value that a seed selects. The same seed gives the same values as
@@ -9,15 +10,18 @@ const HASHED = /(?<=^|,)H(?:\((\d{1,4})-(\d{1,4})\))?(?:\/(\d{1,4}))?(?=$|[,#L])
 /** Which number of the generator each field gets: the month's comes before the day's. */
 const DRAWS = [1, 2, 3, 5, 4, 6];
 
-/** The fields with values in place of `H`. An invalid range or step stays, and is refused later. */
-export function resolveHashes(fields: SixFields, seed: string): SixFields {
+/** The fields with values in place of `H`. An invalid range or step gets an error. */
+export function resolveHashes(fields: SixFields, seed: string, addNote: AddNote): SixFields {
   const rules = [SECOND, ...CRON_PARSER.fields];
   return fields.map((field, index) => {
-    const { min, max } = rules[index] as FieldRule;
+    const { name, min, max } = rules[index] as FieldRule;
     const fraction = fractionOf(seed, DRAWS[index] as number);
-    const text = field.text.replace(HASHED, (_, from = min, to = max, by?: string) => {
+    const text = field.text.replace(HASHED, (item, from = min, to = max, by?: string) => {
       const [low, high] = [Math.max(from, min), Math.min(to, max)];
-      if (low > high) return `${from}-${to}`;
+      if (low > high || Number(by) === 0) {
+        const help = `use an ascending range within ${min}-${max}, and a step of 1 or more`;
+        addNote(field, { code: "range", message: `${name} has no value for ${item}`, help });
+      }
       const single = low + Math.floor(fraction * (high - low + 1));
       if (by === undefined) return `${single}`;
       const step = Number(by);

@@ -29,7 +29,7 @@ import {
   type Split,
   splitQuartz,
 } from "./schedule.ts";
-import { STEP_UNREACHED } from "./steps.ts";
+import { type Advice, macroAdvice, STEP_UNREACHED } from "./steps.ts";
 
 const DIALECTS: Readonly<Record<CronDialect, Dialect>> = {
   "cron-parser": CRON_PARSER,
@@ -60,7 +60,8 @@ export function readSchedule(
   if (split === undefined) return { ok: false, diagnostics: [notes[0] as Diagnostic] };
 
   const { year, hasSeconds } = split;
-  const fields = seed && dialect === CRON_PARSER ? resolveHashes(split.fields, seed) : split.fields;
+  const fields =
+    seed && dialect === CRON_PARSER ? resolveHashes(split.fields, seed, addNote) : split.fields;
   const seconds = readField(fields[0], SECOND, dialect, addNote) ?? [];
   const expressions = convertDays(whole, fields, dialect, addNote);
   const years =
@@ -89,14 +90,14 @@ export function readSchedule(
 }
 
 function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | undefined {
-  if (dialect === QUARTZ) return splitQuartz(whole, dialect, addNote);
-  if (dialect === EVENTBRIDGE) return splitEventBridge(whole, addNote);
   const [zone] = /^(?:CRON_)?TZ=\S*/.exec(whole.text) ?? [];
   if (zone !== undefined) {
-    const help = "remove it and set timezone instead";
+    const help = "remove it, and set timezone in a schedule or timeZone in a search";
     const part = { text: zone, at: whole.at };
     return addNote(part, { code: "syntax", message: `${zone} sets a time zone`, help });
   }
+  if (dialect === QUARTZ) return splitQuartz(whole, dialect, addNote);
+  if (dialect === EVENTBRIDGE) return splitEventBridge(whole, addNote);
   const text = whole.text.startsWith("@") ? expandMacro(whole, dialect, addNote) : whole.text;
   if (text === undefined) return undefined;
   const words = splitWords({ text, at: whole.at }, 7);
@@ -113,13 +114,8 @@ function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | u
 
 function splitEventBridge(whole: Part, addNote: AddNote): Split | undefined {
   const [, kind, text = ""] = /^(cron|rate|at)\((.*)\)$/.exec(whole.text) ?? [];
-  if (kind === "rate") {
-    const message = "rate(…) counts from the creation of its schedule, not from a time of day";
-    return addNote(whole, { code: "no-equal", message, help: "use an interval: everySeconds" });
-  }
-  if (kind === "at") {
-    const message = "at(…) is a single time, not a cron expression";
-    return addNote(whole, { code: "no-equal", message, help: "write cron(…) with a year" });
+  if (kind === "rate" || kind === "at") {
+    return addNote(whole, { code: "no-equal", ...(macroAdvice([whole.text]) as Advice) });
   }
   const inner = kind ? { text, at: whole.at + "cron(".length } : whole;
   return splitQuartz(inner, EVENTBRIDGE, addNote);

@@ -123,7 +123,7 @@ function refuseUnknown({ dialect: _, seed: __, ...others }: ParseScheduleOptions
   if (name === undefined) return;
   throw argumentTypeError(
     `${name} is not an option of parseSchedule, which takes dialect and seed\n` +
-      "help: pass timeZone and dst to a search, such as nextOccurrence",
+      (/seed/i.test(name) ? "help: write seed" : "help: pass timeZone and dst to each search"),
   );
 }
 

@@ -71,7 +71,7 @@ export function splitQuartz(whole: Part, dialect: Dialect, addNote: AddNote): Sp
   const [mark] = marks;
   if (marks.length !== 1 || mark?.text !== "?" || (mark !== dayOfMonth && mark !== dayOfWeek)) {
     const message = `${dialect.name} requires ? in exactly one of the two day fields`;
-    const help = "write ? in the day field that does not matter, or use another dialect";
+    const help = "write ? in the day field that does not matter; Sunday is weekday 1 there";
     return addNote(whole, { code: "syntax", message, help });
   }
   return { fields: words.slice(0, 6) as unknown as SixFields, hasSeconds, year };

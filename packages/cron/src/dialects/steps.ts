@@ -21,10 +21,18 @@ export function unreachedStep(item: string, { key, name, min, max }: FieldRule):
   };
 }
 
-/** What `@reboot` and `@every` mean, and what there is instead of them. */
-export function macroAdvice([macro = "", time = ""]: readonly string[]):
-  | Pick<Note, "message" | "help">
-  | undefined {
+export type Advice = Pick<Note, "message" | "help">;
+
+/** What `@reboot`, `@every`, `rate(…)` and `at(…)` mean, and what there is instead of them. */
+export function macroAdvice([macro = "", time = ""]: readonly string[]): Advice | undefined {
+  if (macro.startsWith("rate(")) {
+    const message = "rate(…) counts from the creation of its schedule, not from a time of day";
+    return { message, help: "use an interval: everySeconds" };
+  }
+  if (macro.startsWith("at(")) {
+    const message = "at(…) is a single time, not a cron expression";
+    return { message, help: "use cron(…) with a year, in the dialect eventbridge" };
+  }
   if (/^@reboot$/i.test(macro)) {
     const message = "@reboot means when the machine starts, which is not a time of day";
     return { message, help: "start this work when the machine starts" };

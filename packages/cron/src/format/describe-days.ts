@@ -52,7 +52,12 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
   const dates = valuesOf(dateMask);
   const weekdays = valuesOf(weekdayMask);
   if (dates.length === 31 || weekdays.length === 7) return inMonths.trimStart();
-  const monthly = dates.length > 0 ? [listDates(dates, "and"), ...counted] : [...counted];
+  // "the 1st and the second Monday" would read as two Mondays.
+  const day =
+    dates.length > 0 && /\wday/.test([...counted].join()) && /\d\w\w$/.test(listDates(dates, "and"))
+      ? " day"
+      : "";
+  const monthly = dates.length > 0 ? [listDates(dates, "and") + day, ...counted] : [...counted];
   const clauses = monthly.length > 0 ? [`on ${join(monthly)} ${ofMonths}`] : [];
   if (weekdays.length > 0) {
     // "every" keeps the weekdays from reading as a condition on the dates.

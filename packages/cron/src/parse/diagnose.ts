@@ -34,7 +34,7 @@ interface Wording {
   readonly allowed?: readonly string[];
 }
 
-const USE_DIALECT = "use parseSchedule with the dialect that it was written for";
+export const USE_DIALECT = "use parseSchedule with the dialect that it was written for";
 
 type Report = (part: Part, wording: Wording, field?: FieldRule) => Problem;
 

@@ -13,7 +13,10 @@ export const MINUTE = 60_000;
 export type ClockRule = "Literal" | "Once" | "AtMostOnce";
 
 /** The rule for a `dst` option. An expression without a fixed time is always read literally. */
-export function clockRule({ fixedTime, extension }: Bits, dst: string | undefined): ClockRule {
+export const clockRule = (bits: Bits, dst: string | undefined): ClockRule =>
+  dst === undefined && bits.extension === undefined ? "Literal" : chosenRule(bits, dst);
+
+function chosenRule({ fixedTime, extension }: Bits, dst: string | undefined): ClockRule {
   if (dst !== undefined && dst !== "Literal" && dst !== "Once") {
     throw argumentRangeError('dst must be "Literal" or "Once"');
   }
@@ -29,19 +32,26 @@ export function nextInstant(
   after: Instant,
   last: number,
 ): Instant {
-  const { possible, extension } = bits;
-  if (!possible) return Infinity;
-  let from = Math.floor((after - (extension?.offsets.at(-1) ?? 0)) / MINUTE) + 1;
-  let through = last;
-  if (extension) {
-    from = Math.max(from, extension.from);
-    through = Math.min(through, extension.through);
-  }
-  const at =
-    (rule === "Literal"
-      ? nextMinute(bits, zone, from, through)
-      : nextOnce(bits, zone, from, through, rule === "Once")) * MINUTE;
-  return extension ? firstAfter(at, extension.offsets, after) : at;
+  const { extension } = bits;
+  const from = Math.floor((after - (extension?.offsets.at(-1) ?? 0)) / MINUTE) + 1;
+  if (!extension) return nextMatch(bits, zone, rule, from, last) * MINUTE;
+  const through = Math.min(last, extension.through);
+  const minute = nextMatch(bits, zone, rule, Math.max(from, extension.from), through);
+  return firstAfter(minute * MINUTE, extension.offsets, after);
+}
+
+/** The first matching minute from `from` up to and including `through`, else `Infinity`. */
+export function nextMatch(
+  bits: Bits,
+  zone: Zone,
+  rule: ClockRule,
+  from: number,
+  through: number,
+): number {
+  if (!bits.possible) return Infinity;
+  return rule === "Literal"
+    ? nextMinute(bits, zone, from, through)
+    : nextOnce(bits, zone, from, through, rule === "Once");
 }
 
 /** The last occurrence earlier than `before`, back to the minute `last`, else `-Infinity`. */

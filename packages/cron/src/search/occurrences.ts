@@ -7,7 +7,14 @@ import type { CronSchedule } from "../model/schedule.ts";
 import { bitsOf } from "../parse/parse.ts";
 import type { ZoneSource } from "../zones/source.ts";
 import { type Zone, zoneIn } from "../zones/zone.ts";
-import { type ClockRule, clockRule, MINUTE, nextInstant, previousInstant } from "./instants.ts";
+import {
+  type ClockRule,
+  clockRule,
+  MINUTE,
+  nextInstant,
+  nextMatch,
+  previousInstant,
+} from "./instants.ts";
 import { matchesMinute } from "./zoned.ts";
 
 /** The time zone of an expression, and what happens when clocks are changed there. */
@@ -18,7 +25,7 @@ export interface Zoned {
    * What happens to a time that the clock skips or shows twice. `Literal`, the default: a skipped
    * time does not occur, a repeated time occurs twice. `Once`: both occur once, a skipped time when
    * the clock has jumped, a repeated time when it is first shown. Expressions with a `*` in the
-   * minute or hour field are always read as `Literal`. A dialect has a default of its own.
+   * minute or hour field are read as `Literal`. A dialect has its own default and exceptions.
    */
   readonly dst?: "Literal" | "Once" | undefined;
   /** The source of time zone data. The default is the JavaScript engine. */
@@ -64,9 +71,17 @@ export function nextOccurrence(
   const from = instantOf(after, "after");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const end = Math.min(from + horizonMs(options?.horizonMinutes, bits, from), MAX_INSTANT);
-  const at = nextInstant(bits, zone, clockRule(bits, options?.dst), from, Math.floor(end / MINUTE));
-  if (at > end) return undefined;
+  const start = Math.floor(from / MINUTE);
+  const horizon = horizonOf(options?.horizonMinutes, bits, start);
+  const rule = clockRule(bits, options?.dst);
+  if (!bits.possible) return undefined;
+  const last = Math.min(start + horizon, MAX_INSTANT / MINUTE);
+  // Minutes are small integers, so the strict search passes them without allocating memory.
+  const at =
+    bits.extension === undefined
+      ? nextMatch(bits, zone, rule, start + 1, last) * MINUTE
+      : nextInstant(bits, zone, rule, from, last);
+  if (at > from + horizon * MINUTE || at > MAX_INSTANT) return undefined;
   return typeof after === "number" ? at : new Date(at);
 }
 
@@ -97,7 +112,7 @@ export function previousOccurrence(
   const from = instantOf(before, "before");
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const end = Math.max(from - horizonMs(options?.horizonMinutes, bits), -MAX_INSTANT);
+  const end = Math.max(from - horizonOf(options?.horizonMinutes, bits) * MINUTE, -MAX_INSTANT);
   const rule = clockRule(bits, options?.dst);
   const at = previousInstant(bits, zone, rule, from, Math.floor(end / MINUTE));
   if (at < end) return undefined;
@@ -145,22 +160,22 @@ export function occurrencesBetween(
 
 /**
  * An iterator over the occurrences later than `after`, up to and including `through`, oldest first.
- * Without `through` it does not end. There is no horizon.
+ * Without `through` or a positive `limit`, it ends only after the last one. There is no horizon.
  */
 export function occurrences(
   cron: CronExpression | CronSchedule,
   window: { readonly after: Date; readonly through?: Date | undefined },
-  options?: Zoned,
+  options?: Zoned & { readonly limit?: number | undefined },
 ): IterableIterator<Date>;
 export function occurrences(
   cron: CronExpression | CronSchedule,
   window: { readonly after: Instant; readonly through?: Instant | undefined },
-  options?: Zoned,
+  options?: Zoned & { readonly limit?: number | undefined },
 ): IterableIterator<Instant>;
 export function occurrences(
   cron: CronExpression | CronSchedule,
   window: { readonly after: When; readonly through?: When | undefined },
-  options?: Zoned,
+  options?: Zoned & { readonly limit?: number | undefined },
 ): IterableIterator<When> {
   const { after, through } = checkWindow(window, options);
   const from = instantOf(after, "after");
@@ -168,7 +183,9 @@ export function occurrences(
   checkSameKind(after, through ?? after);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  return iterate(bits, zone, clockRule(bits, options?.dst), from, end, typeof after === "number");
+  const limit = checkLimit(options?.limit ?? 0);
+  const range = { from, end, count: limit > 0 ? limit : Infinity };
+  return iterate(bits, zone, clockRule(bits, options?.dst), range, typeof after === "number");
 }
 
 /** Whether the minute of `at` is an occurrence, or its second if the expression has that field. */
@@ -198,12 +215,11 @@ function* iterate(
   bits: Bits,
   zone: Zone,
   rule: ClockRule,
-  after: Instant,
-  end: Instant,
+  { from, end, count }: { readonly from: Instant; readonly end: Instant; readonly count: number },
   asNumber: boolean,
 ): Generator<When, undefined, undefined> {
-  for (let at = after; ; ) {
-    const last = Math.min(at + horizonMs(Infinity, bits, at), end);
+  for (let at = from, nth = 1; nth <= count; nth++) {
+    const last = Math.min(at + horizonOf(Infinity, bits, at / MINUTE) * MINUTE, end);
     at = nextInstant(bits, zone, rule, at, Math.floor(last / MINUTE));
     if (at > end) return;
     yield asNumber ? at : new Date(at);
@@ -214,12 +230,12 @@ function* iterate(
  * For `Infinity`, one whole period of the calendar after 2100 is enough: an expression that does
  * not match in that time never matches.
  */
-function horizonMs(minutes: number | undefined, { extension }: Bits, from = Infinity): number {
-  const horizon = minutes !== undefined ? minutes : extension ? Infinity : DEFAULT_HORIZON;
-  if (horizon === Infinity) {
-    return Math.max(PERIOD_START * MINUTE - from, 0) + (PERIOD_MINUTES + DEFAULT_HORIZON) * MINUTE;
+function horizonOf(minutes: number | undefined, bits: Bits, start = PERIOD_START): number {
+  if (minutes === undefined && bits.extension === undefined) return DEFAULT_HORIZON;
+  if (minutes === undefined || minutes === Infinity) {
+    return Math.max(PERIOD_START - start, 0) + PERIOD_MINUTES + DEFAULT_HORIZON;
   }
-  if (Number.isInteger(horizon) && horizon >= 0) return horizon * MINUTE;
+  if (Number.isInteger(minutes) && minutes >= 0) return minutes;
   throw argumentRangeError("horizonMinutes must be 0, a positive whole number or Infinity");
 }
 
@@ -230,7 +246,9 @@ function checkWindow<Window extends object>(window: Window, options: Zoned | und
   if (typeof window !== "object" || window === null || !("after" in window)) {
     throw argumentTypeError("window must be an object: { after, through }");
   }
-  const misplaced = options === undefined && OPTIONS.find((name) => name in window);
+  const misplaced = OPTIONS.find(
+    (name) => Object(window)[name] && !(name.replace(/^t.*/, "timeZone") in Object(options)),
+  );
   if (misplaced) throw argumentTypeError(`${misplaced} belongs in the options, after the window`);
   return window;
 }

@@ -60,6 +60,9 @@ export function timeZoneOf(
   if ((given.timeZone ?? given.timezone ?? given.tz ?? timezone) !== timezone) {
     throw argumentTypeError("timezone or timeZone belongs in the timing, not in the options");
   }
+  if ((given.dialect ?? timing.dialect) !== timing.dialect) {
+    throw argumentTypeError("dialect belongs in the timing, not in the options");
+  }
   return timezone;
 }
 

@@ -1,4 +1,11 @@
-import { checkInstant, checkObject, checkText, type Instant, problem } from "@mesh/input";
+import {
+  checkInstant,
+  checkMisplaced,
+  checkObject,
+  checkText,
+  type Instant,
+  problem,
+} from "@mesh/input";
 import { currentTask, type Job, type JobState, type Mutable, type Task } from "../model/job.ts";
 import type { JobPolicy, JobSpec } from "../model/spec.ts";
 import { TransitionError } from "../parse/errors.ts";
@@ -36,6 +43,7 @@ export function createJob<S extends JobPolicy>(
     taskId = `${jobId}-1`,
     nameInUse = false,
   } = checkObject(context, "context");
+  checkMisplaced(spec, context, ["backoffLimit", "backoff", "activeDeadlineSeconds"]);
   checkText(jobId, "jobId");
   checkText(namespace, "namespace");
   checkText(taskId, "taskId");
