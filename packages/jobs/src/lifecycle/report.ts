@@ -42,7 +42,7 @@ export function applyReport<S extends JobPolicy>(
 /** Makes the current task pending again. No task is added, so snoozes cost no attempt or space. */
 export function snooze<S extends JobPolicy>(
   state: JobState<S>,
-  { until }: SnoozeEvent,
+  { until, isCounted, reason, waits }: SnoozeEvent,
   at: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
@@ -58,6 +58,10 @@ export function snooze<S extends JobPolicy>(
   const job = copyJob(state.job);
   job.status = "pending";
   job.updatedAt = at;
+  if (job.snooze || isCounted || reason || waits?.length) {
+    const count = (job.snooze?.count ?? 0) + (isCounted ? 1 : 0);
+    job.snooze = { count, ...(reason && { reason }), ...(waits?.length && { waits }) };
+  }
   return advanced(
     withTask(state, job, task),
     job.suspendedAt === undefined ? [startEffect(task)] : undefined,

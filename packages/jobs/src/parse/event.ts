@@ -50,7 +50,7 @@ export function isJobEvent(event: TransitionEvent): boolean {
       return Number.isSafeInteger(deadlineSeconds) && deadlineSeconds >= 1;
     }
     case "taskSnoozed":
-      return isText(event.taskId) && isInstant(event.until);
+      return isText(event.taskId) && isInstant(event.until) && isMessage(event.reason);
     case "cancelRequested":
       return isMessage((event as CancelEvent).message);
     case "deleteRequested":
