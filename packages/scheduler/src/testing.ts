@@ -7,6 +7,7 @@ import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type QueueCalls, queueCalls } from "./api/queues.ts";
 import type { RegisterCalls } from "./api/register.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
+import { type MessageCalls, sender } from "./api/send.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
@@ -42,6 +43,7 @@ export interface TestScheduler<W extends JobHandlers>
     ManageCalls,
     DeleteCalls,
     PromoteCalls,
+    MessageCalls,
     BatchCalls<W>,
     FlowCalls<W>,
     QueueCalls,
@@ -144,6 +146,7 @@ export function createTestScheduler<W extends JobHandlers>(
     ...flowCalls<W>(ready),
     ...queueCalls(ready),
     ...jobCalls<W>(ready, () => undefined),
+    send: (id, name, value, settings) => sender(ready)([id, name, value], settings),
     events,
     register(work, settings) {
       definitions.register(work, settings);

@@ -63,6 +63,7 @@ const OPTIONS = {
   promote: { namespace },
   delete: { namespace, transaction: anyValue },
   cancel: { namespace, transaction: anyValue },
+  send: { namespace, transaction: anyValue, idempotencyKey: keyName },
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;

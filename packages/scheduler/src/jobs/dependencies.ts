@@ -13,6 +13,7 @@ import type { EdgeState, NewEdge } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
+import { followNotices } from "./notices.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 // A Job with `after` is stored as blocked, with one row for each unfinished dependency.
@@ -105,7 +106,8 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
   const { jobData } = partsOf(store);
   const found = await jobData.settle(PAGE);
   if (found === undefined) return "none";
-  const { settled, hasMore } = found;
+  const { settled, hasNotices } = found;
+  const hasMore = (hasNotices && (await followNotices(runtime))) || found.hasMore;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
   const keys = [...byKeyText(settled).values()];
   const blocked = (await store.loadJobs(keys)).filter(isBlocked);
@@ -127,6 +129,8 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
 
 /** The least time between two passes, so that a stream of completions costs few queries. */
 const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
+/** For this long after a pass has found something, the next step of a tree is expected. */
+const BUSY_MS = 1_000;
 /** A Job can end in a process that runs no such pass. */
 const POLL_MS = 1_000;
 
@@ -145,6 +149,7 @@ export function startResolver(
 ): Resolver {
   const { now } = runtime.store;
   let notBefore = 0;
+  let busyUntil = 0;
   let isWanted = false;
   /** No Job has a dependency, and a notification will announce the next one. */
   let isIdle = false;
@@ -156,7 +161,9 @@ export function startResolver(
     const state = await resolveDependencies(runtime);
     isIdle = state === "none" && rotation.isShared;
     if (state === "more") onProgress?.();
-    notBefore = performance.now() + PAUSE_MS[state];
+    if (state !== "none") busyUntil = performance.now() + BUSY_MS;
+    const isBusy = state === "none" && performance.now() < busyUntil;
+    notBefore = performance.now() + PAUSE_MS[isBusy ? "waiting" : state];
     return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
   });
   const wake = (): void => {

@@ -1,6 +1,6 @@
 import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
-import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
+import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
@@ -234,6 +234,7 @@ export type AttemptEnding = TaskEnding & {
   /** The JSON of the `Outcome` that it returned. */
   readonly result?: string | undefined;
   readonly snoozeUntil?: Instant | undefined;
+  readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
   /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
   readonly completion?: JobWrite | undefined;
 };
@@ -241,7 +242,7 @@ export type AttemptEnding = TaskEnding & {
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },
-  { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
+  { error, result, snoozeUntil: until, snooze, completion, ...ending }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
   const state = readJob(record);
@@ -249,6 +250,6 @@ export function endOf(
   const event: TransitionEvent =
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
-      : { type: "taskSnoozed", taskId, at, until };
+      : { type: "taskSnoozed", taskId, at, until, ...snooze };
   return { record, state, event, error, result, completion };
 }

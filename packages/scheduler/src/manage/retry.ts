@@ -2,7 +2,7 @@ import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
-import { jobEvent } from "../model/events.ts";
+import { reopenedEvent } from "../model/events.ts";
 import { factsOf, flowOf, requestedDeadlineOf } from "../model/job-state.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
@@ -43,7 +43,8 @@ export async function retryJobs(
     count += saved.size;
     const conflicts: JobRecord[] = [];
     for (const { write } of plan.retries) {
-      if (saved.has(keyText(write.before))) announce(runtime, write.before);
+      if (saved.has(keyText(write.before)))
+        runtime.emit(reopenedEvent(write.before, runtime.store.now()));
       else conflicts.push(write.before);
     }
     const reloaded = await reloadJobs(runtime.store, conflicts);
@@ -195,10 +196,4 @@ function saveRuns(
       },
     };
   });
-}
-
-function announce({ store, emit }: Runtime, record: JobRecord): void {
-  const { uid } = factsOf(record);
-  const message = `${record.id} was reopened with a fresh retry budget`;
-  emit({ ...jobEvent("job.reopened", record, { at: store.now(), message }), ...(uid && { uid }) });
 }

@@ -79,6 +79,12 @@ export function jobEvent(
   return { type, at, namespace, jobId, work, message };
 }
 
+export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {
+  const { uid } = factsOf(record);
+  const message = `${record.id} was reopened with a fresh retry budget`;
+  return { ...jobEvent("job.reopened", record, { at, message }), ...(uid && { uid }) };
+}
+
 /** Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. */
 export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
   return error === undefined ? event : Object.defineProperty(event, "error", { value: error });

@@ -1,10 +1,24 @@
+import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
+import type { JobDataEntry } from "../job-data.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
 export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
+
+/** The parameters of `writeStep` and `writeReport`. */
+export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEntry): unknown[] => [
+  job.namespace,
+  job.id,
+  job.createdAt,
+  job.version,
+  kind,
+  name,
+  value,
+  at,
+];
 
 const EXAMINED_EDGES = 2_000;
 
@@ -24,6 +38,7 @@ export function jobDataStatements(dialect: SqlDialect) {
     /** $4 is a kind, or '' for all. */
     read: `select kind, name, value, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
+        and kind not in ('outcome', 'message')
       order by ${seq}`,
 
     values: `select d.namespace, d.id, d.value
@@ -68,7 +83,9 @@ export function jobDataStatements(dialect: SqlDialect) {
         limit $2`,
     )} waiting`,
 
-    anyEdge: `select min(namespace) as namespace from ${edges}`,
+    anyEdge: `select min(namespace) as namespace,
+        (select min(token) from ${table("notices")}) as notice
+      from ${edges}`,
 
     /** The Jobs that new edges name, with null for the status of a missing one. $1 is the limit. */
     newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status

@@ -20,6 +20,7 @@ import {
   countsAndRequeued,
   START_COUNTING,
 } from "./migrations/013-counts-and-requeued.ts";
+import { NOTICE_TRIGGERS, waits } from "./migrations/014-waits.ts";
 import { execEach, query, type SqliteDatabase } from "./statement.ts";
 
 /** Append only: a released migration never changes. */
@@ -50,7 +51,9 @@ export function migrationSql(): string {
   const statements = [
     createStepsTable(STEPS_TABLE),
     ...targetOf("the database").upgradeFrom(0),
+    ...waits.statements,
     ...KEY_TRIGGERS,
+    ...NOTICE_TRIGGERS,
   ];
   return `${statements.join(";\n")};\n`;
 }
@@ -61,7 +64,7 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   try {
     makeTables(database, file);
     restoreCounts(database);
-    execEach(database, KEY_TRIGGERS);
+    execEach(database, [...KEY_TRIGGERS, ...NOTICE_TRIGGERS]);
     finish();
     database.exec("commit");
   } catch (error) {
@@ -76,12 +79,12 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
 
 /** Throws unless the tables are those of this release. It writes nothing. */
 export function checkMigrated(database: SqliteDatabase, file: string): void {
-  const hasSteps = query(database, `select 1 from pragma_table_info('${STEPS_TABLE}')`).length > 0;
+  const hasSteps = hasTable(database, STEPS_TABLE);
   const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];
   const step = Number(last?.step ?? 0);
   const { latestStep, newer } = targetOf(file);
   if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
-  if (step === latestStep) return;
+  if (step === latestStep && hasTable(database, "mesh_notices")) return;
   throw notMigrated(file, step === 0 ? "has no Mesh tables" : "is from an older release");
 }
 
@@ -110,12 +113,17 @@ export function makeTables(database: SqliteDatabase, file: string): void {
     database.exec(text);
     return [];
   });
+  if (!hasTable(database, "mesh_notices"))
+    execEach(database, [...waits.statements, ...NOTICE_TRIGGERS]);
   restoreIndexes(database, file);
 }
 
+const hasTable = (database: SqliteDatabase, name: string): boolean =>
+  query(database, `select 1 from pragma_table_info('${name}')`).length > 0;
+
 /** Creates the indexes that were dropped: statements name them, and keys need the unique ones. */
 function restoreIndexes(database: SqliteDatabase, file: string): void {
-  const indexes = indexesOf(MIGRATIONS);
+  const indexes = indexesOf([...MIGRATIONS, waits]);
   // On a caller's connection the tables may be in an attached database.
   const lists = [...new Set(indexes.map(({ table }) => table))].map(
     (table) => `select name from pragma_index_list('${table}')`,
