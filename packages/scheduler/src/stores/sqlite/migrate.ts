@@ -22,6 +22,7 @@ import {
 } from "./migrations/013-counts-and-requeued.ts";
 import { NOTICE_TRIGGERS, waits } from "./migrations/014-waits.ts";
 import { execEach, query, type SqliteDatabase } from "./statement.ts";
+import { hasTables } from "./transaction.ts";
 
 /** Append only: a released migration never changes. */
 const MIGRATIONS: readonly Migration[] = [
@@ -41,6 +42,7 @@ const MIGRATIONS: readonly Migration[] = [
 ];
 
 const STEPS_TABLE = "mesh_steps";
+const CREATE = /^create (\w+) (?:if not exists )?/;
 const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
 
 /**
@@ -113,9 +115,25 @@ export function makeTables(database: SqliteDatabase, file: string): void {
     database.exec(text);
     return [];
   });
-  if (!hasTable(database, "mesh_notices"))
-    execEach(database, [...waits.statements, ...NOTICE_TRIGGERS]);
+  addWaits(database);
   restoreIndexes(database, file);
+}
+
+/** Applies what is missing of the migration without a step, in the database that has the Jobs. */
+function addWaits(database: SqliteDatabase): void {
+  const columns = query(database, "select name from pragma_table_info('mesh_jobs')");
+  const hasColumns = columns.some(({ name }) => name === "has_waits");
+  if (hasColumns && hasTable(database, "mesh_notices")) return;
+  const home = query(database, "pragma database_list").find(({ name }) =>
+    hasTables(database, name),
+  );
+  const schema = `"${String(home?.name).replaceAll('"', '""')}"`;
+  for (const statement of [...waits.statements, ...NOTICE_TRIGGERS]) {
+    if (hasColumns && statement.startsWith("alter")) continue;
+    database.exec(
+      statement.replace(CREATE, (_, kind) => `create ${kind} if not exists ${schema}.`),
+    );
+  }
 }
 
 const hasTable = (database: SqliteDatabase, name: string): boolean =>
