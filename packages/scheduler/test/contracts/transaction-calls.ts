@@ -72,6 +72,11 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
     run: (s, id, options) => s.delete(id, options),
     tables: ["dependencies", "jobs"],
   },
+  send: {
+    prepare,
+    run: (s, id, options) => s.send(id, "approval", true, options),
+    tables: ["job_data", "notices"],
+  },
   "apply that creates": {
     run: (s, id, options) => s.apply(yearly(id), options),
     tables: ["schedules"],
@@ -88,7 +93,7 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
   },
 };
 
-export const WRITTEN_TABLES = ["dependencies", "jobs", "schedules"];
+export const WRITTEN_TABLES = ["dependencies", "job_data", "jobs", "notices", "schedules"];
 
 /** Handlers whose input schema is asynchronous whenever `pause` returns a promise. */
 export function workWithSchema(pause: () => Promise<unknown> | undefined) {
