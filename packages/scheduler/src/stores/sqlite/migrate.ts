@@ -125,7 +125,7 @@ function addWaits(database: SqliteDatabase): void {
   const hasColumns = columns.some(({ name }) => name === "has_waits");
   if (hasColumns && hasTable(database, "mesh_notices")) return;
   const home = query(database, "pragma database_list").find(({ name }) =>
-    hasTables(database, name),
+    hasTables(database, String(name)),
   );
   const schema = `"${String(home?.name).replaceAll('"', '""')}"`;
   for (const statement of [...waits.statements, ...NOTICE_TRIGGERS]) {
