@@ -12,6 +12,7 @@ import { entryValues } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows } from "./jobs.ts";
+import { GUARD } from "./postgres-dialect.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
@@ -152,6 +153,7 @@ function waitStatements({ table, rows, seq, indexedBy, among }: SqlDialect) {
       select namespace, id, created_at, 'message', $3, $4, $5 from ${jobs} j
       where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
         and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
+        ${GUARD}
       on conflict do nothing
       returning id`,
 
