@@ -10,6 +10,8 @@ export type {
   JobFor,
   ManageCalls,
   PromoteCalls,
+  RescheduleCalls,
+  RescheduleOptions,
   TypedJobView,
 } from "./api/jobs.ts";
 export type { QueueCalls } from "./api/queues.ts";
@@ -18,6 +20,7 @@ export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts
 export type { MessageCalls, SendOptions } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export { RetryAfterError } from "./handlers/retry-after.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";

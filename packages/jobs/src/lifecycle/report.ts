@@ -119,7 +119,9 @@ function finish<S extends JobPolicy>(
     return advanced(withTask(state, job, ended));
   }
   const isCounted = decision.retry === "counted";
-  const next = retryTask(state, isCounted, at, nextTaskId);
+  const usual = retryTask(state, isCounted, at, nextTaskId);
+  const delayMs = ending.status === "failed" ? ending.retryAfterMs : undefined;
+  const next = delayMs === undefined ? usual : { ...usual, notBefore: at + delayMs };
   job.status = "pending";
   if (isCounted) job.attempts += 1;
   else job.ignoredFailures += 1;

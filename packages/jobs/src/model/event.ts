@@ -26,6 +26,8 @@ export type TaskEnding =
        * `maxIgnored` applies. `isPermanent` takes precedence.
        */
       readonly isWorkerError?: boolean | undefined;
+      /** Replaces the backoff, if a retry follows: whole milliseconds, from 0 to 10^12. */
+      readonly retryAfterMs?: number | undefined;
       readonly message?: string | undefined;
     }
   | { readonly status: "removed" };

@@ -5,6 +5,7 @@ import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
 import type { StepOptions } from "../model/handler.ts";
+import { asMeshHandler } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
@@ -96,7 +97,7 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
       const label = `${name}\n${options.key}`;
       const enter = (): unknown => {
         entered.add(label);
-        return run();
+        return asMeshHandler(run);
       };
       return track(name, () => runStep(name, enter, options), label);
     },

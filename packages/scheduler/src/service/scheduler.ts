@@ -6,6 +6,7 @@ import type {
   JobCalls,
   ManageCalls,
   PromoteCalls,
+  RescheduleCalls,
 } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { type QueueCalls, queueCalls } from "../api/queues.ts";
@@ -44,6 +45,7 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     ManageCalls,
     DeleteCalls,
     PromoteCalls,
+    RescheduleCalls,
     MessageCalls,
     BatchCalls<W>,
     FlowCalls<W>,

@@ -30,6 +30,8 @@ export function check(value: unknown, shape: Check, headline: string): void {
   if (problems.length > 0) throw typeError("invalidArgument", describeProblems(headline, problems));
 }
 
+export const priority: Check = wholeNumber(-(2 ** 31), 2 ** 31 - 1);
+
 export const anyValue: Check = () => undefined;
 
 /** Accepts the values that pass a test, which `wanted` describes. */
@@ -70,7 +72,7 @@ export const TEMPLATE = {
   ttlSecondsAfterFailed: anyValue,
   failurePolicy: anyValue,
   countsLost: flag,
-  priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
+  priority,
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
 
