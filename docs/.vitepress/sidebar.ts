@@ -45,7 +45,11 @@ const sections: readonly Section[] = [
     folders: ["reference/benchmarks"],
     order: "scheduler scheduler-operations fleet cron",
   },
-  { text: "Internals", folders: ["internals"], order: "architecture specification" },
+  {
+    text: "Internals",
+    folders: ["internals"],
+    order: "architecture specification exchange waits tables",
+  },
   { text: "Design decisions", folders: ["internals/decisions"] },
 ];
 

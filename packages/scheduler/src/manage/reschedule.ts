@@ -34,6 +34,11 @@ export async function reschedule(
     const hasExpired = (before.wakeAt ?? Infinity) <= now;
     if (hasExpired || !(isQueued(before) || isBlocked(before))) return false;
     let next = { ...before, version: before.version + 1, flow: flowOf(before) } as JobRecord;
+    if (before.reservedUntil !== undefined) {
+      // Until it expires, a reservation lets its worker start the Job without reading it again.
+      if (before.reservedUntil <= now) await store.saveJobs([{ before, next, isAbandoned: true }]);
+      continue;
+    }
     if (hasTime) next = withStart(next, Math.max(startAt, now), now);
     if (priority !== undefined) {
       next = { ...next, spec: specWith(next, { priority }), flow: { ...flowOf(next), priority } };
@@ -41,7 +46,10 @@ export async function reschedule(
     const written = await partsOf(store).flow.transact((tx) => tx.replace([next]));
     if (written.length > 0) return true;
   }
-  throw rangeError("conflict", `${key.id} kept changing: call reschedule again`);
+  throw rangeError(
+    "conflict",
+    `${key.id} is reserved by a worker, or keeps changing: call reschedule again`,
+  );
 }
 
 function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
