@@ -3,11 +3,12 @@ import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
 import { decodeInput } from "../model/input.ts";
-import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
+import { NO_TIMEOUT } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -141,6 +142,8 @@ export interface JobDetails {
   readonly resultError?: string | undefined;
   /** The Jobs that had to succeed first. */
   readonly after?: readonly string[] | undefined;
+  /** The id of the Job that created it with `children`. */
+  readonly parent?: string | undefined;
 }
 
 export function jobDetails(record: JobRecord): JobDetails {
@@ -156,7 +159,7 @@ export function jobDetails(record: JobRecord): JobDetails {
     status,
     attempts,
     createdAt: new Date(createdAt),
-    ...present({ result, resultError, after: factsOf(record).after }),
+    ...present({ result, resultError, after: factsOf(record).after, parent: parentOf(record)?.id }),
     ...present({ input, group, priority, startedAt, endedAt, message }),
   };
 }
@@ -242,9 +245,12 @@ export async function jobReports(store: Store, record: JobRecord): Promise<JobRe
   const entries = await partsOf(store).jobData.read(record);
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
+  // `receive` stores its timeout as a step, even one that never passes.
+  const never = new Date(NO_TIMEOUT).toISOString();
   const steps = entries
     .filter(({ kind }) => kind === "step")
-    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
+    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }))
+    .filter(({ name, result }) => !(result === never && name.includes(" (message)")));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),

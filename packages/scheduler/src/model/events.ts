@@ -13,6 +13,7 @@ import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts
 import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
+import { describeSnooze } from "./waits.ts";
 
 /** A structured event with a human-readable message. */
 export interface SchedulerEvent {
@@ -154,7 +155,7 @@ export function jobEvents(
       ];
     case "pending": {
       const { snoozedAt, notBefore = at } = currentTask(state);
-      const message = `${id} is snoozed until ${new Date(notBefore).toISOString()}`;
+      const message = `${id} is ${describeSnooze(job.snooze, notBefore)}`;
       return snoozedAt === undefined ? [] : [{ ...base, type: "job.snoozed", message }];
     }
     default:

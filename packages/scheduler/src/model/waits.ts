@@ -1,5 +1,5 @@
-import type { Instant } from "@mesh/input";
-import type { JobWaitFor } from "@mesh/jobs";
+import { type Instant, quote } from "@mesh/input";
+import type { JobWaitFor, Snooze } from "@mesh/jobs";
 import { storedState } from "./job-state.ts";
 import { delayOf, dueAtOf } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
@@ -28,3 +28,40 @@ export function wakeUp(job: JobRecord, now: Instant): JobWrite {
 
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */
 export const callPrefixOf = ({ createdAt }: JobRecord): string => `${createdAt.toString(36)}:`;
+
+/** What follows "waiting for". The counts by status are those of the call's children. */
+function describeWaitFor(
+  wait: JobWaitFor,
+  counts?: Readonly<Partial<Record<string, number>>>,
+): string {
+  if (wait.kind === "message") {
+    const end = isRealTime(wait.until) ? ` until ${new Date(wait.until).toISOString()}` : "";
+    return `the message ${quote(wait.name)}${end}`;
+  }
+  const all = wait.count === 1 ? "1 child" : `${wait.count} children`;
+  if (counts === undefined) return all;
+  const { pending = 0, running = 0, failed, cancelled } = counts;
+  const ended = [failed && `${failed} failed`, cancelled && `${cancelled} cancelled`];
+  return [`${pending + running} of ${all}`, ...ended].filter(Boolean).join(", ");
+}
+
+export const MAX_DESCRIBED_WAITS = 5;
+
+/** `counts` are in the order of the waits. */
+export function describeWaits(
+  waits: readonly JobWaitFor[],
+  counts: readonly Parameters<typeof describeWaitFor>[1][] = [],
+): string {
+  const texts = waits
+    .slice(0, MAX_DESCRIBED_WAITS)
+    .map((one, i) => describeWaitFor(one, counts[i]));
+  if (waits.length > texts.length) texts.push(`${waits.length - texts.length} more`);
+  return `waiting for ${texts.join(", and for ")}`;
+}
+
+/** What follows "is" for a Job that has just snoozed. */
+export function describeSnooze(snooze: Snooze | undefined, until: Instant): string {
+  if (snooze?.waits?.length) return describeWaits(snooze.waits);
+  const reason = snooze?.reason ? ` (${snooze.reason})` : "";
+  return `snoozed until ${new Date(until).toISOString()}${reason}`;
+}
