@@ -113,7 +113,10 @@ const Section = (props: { readonly name: string; readonly children: ComponentChi
 
 function Details({ job, about }: Props) {
   const { input, result, resultError, progress, wait } = job;
-  const { logs = [], droppedLogs = 0, steps = [], after = [], dependents } = job;
+  const { logs = [], droppedLogs = 0, after = [], dependents } = job;
+  // The step that creates children is complete long before they are.
+  const steps =
+    job.steps?.filter(({ name }) => !job.children || !name.includes(" (children)")) ?? [];
   const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>

@@ -8,7 +8,6 @@ import { explainCause } from "../model/losses.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
-import { NO_TIMEOUT } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -245,12 +244,10 @@ export async function jobReports(store: Store, record: JobRecord): Promise<JobRe
   const entries = await partsOf(store).jobData.read(record);
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
-  // `receive` stores its timeout as a step, even one that never passes.
-  const never = new Date(NO_TIMEOUT).toISOString();
+  // `receive` stores its timeout as a step, which would look like a received message.
   const steps = entries
-    .filter(({ kind }) => kind === "step")
-    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }))
-    .filter(({ name, result }) => !(result === never && name.includes(" (message)")));
+    .filter(({ kind, name }) => kind === "step" && !name.includes(" (message) (due "))
+    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),

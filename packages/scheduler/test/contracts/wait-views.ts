@@ -67,7 +67,8 @@ function parents(make: MakeStore): void {
       pending: 2,
       failed: 1,
     });
-    await scheduler.cancelMany({ parent: "p" });
+    const planned = await scheduler.cancelMany({ parent: "p", dryRun: true });
+    expect(await scheduler.cancelMany({ parent: "p" })).toEqual(planned);
     expect(await idsOf({ status: "cancelled" })).toEqual(["d", "c"]);
     expect(await scheduler.job("p")).toMatchObject({ status: "pending" });
   });
@@ -93,6 +94,7 @@ function others(make: MakeStore): void {
       message: 'p is waiting for the message "approval" until 2026-10-13T12:01:00.000Z',
       until: new Date(START + 60_000),
     });
+    expect((await get("queue/jobs/p")).steps).toEqual([]);
     await scheduler.send("p", "approval", { token: "hunter2" });
     await scheduler.runDue();
     clock.now += 1000;
