@@ -160,6 +160,7 @@ const filter: Generators<JobsFilter> = {
   since: instant,
   until: instant,
   search: one("throw", "x"),
+  parent: one("x", "y"),
 };
 
 const limitFields: Generators<FlowLimits> = {
