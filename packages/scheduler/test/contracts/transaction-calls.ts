@@ -35,7 +35,7 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
   "enqueue with a dependency": {
     prepare,
     run: (s, id, options) => s.enqueue({ work, after: [id] }, options),
-    tables: ["dependencies", "jobs"],
+    tables: ["dependencies", "job_data", "jobs"],
   },
   enqueueMany: {
     run: (s, id, options) =>
@@ -46,7 +46,7 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
         ],
         options,
       ),
-    tables: ["dependencies", "jobs"],
+    tables: ["dependencies", "job_data", "jobs"],
   },
   "enqueueMany that depends on a request whose key is taken": {
     prepare: (s, unique) => s.enqueue({ work, unique }),
@@ -58,7 +58,7 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
         ],
         options,
       ),
-    tables: ["dependencies", "jobs"],
+    tables: ["dependencies", "job_data", "jobs"],
   },
   cancel: { prepare, run: (s, id, options) => s.cancel(id, options), tables: ["jobs"] },
   "delete of a Job that another waits for": {
@@ -70,7 +70,7 @@ export const TRANSACTION_CALLS: Readonly<Record<string, TransactionCall>> = {
       await s.cancel(id);
     },
     run: (s, id, options) => s.delete(id, options),
-    tables: ["dependencies", "jobs"],
+    tables: ["dependencies", "job_data", "jobs"],
   },
   send: {
     prepare,
