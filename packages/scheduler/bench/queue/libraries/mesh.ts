@@ -60,7 +60,11 @@ export const mesh: Library = {
       runParent: (jobs) =>
         new Promise((resolve, reject) => {
           parent = async ({ children }) =>
-            resolve((await children("parts", jobs)).map(({ result }) => result));
+            resolve(
+              (await children("parts", jobs as readonly Pick<Job, "work">[])).map(
+                ({ result }) => result,
+              ),
+            );
           scheduler.enqueue({ work: "parent" }).catch(reject);
         }),
       start: (concurrency, { prefetch } = {}) =>
