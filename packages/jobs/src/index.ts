@@ -83,6 +83,7 @@ export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
 export {
   type Dependency,
   type DependencyDecision,
+  type DependencyFailurePolicy,
   decideDependencies,
 } from "./queries/dependencies.ts";
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";

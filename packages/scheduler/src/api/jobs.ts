@@ -17,7 +17,7 @@ import { type Canceller, createCanceller } from "../manage/canceller.ts";
 import { writeWithin } from "../manage/in-transaction.ts";
 import { reschedule } from "../manage/reschedule.ts";
 import { retryJobs } from "../manage/retry.ts";
-import { deletion, rewriteJobs } from "../manage/rewrite.ts";
+import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
@@ -292,6 +292,7 @@ export function manageCalls(
         return writeWithin((await ready(transaction)).store, { key, transaction }, deletion);
       }
       const [{ store }, records] = await load(key);
+      await checkDeletable(store, records);
       return (await rewriteJobs(store, records, deletion)) > 0;
     },
     async deleteMany(filter, extra?: unknown) {

@@ -2,7 +2,7 @@ import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@m
 import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
-import { decideForJob } from "../jobs/dependencies.ts";
+import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { groupBy } from "../model/collections.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -171,7 +171,8 @@ async function explainWaits(
 async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {
   const decision = await decideForJob(store, record);
   if (decision.action !== "wait") {
-    const fate = decision.action === "start" ? "its dependencies have succeeded" : decision.message;
+    const ended = factsOf(record).onDependencyFailure === "Continue" ? "ended" : "succeeded";
+    const fate = decision.action === "start" ? `its dependencies have ${ended}` : decision.message;
     return {
       reason: "dependency",
       message: `${record.id} waits for a worker to notice that ${fate}`,

@@ -1,6 +1,6 @@
 import { type Debounce, debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
-import { createJob, type JobPolicy } from "@mesh/jobs";
+import { createJob, type DependencyFailurePolicy, type JobPolicy } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import { rangeError, typeError } from "../model/errors.ts";
 import { encodeInput } from "../model/input.ts";
@@ -43,6 +43,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly debounce?: Debounce | undefined;
   /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
   readonly after?: readonly string[] | undefined;
+  /** If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. */
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
 }
 
 /** The result of `enqueue`. */
@@ -71,6 +73,7 @@ export function recordOfJob(
     unique,
     debounce: givenDebounce,
     after: givenAfter,
+    onDependencyFailure,
     ...rest
   } = encodeInput(runtime.definitions?.withDefaults(job) ?? job);
   const now = runtime.store.now();
@@ -94,6 +97,7 @@ export function recordOfJob(
     unique: start.waits.unique,
     debounce: start.waits.debounce,
     after: start.waits.after,
+    onDependencyFailure: start.waits.after && onDependencyFailure,
     awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
     trace: child ? child.trace : runtime.telemetry?.trace(),
   });

@@ -1,4 +1,7 @@
 import { type ChildrenFacts, decideChildren, isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { jobEvent } from "../model/events.ts";
+import { factsOf } from "../model/job-state.ts";
+import { isBlocked } from "../model/phase.ts";
 import {
   byKeyText,
   type JobKey,
@@ -9,6 +12,7 @@ import {
 import { callPrefixOf, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
+import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";
 
@@ -35,8 +39,24 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
     if (await cancelChildren(runtime, parent, jobs.get(key))) open.add(key);
   }
-  await waits.dismiss(notices.filter((notice) => !open.has(keyText(notice))));
-  return notices.length === PAGE || wakeUps.length + open.size > 0;
+  const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
+  const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
+  for (const key of await decideBlocked(runtime, dependents)) open.add(key);
+  // Only one process deletes a notice, so only one reports it.
+  for (const notice of await waits.dismiss(notices.filter((one) => !open.has(keyText(one))))) {
+    const job = jobs.get(keyText(notice));
+    if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
+  }
+  return notices.length === PAGE || wakeUps.length + dependents.length + open.size > 0;
+}
+
+function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string): void {
+  const { uid, after, onDependencyFailure = "Wait" } = factsOf(job);
+  if (!after || !isBlocked(job) || onDependencyFailure !== "Wait") return;
+  const reason = `its dependency ${afterId} failed`;
+  const message = `${job.id} is blocked, because ${reason}: retry ${afterId}, or cancel ${job.id}`;
+  const event = jobEvent("job.blocked", job, { at: store.now(), message });
+  emit({ ...event, reason, ...(uid && { uid }) });
 }
 
 /** One of several waits is enough, because the handler may have more to do after it. */

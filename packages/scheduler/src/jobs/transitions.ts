@@ -4,12 +4,13 @@ import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } 
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isLeased } from "../model/phase.ts";
+import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
@@ -71,9 +72,17 @@ export async function sendEvents(
       .filter(({ before }) => before.scheduleUid !== undefined);
     await applyHistoryLimits(runtime, ofSchedules);
     await unblockDuringPause(store, ofSchedules);
+    const blocked = writes.filter(({ before }) => isBlocked(before) && factsOf(before).after);
+    if (blocked.length > 0) await forgetEdges(store, blocked);
     left = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
+}
+
+/** The edges of a Job that has ended while blocked would keep the resolver polling. */
+async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<void> {
+  const { jobData } = partsOf(store);
+  await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));
 }
 
 /**
@@ -201,7 +210,9 @@ async function reload(
     }
     // A remote worker reports its own start, so only a leased attempt is known by it.
     const isOfAttempt = "taskId" in event && isLeased(pending.record);
-    if (isOfAttempt && isStartedAnew(pending.state, state)) {
+    // Only retention deletes a finished Job, because it knows which ones are held.
+    const mayDelete = event.type === "timeReached" && isFinished(record);
+    if (mayDelete || (isOfAttempt && isStartedAnew(pending.state, state))) {
       results[index] = { record, state, wasIgnored: true };
       return [];
     }

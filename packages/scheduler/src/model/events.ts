@@ -22,6 +22,7 @@ export interface SchedulerEvent {
     | "job.retried"
     | "job.reopened"
     | "job.snoozed"
+    | "job.blocked"
     | "job.failed"
     | "job.cancelled"
     | "job.notStopping"

@@ -1,6 +1,7 @@
 import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type {
+  DependencyFailurePolicy,
   FailurePolicy,
   JobEvent,
   JobPolicy,
@@ -44,6 +45,7 @@ export interface RunFacts {
   readonly history?: RunHistory | undefined;
   /** The ids of the Jobs that must succeed first. */
   readonly after?: readonly string[] | undefined;
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
   readonly unique?: string | undefined;
   readonly debounce?: Debounce | undefined;
   /**

@@ -101,7 +101,7 @@ const NO_FLOW = missing("flow", {
 });
 const writeStep = async (): Promise<boolean> => false;
 const NO_JOB_DATA = missing("jobData", { read: none, values: none, settle: nothing, writeStep });
-const NO_WAITS = missing("waits", { notices: none });
+const NO_WAITS = missing("waits", { notices: none, held: none });
 const NO_MANAGE = missing("manage");
 const NO_MONITOR = missing("monitor", { addRollups: nothing });
 

@@ -11,6 +11,8 @@ import type { JobDataEntry } from "./job-data.ts";
 export interface Notice extends JobKey {
   readonly token: string;
   readonly cause: "changed" | "ended" | "dependency";
+  /** The dependency that has failed. */
+  readonly afterId?: string | null | undefined;
 }
 
 /** What a parent reads of a child. `history` is left out for one that has succeeded. */
@@ -26,7 +28,18 @@ export interface Message {
 
 export const MAX_UNREAD = 1_000;
 
+/** An expired Job that is held is checked again after its age, within these bounds. */
+export const HOLD_MS = { min: 60_000, max: 3_600_000 };
+
+export const heldUntil = (endedAt: number, now: number): number =>
+  now + Math.min(Math.max(now - endedAt, HOLD_MS.min), HOLD_MS.max);
+
 export interface WaitStore {
+  /**
+   * Those of the Jobs that retention must keep, because their parent or a dependent is unfinished,
+   * or has failed and can be retried.
+   */
+  held(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
   /** Turns on the notices of a running Job. */
   watch(job: JobRecord): Promise<void>;
   /**

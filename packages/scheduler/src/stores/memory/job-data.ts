@@ -17,7 +17,8 @@ export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobD
   return {
     read: async (job, kind) =>
       [...(data.get(keyText(job))?.values() ?? [])].filter(
-        (entry) => entry.kind === (kind ?? entry.kind) && !/^(outcome|message)$/.test(entry.kind),
+        (entry) =>
+          entry.kind === (kind ?? entry.kind) && !/^(outcome|message|dependent)$/.test(entry.kind),
       ),
     values: async (keys) =>
       keys.flatMap(({ namespace, id }) =>
@@ -49,12 +50,10 @@ export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobD
       return { settled: settled.slice(0, limit), hasMore: false, hasNotices: notices.size > 0 };
     },
     async forget(settled) {
-      const open = states().filter(({ status }) => status !== "succeeded");
-      const [openEdges, waiting] = [new Set(open.map(edgeKey)), new Set(open.map(keyText))];
       for (const edge of settled) {
         const job = jobs.get(keyText(edge));
-        const isPartial = !openEdges.has(edgeKey(edge)) && waiting.has(keyText(edge));
-        if (job === undefined || !isBlocked(job) || isPartial) edges.delete(edgeKey(edge));
+        const isSpent = job?.createdAt === edge.createdAt && job?.version === edge.version;
+        if (job === undefined || !isBlocked(job) || isSpent) edges.delete(edgeKey(edge));
       }
     },
   };

@@ -3,9 +3,9 @@ import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { JobDataEntry } from "../job-data.ts";
+import type { Edge, JobDataEntry } from "../job-data.ts";
 import { entryNameOf, MAX_UNREAD, type Notice, type WaitStore } from "../waits.ts";
-import { writeEntry } from "./job-data.ts";
+import { edgeKey, writeEntry } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
 const hasEnded = (job: JobRecord | undefined): boolean =>
@@ -26,6 +26,7 @@ export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
       return job.namespace === namespace && parent?.id === id && has(parent.call);
     });
   return {
+    held: async (keys) => keys.filter((key) => isHeld(tables, key)),
     watch: async (job) => void watched.add(keyText(job)),
     async addChildren(parent, step, children) {
       if (entryOf(parent, step.kind, step.name)?.value === step.value) return true;
@@ -95,6 +96,30 @@ function firstTaken(
   return added.find((job) => namesOf(job).some((name) => used.size === used.add(name).size));
 }
 
+/** See `WaitStore.held`. */
+export function isHeld({ jobs, data }: Tables, key: JobKey): boolean {
+  const holder = (id: string): JobRecord | undefined => {
+    const found = jobs.get(keyText({ namespace: key.namespace, id }));
+    return !hasEnded(found) || found?.status === "failed" ? found : undefined;
+  };
+  const job = jobs.get(keyText(key));
+  const parent = job && parentOf(job);
+  if (parent && holder(parent.id)) return true;
+  return [...(data.get(keyText(key))?.values() ?? [])].some(
+    ({ kind, name, at }) => kind === "dependent" && holder(name)?.createdAt === at,
+  );
+}
+
+/** Stores an edge, with what the triggers of the SQL stores add for it. */
+export function addEdge(tables: Tables, edge: Edge): void {
+  tables.edges.set(edgeKey(edge), edge);
+  const at = tables.jobs.get(keyText(edge))?.createdAt;
+  const dependency = tables.jobs.get(keyText({ ...edge, id: edge.afterId }));
+  if (dependency === undefined || at === undefined) return;
+  writeEntry(tables, dependency, { kind: "dependent", name: edge.id, value: "", at });
+  if (dependency.status === "failed") addNotice(tables, edge, "dependency");
+}
+
 /** Adds the notices of a write, as the triggers of the SQL stores do. */
 export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord | undefined): void {
   const { namespace, id } = before;
@@ -108,11 +133,16 @@ export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord |
   }
   if (!ends || next?.status !== "failed") return;
   for (const edge of tables.edges.values()) {
-    if (edge.namespace === namespace && edge.afterId === id) addNotice(tables, edge, "dependency");
+    if (edge.namespace === namespace && edge.afterId === id && !edge.finalStatus)
+      addNotice(tables, edge, "dependency");
   }
 }
 
 /** A notice in memory is known by its identity, and needs no token. */
-function addNotice({ notices }: Tables, { namespace, id }: JobKey, cause: Notice["cause"]): void {
-  notices.add({ namespace, id, cause, token: "" });
+function addNotice(
+  { notices }: Tables,
+  { namespace, id, afterId }: JobKey & Partial<Edge>,
+  cause: Notice["cause"],
+): void {
+  notices.add({ namespace, id, cause, afterId, token: "" });
 }

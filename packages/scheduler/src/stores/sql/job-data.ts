@@ -5,7 +5,7 @@ import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { EDGE, entryValues } from "./job-data-statements.ts";
+import { entryValues, SPENT_EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
@@ -81,6 +81,6 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         return { settled, hasMore: marked.length > 0 || ended.length === limit, hasNotices };
       });
     },
-    forget: async (items) => void (await run(sql.forget, [{ columns: EDGE, items }])),
+    forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),
   };
 }

@@ -1,6 +1,6 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { factsOf } from "../../model/job-state.ts";
-import type { JobRecord } from "../../model/records.ts";
+import type { JobKey, JobRecord } from "../../model/records.ts";
 import { type Columns, ignoreEnded, type Run } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES, worksOf } from "../notifications.ts";
@@ -31,6 +31,7 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
   const writeStep = async (send: Run, job: JobRecord, step: JobDataEntry): Promise<boolean> =>
     (await send(ofJobs.data.writeStep, entryValues(job, step))).length > 0;
   return {
+    held: (jobs) => select<JobKey>(run, ofJobs.data.held, [keyRows(jobs)]),
     watch: async (job) => void (await run(sql.watch, identity(job))),
     async addChildren(parent, step, children) {
       let taken: JobRecord | undefined;
@@ -171,6 +172,6 @@ function waitStatements({ table, rows, seq, indexedBy, among }: SqlDialect) {
     notices: `select namespace, id, cause, token from ${notices} limit $1`,
 
     dismiss: `delete from ${notices} where token ${among(`select i."token" from ${rows(TOKEN)} i`)}
-      returning namespace, id, cause, token`,
+      returning namespace, id, cause, token, after_id as "afterId"`,
   };
 }

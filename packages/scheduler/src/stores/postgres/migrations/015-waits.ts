@@ -18,8 +18,16 @@ export const waits = (schema: string): PostgresMigration => ({
       namespace text not null,
       id text not null,
       cause text not null,
+      after_id text,
       token text collate "C" not null default gen_random_uuid(),
       primary key (token))`,
+    `insert into ${schema}.job_data (namespace, id, created_at, kind, name, value, at)
+      select e.namespace, e.after_id, 0, 'dependent', e.id, '', j.created_at
+      from ${schema}.dependencies e
+      join ${schema}.jobs j on j.namespace = e.namespace and j.id = e.id
+      join ${schema}.jobs a on a.namespace = e.namespace and a.id = e.after_id
+      where true
+      on conflict do nothing`,
   ],
   functions: FUNCTIONS,
   routines: routines(schema),

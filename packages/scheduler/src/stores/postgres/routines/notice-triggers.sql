@@ -28,3 +28,35 @@ create trigger notice_after_delete after delete on mesh.jobs
 for each row when ((old.parent_id is not null or old.has_waits)
   and old.status in ('pending', 'running'))
 execute function mesh.notice_deletion();
+
+-- A dependency may have failed before its edge was watched. The caller has locked that Job.
+create or replace function mesh.notice_failure() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.notices (namespace, id, cause, after_id)
+  select new.namespace, new.id, 'dependency', new.after_id
+  where 'failed' = (
+    select status from mesh.jobs where namespace = new.namespace and id = new.after_id);
+  return null;
+end $$;
+
+create trigger notice_after_watch after update on mesh.dependencies
+for each row when (old.state = 'new' and new.state = 'watched')
+execute function mesh.notice_failure();
+
+-- An edge is deleted once it is settled, but retention must know a Job's dependents for longer.
+create or replace function mesh.record_dependent() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.job_data (namespace, id, created_at, kind, name, value, at)
+  select namespace, new.after_id, 0, 'dependent', id, '', created_at from mesh.jobs
+  where namespace = new.namespace and id = new.id
+    and exists (select from mesh.jobs where namespace = new.namespace and id = new.after_id)
+  on conflict (namespace, id, created_at, kind, name) do update set at = excluded.at;
+  return null;
+end $$;
+
+create trigger record_after_edge after insert on mesh.dependencies
+for each row execute function mesh.record_dependent();

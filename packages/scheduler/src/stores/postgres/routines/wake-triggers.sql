@@ -67,8 +67,8 @@ begin
       select namespace, id, status, due_at from old_jobs where has_waits) parents;
   end if;
   if changed.has_failures then
-    insert into mesh.notices (namespace, id, cause)
-    select distinct failed.namespace, dependent.id, 'dependency'
+    insert into mesh.notices (namespace, id, cause, after_id)
+    select failed.namespace, dependent.id, 'dependency', failed.id
     from (select namespace, id from new_jobs where is_awaited and status = 'failed'
       except
       select namespace, id from old_jobs where status = 'failed') failed,

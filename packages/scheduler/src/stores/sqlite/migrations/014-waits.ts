@@ -15,11 +15,20 @@ export const waits: Migration = {
       namespace text not null,
       id text not null,
       cause text not null,
+      after_id text,
       token text not null primary key default (hex(randomblob(12))))`,
+    `insert into mesh_job_data (namespace, id, created_at, kind, name, value, at)
+      select e.namespace, e.after_id, 0, 'dependent', e.id, '', j.created_at
+      from mesh_dependencies e
+      join mesh_jobs j on j.namespace = e.namespace and j.id = e.id
+      join mesh_jobs a on a.namespace = e.namespace and a.id = e.after_id
+      where true
+      on conflict do nothing`,
   ],
 };
 
 const NOTICE = "insert into mesh_notices (namespace, id, cause)";
+const FAILURE = "insert into mesh_notices (namespace, id, cause, after_id)";
 const WAS_UNFINISHED = "(old.status = 'pending' or old.status = 'running')";
 
 /** Each statement writes one Job, so a child replaces the notice of its sibling. */
@@ -36,7 +45,7 @@ export const NOTICE_TRIGGERS: readonly string[] = [
     when (old.parent_id is not null or old.has_waits or old.is_awaited)
       and ${WAS_UNFINISHED} and new.status <> 'pending' and new.status <> 'running'
     begin ${NOTICE_END}
-      ${NOTICE} select namespace, id, 'dependency' from mesh_dependencies
+      ${FAILURE} select namespace, id, 'dependency', after_id from mesh_dependencies
         where new.status = 'failed' and namespace = old.namespace and after_id = old.id
           and state = 'watched';
     end`,
@@ -46,6 +55,18 @@ export const NOTICE_TRIGGERS: readonly string[] = [
   `create trigger if not exists mesh_notice_delete after delete on mesh_jobs
     when (old.parent_id is not null or old.has_waits) and ${WAS_UNFINISHED}
     begin ${NOTICE_END} end`,
+  `create trigger if not exists mesh_notice_failure after update of state on mesh_dependencies
+    when old.state = 'new' and new.state = 'watched' and 'failed' = (
+      select status from mesh_jobs where namespace = new.namespace and id = new.after_id)
+    begin ${FAILURE} values (new.namespace, new.id, 'dependency', new.after_id); end`,
+  `create trigger if not exists mesh_record_dependent after insert on mesh_dependencies
+    when exists (select 1 from mesh_jobs where namespace = new.namespace and id = new.after_id)
+    begin
+      insert into mesh_job_data (namespace, id, created_at, kind, name, value, at)
+      select namespace, new.after_id, 0, 'dependent', id, '', created_at from mesh_jobs
+      where namespace = new.namespace and id = new.id
+      on conflict (namespace, id, created_at, kind, name) do update set at = excluded.at;
+    end`,
   `create trigger if not exists mesh_notice_message after insert on mesh_job_data
     when new.kind = 'message'
     begin ${NOTICE} values (new.namespace, new.id, 'changed'); end`,
