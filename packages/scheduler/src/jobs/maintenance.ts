@@ -120,7 +120,8 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
   const held = await heldKeys(store, due.filter(isFinished));
   for (const { record, state } of await readJobs(runtime, due, laterRecord)) {
     if (held.has(keyText(record))) {
-      others.push(expire(record, heldUntil(state.job.completedAt ?? now, now), now));
+      const until = heldUntil(state.job.completedAt ?? now, now);
+      others.push(expire(record, Math.max(until, expiryOf(state, runtime.retention)), now));
       continue;
     }
     const event = { type: "timeReached", at: now } as const;

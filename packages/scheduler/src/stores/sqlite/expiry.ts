@@ -69,9 +69,9 @@ const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
         1000 * json_extract(spec, '$.ttlSecondsAfterFinished'),
         case status when 'succeeded' then $3 when 'failed' then $4 else $5 end) end`;
 
-/** The same, but `heldUntil` for an expired Job that is held. $1 is now. */
-const KEPT_UNTIL = `case when ${isHeld("mesh_jobs", "mesh_job_data")} and ${EXPIRES_AT} <= $1
-    then $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max})
+/** The same, but at least `heldUntil` for a Job that is held. $1 is now. */
+const KEPT_UNTIL = `case when ${isHeld("mesh_jobs", "mesh_job_data")}
+    then max(${EXPIRES_AT}, $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max}))
     else ${EXPIRES_AT} end`;
 
 /** $1 is now, $2 a JSON array of namespaces with ids. */
