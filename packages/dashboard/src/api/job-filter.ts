@@ -6,7 +6,6 @@ export const FILTER_LABELS = {
   waiting: "Waiting",
   work: "Handler",
   group: "Group",
-  parent: "Parent",
   namespace: "Namespace",
   since: "Since",
   until: "Until",

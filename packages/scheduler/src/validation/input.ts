@@ -30,8 +30,6 @@ export function check(value: unknown, shape: Check, headline: string): void {
   if (problems.length > 0) throw typeError("invalidArgument", describeProblems(headline, problems));
 }
 
-export const priority: Check = wholeNumber(-(2 ** 31), 2 ** 31 - 1);
-
 export const anyValue: Check = () => undefined;
 
 /** Accepts the values that pass a test, which `wanted` describes. */
@@ -72,7 +70,7 @@ export const TEMPLATE = {
   ttlSecondsAfterFailed: anyValue,
   failurePolicy: anyValue,
   countsLost: flag,
-  priority,
+  priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
 
@@ -96,7 +94,6 @@ const jobFields = mapOf(
     delaySeconds: duration,
     unique: keyName,
     after: dependencyIds,
-    onDependencyFailure: oneOf(["Wait", "Fail", "Continue"]),
     debounce: mapOf({ key: keyName, seconds: duration }, { maxSeconds: duration }),
   },
 );
@@ -105,10 +102,6 @@ const jobShape: Check = (value, pointer, problems) => {
   jobFields(value, pointer, problems);
   const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
   if (problems.length === 0) oneStart(job, pointer, problems);
-  if (problems.length === 0 && job.onDependencyFailure !== undefined && job.after === undefined) {
-    const help = "list the dependencies in after, or remove it";
-    problems.push(problem("shape.type", "/onDependencyFailure", "needs after", { help }));
-  }
   if (problems.length > 0 || job.debounce === undefined) return;
   for (const field of ["id", "unique", "startAt", "delaySeconds", "after"].filter(
     (name) => job[name] !== undefined,

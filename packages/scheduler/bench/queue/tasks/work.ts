@@ -43,7 +43,7 @@ async function prepare(queue: Queue, assignment: Assignment<Work>): Promise<() =
 }
 
 /** Returns when the first successful check began, so that its own duration does not count. */
-export async function drainedAt(queue: Queue, count: number): Promise<number> {
+async function drainedAt(queue: Queue, count: number): Promise<number> {
   for (;;) {
     const checkedAt = performance.now();
     if (await queue.isDrained(count)) return checkedAt;
@@ -51,7 +51,7 @@ export async function drainedAt(queue: Queue, count: number): Promise<number> {
   }
 }
 
-export function abortOnStall(tally: Tally, jobs: number): void {
+function abortOnStall(tally: Tally, jobs: number): void {
   let previous = 0;
   setInterval(() => {
     if (tally.count() === previous) {

@@ -27,8 +27,8 @@ import {
 } from "../queue-directory.ts";
 import type { Store } from "../store.ts";
 import { groupOf, pickOperations, sameKeyAheadIn } from "./claim.ts";
+import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
-import { addEdge, isHeld } from "./waits.ts";
 
 /** Flow control in memory, and the claims that it governs. */
 export interface MemoryFlow extends Pick<Store, "insertJobs"> {
@@ -44,20 +44,19 @@ interface FlowTables {
 }
 
 export function memoryFlow(
-  all: Tables,
+  { jobs, edges }: Tables,
   now: () => Instant,
   notify: (topic: Topic) => void,
   save: Store["saveJobs"],
 ): MemoryFlow {
-  const { jobs } = all;
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
   const { handlers, pauses, starts } = tables;
   const workers = new Map<string, WorkerRecord>();
   const tx: FlowTransaction = {
     async addEdges(added) {
-      for (const { hasSucceeded: _, ...edge } of added) addEdge(all, edge);
+      for (const { hasSucceeded: _, ...edge } of added) edges.set(edgeKey(edge), { ...edge });
     },
-    save: (writes) => save(writes.filter(({ before, next }) => next || !isHeld(all, before))),
+    save,
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
     ofSharedQueue: () => claimOperations(tables, now),
