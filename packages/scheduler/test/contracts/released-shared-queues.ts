@@ -294,7 +294,9 @@ export function releasedSharedQueuesContract(released: ReleasedStore) {
       expect([await runsAt(time - 1), await runsAt(time)]).toEqual([[], [name]]);
     }
     for (const schedule of SCHEDULES.filter(({ name }) => name !== "skipped-hour")) {
-      expect((await scheduler.apply(schedule)).outcome, schedule.name).toBe("unchanged");
+      // The default `dst` of `quartz` has changed: see docs/upgrade.md.
+      const outcome = schedule.name === "first-monday" ? "updated" : "unchanged";
+      expect((await scheduler.apply(schedule)).outcome, schedule.name).toBe(outcome);
       await scheduler.suspend(schedule.name);
     }
     const clockChangeAt = Date.parse("2026-03-29T01:00Z");
