@@ -122,3 +122,16 @@ describe("nextOccurrenceOf", () => {
     expect(found).toEqual([START + DAY, START + DAY, START + 2 * DAY]);
   });
 });
+
+it("the new default of quartz creates no run for a time that was skipped before", () => {
+  const timing = {
+    schedule: "0 30 2 * * ?",
+    dialect: "quartz",
+    timezone: "Europe/Berlin",
+  } as const;
+  const spec = { name: "report", ...timing };
+  const now = Date.parse("2027-03-28T12:00Z");
+  const stored = createSchedule({ ...spec, dst: "Literal" }, { uid: "s", now: now - 86_400_000 });
+  const { schedule } = updateSchedule(stored, spec, { now });
+  expect(decideSchedule(schedule, [], { now }).outcomes).toEqual([]);
+});

@@ -89,7 +89,7 @@ export function updateSchedule(
   const adoptsDefault = next.dialect === "quartz" && spec.dst === undefined;
   const stored = adoptsDefault ? { ...state.spec, dst: next.dst } : state.spec;
   const keepsBacklog =
-    !resumes && sameTiming(stored, next) && sameOccurrences(stored, next, backlog);
+    !resumes && sameTiming(stored, next) && sameOccurrences(state.spec, next, backlog);
   const moved = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
   const edit = { ...moved, schedule: withoutStaleCheckpoint(moved.schedule, state.spec, zones) };
   const warnings = calendarWarnings({
