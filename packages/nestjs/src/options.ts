@@ -11,8 +11,8 @@ export interface MeshModuleOptions extends SchedulerOptions<JobHandlers> {
   readonly enqueueOnly?: boolean | undefined;
   /** How many Jobs this process runs at a time; 10 by default. */
   readonly concurrency?: number | undefined;
-  /** False claims no Job ahead, so that a crash repeats at most `concurrency` Jobs. */
-  readonly prefetch?: boolean | undefined;
+  /** The most Jobs to reserve ahead, `concurrency` by default, or false for none. */
+  readonly prefetch?: boolean | number | undefined;
   /** How long handlers may continue at shutdown before their signals are aborted; 25 by default. */
   readonly drainSeconds?: number | undefined;
 }

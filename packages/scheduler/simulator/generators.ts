@@ -191,7 +191,7 @@ export const release = some<Release>(
     work: some({ a: definition, b: definition }, 0.8, ["a"]),
     queues: some({ q: limits }, 1, ["q"]),
     concurrency: one(1, 3),
-    prefetch: one(false as const),
+    prefetch: one<false | number>(false, 200),
     leaseSeconds: one(3, 9),
     graceSeconds: one(0, 2),
     keepDays: some<NonNullable<Release["keepDays"]>>({

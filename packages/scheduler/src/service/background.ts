@@ -33,7 +33,7 @@ export interface Background {
 
 type RunOptions = Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds"> & {
   readonly concurrency: number;
-  readonly prefetch?: boolean | undefined;
+  readonly prefetch?: boolean | number | undefined;
 };
 
 /** The options of a new worker, which counts as started from now on. */
@@ -50,7 +50,7 @@ export function workerOptions(
     concurrency,
     leaseMs: Math.round(leaseSeconds * 1000),
     graceMs: graceSeconds * 1000,
-    prefetches: prefetch,
+    prefetch,
     clock: systemClock,
   };
 }

@@ -1,6 +1,6 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import type { ZoneSource } from "@mesh/cron";
-import { flag, listOf, mapOf, numberFrom, wholeNumber } from "@mesh/input";
+import { type Check, listOf, mapOf, numberFrom, wholeNumber } from "@mesh/input";
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
 import type { SchedulerEvent } from "../model/events.ts";
@@ -10,6 +10,7 @@ import { duration, durationMs } from "../validation/durations.ts";
 import { callable, handlers, hasCall } from "../validation/handlers.ts";
 import { check, checkNames, nameUpTo, satisfying } from "../validation/input.ts";
 import { queueLimits, queueMembers } from "../validation/queues.ts";
+import { MAX_PREFETCH } from "../worker/pace.ts";
 
 /** The options of `createScheduler`. */
 export interface SchedulerOptions<W extends JobHandlers = Handlers> {
@@ -99,7 +100,10 @@ export function checkRunDue(options: unknown): void {
   check(options, shape, "runDue received invalid options");
 }
 
-const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch: flag });
+const prefetch: Check = (value, ...rest) => {
+  if (typeof value !== "boolean") wholeNumber(1, MAX_PREFETCH)(value, ...rest);
+};
+const startShape = mapOf({}, { concurrency: wholeNumber(1, 100_000), prefetch });
 
 export function checkStart(options: unknown): void {
   check(options, startShape, "invalid start options");

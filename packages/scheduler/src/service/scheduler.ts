@@ -51,8 +51,11 @@ export interface Scheduler<W extends JobHandlers = Handlers>
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: {
     readonly concurrency?: number | undefined;
-    /** False claims no Job ahead, so that a crash repeats at most `concurrency` Jobs. */
-    readonly prefetch?: boolean | undefined;
+    /**
+     * The most Jobs to reserve ahead, up to 1000; `concurrency` by default. False reserves none, so
+     * that a crash repeats at most `concurrency` Jobs.
+     */
+    readonly prefetch?: boolean | number | undefined;
   }): Promise<void>;
   /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
   runDue(options?: RunDueOptions): Promise<RunDueResult>;

@@ -37,8 +37,6 @@ export interface ExchangeRequest {
   readonly ahead: number;
   /** The Job whose input crosses this bound is the last to be reserved, successors included. */
   readonly aheadBytes?: number | undefined;
-  /** How long a reservation lasts, by default `leaseMs`. One with a group's slot always does. */
-  readonly reservationMs?: number | undefined;
   /** Skips expired reservations too, because an outage may have kept their holders from writing. */
   readonly keepsReservations?: boolean | undefined;
   /** No time passes between the claim and the start, as on a virtual clock. */

@@ -242,10 +242,8 @@ async function holdJobs(
 ): Promise<void> {
   const jobs = interleave(picked);
   if (jobs.length === 0) return;
-  const { worker, leaseMs, reservationMs = leaseMs, startsAtOnce } = request;
-  const hold = reserves(queue)
-    ? { worker: undefined, at: now, until: now + reservationMs }
-    : { worker, at: now, until: now + leaseMs };
+  const { worker, leaseMs, startsAtOnce } = request;
+  const hold = { worker: reserves(queue) ? undefined : worker, at: now, until: now + leaseMs };
   const held = await queue.tx.hold(jobs, hold);
   queue.jobs = queue.jobs.concat(jobs.flatMap(({ seq }) => held.get(seq) ?? []));
   free[reserves(queue) ? "ahead" : "slots"] -= held.size;

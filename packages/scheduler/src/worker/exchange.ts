@@ -19,7 +19,7 @@ import {
   queueOf,
   replaceQueues,
 } from "./queues.ts";
-import { hasTooManyUnstored, reservationMs } from "./reserved-jobs.ts";
+import { hasTooManyUnstored } from "./reserved-jobs.ts";
 import { runningInProcess, siblingsOf } from "./siblings.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
@@ -234,12 +234,11 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   const started: readonly Running[] = worker.startedSuccessors
     .splice(0)
     .filter(({ hasSlot }) => hasSlot);
-  const extendedMs = currentLeaseMs(worker);
   const began = clock.elapsed();
   try {
     const result = await run({
       worker: worker.id,
-      leaseMs: extendedMs,
+      leaseMs: currentLeaseMs(worker),
       writes: writes.map(({ write }) => write),
       handovers: writes.flatMap(({ write, kind }) => (kind === "handover" ? write : [])),
       started: started.map(({ record }) => record),
@@ -253,11 +252,10 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       slots: plan.slots,
       ahead: plan.ahead,
       aheadBytes: plan.aheadBytes,
-      reservationMs: reservationMs(leaseMs) + extendedMs - leaseMs,
       keepsReservations: followsOutage(worker),
     });
     const tookMs = clock.elapsed() - began;
-    if (tookMs > reservationMs(leaseMs) / 3) worker.outageAt = clock.elapsed();
+    if (tookMs > leaseMs / 3) worker.outageAt = clock.elapsed();
     if (asks.length > 0) recordExchange(worker.pace, tookMs);
     for (const [i, next] of started.entries()) {
       if (!result.leased?.[i]) continue;

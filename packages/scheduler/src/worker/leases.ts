@@ -7,7 +7,7 @@ import { lossOf } from "../model/losses.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { abort, isSameAttempt } from "./active-jobs.ts";
-import { holdMs, releaseOf, reservationMs } from "./reserved-jobs.ts";
+import { releaseOf } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
@@ -31,9 +31,7 @@ function detectBlocking(worker: WorkerState): number {
   const blockedMs = Math.round(now - worker.tickAt);
   worker.tickAt = now;
   // Up to a third of a lease has passed when its heartbeat is due.
-  const endangers = (heldMs: number): boolean => blockedMs > (2 * heldMs) / 3;
-  if (!endangers(reservationMs(leaseMs))) return now;
-  if (![...running].some((attempt) => endangers(holdMs(worker, attempt)))) return now;
+  if (blockedMs <= (2 * leaseMs) / 3 || running.size === 0) return now;
   worker.outageAt = now;
   const previousMs = now < extension.until ? extension.ms : 0;
   const ms = Math.max(previousMs, Math.min(2 * blockedMs, MAX_EXTENSION_MS));
@@ -47,8 +45,7 @@ function detectBlocking(worker: WorkerState): number {
   const message =
     `the event loop was blocked for ${blockedMs / 1000} s while running ` +
     `${works.slice(0, 5).join(", ")}, so no heartbeat was sent and Jobs may run twice\n` +
-    `help: move synchronous work to a worker thread, or raise leaseSeconds (${leaseMs / 1000})` +
-    (endangers(leaseMs) ? "" : ", or start with prefetch: false");
+    `help: move synchronous work to a worker thread, or raise leaseSeconds (${leaseMs / 1000})`;
   runtime.emit({ type: "worker.blocked", at: runtime.store.now(), message });
   return now;
 }
@@ -125,7 +122,7 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
 function needsRenewal(worker: WorkerState, attempt: Running): boolean {
   const { abandonFor, hasSlot, leaseEndsAt } = attempt;
   if (abandonFor === "takenOver") return false;
-  return hasSlot || leaseEndsAt - worker.clock.elapsed() < holdMs(worker, attempt) * 0.9;
+  return hasSlot || leaseEndsAt - worker.clock.elapsed() < worker.leaseMs * 0.9;
 }
 
 /** Whether workers may not yet have stored what they did during a recent outage. */
@@ -141,9 +138,6 @@ export function abortExpired(worker: WorkerState): void {
   const nextCheckAt = detectBlocking(worker) + worker.leaseMs / CHECKS_PER_LEASE;
   for (const attempt of worker.running) {
     if (attempt.leaseEndsAt <= nextCheckAt) abort(worker, attempt, "leaseLost");
-    // A reservation ends before the next heartbeat, as when a result waits for a connection.
-    const isEnding = attempt.leaseEndsAt - nextCheckAt < holdMs(worker, attempt) / 2;
-    if (isEnding && !attempt.hasLease) worker.renewSoon();
   }
 }
 

@@ -70,13 +70,22 @@ const horizonMs = ({ exchangeMs }: Pace): number =>
 /** How long a reserved Job may wait for its start. */
 export const waitLimitMs = (pace: Pace): number => horizonMs(pace) + pace.meanMs + HOLD_MS;
 
+/** The most Jobs that a worker with these options holds without having started them. */
+export function prefetchLimit(options: {
+  readonly prefetch: boolean | number;
+  readonly concurrency: number;
+}): number {
+  const { prefetch, concurrency } = options;
+  return prefetch === true ? Math.min(concurrency, MAX_PREFETCH) : prefetch || 0;
+}
+
 /** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */
-export function prefetchCount(pace: Pace, slots: number): number {
+export function prefetchCount(pace: Pace, slots: number, limit: number): number {
   const { meanMs, meanCharacters, streak } = pace;
   if (streak < MIN_STREAK || slots <= 0) return 0;
   const withinHorizon = (slots * horizonMs(pace)) / meanMs;
   const withinMemory = MAX_PREFETCH_BYTES / meanCharacters;
-  return Math.ceil(Math.min(withinHorizon, withinMemory, streak, MAX_PREFETCH));
+  return Math.ceil(Math.min(withinHorizon, withinMemory, streak, limit));
 }
 
 const shortMs = ({ roundTripMs }: Pace): number =>

@@ -103,6 +103,7 @@ function planClaim(
   const aheadBytes = prefetch.freeBytes();
   const mayReserve = reserving.size === 0 && aheadBytes > 0;
   const free = freeSlots(worker, situation);
+  let room = prefetch.room();
   const target = due.length > 0 && !isPrefetchContested(worker) ? prefetch.target() : 0;
   const isPrefetched = (queue: Queue): boolean =>
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
@@ -124,19 +125,21 @@ function planClaim(
     if (free > 0 && queue.report?.state === "backlog") releaseSuccessors(worker, queue);
     const wanted = aheadBytes > 0 ? missingSuccessors(worker, queue, now) : 0;
     const mayLease = free > 0 && queue.successors.jobs.length === 0;
-    const successors = mayReserve ? wanted : 0;
+    const successors = mayReserve ? Math.min(wanted, room) : 0;
     const isWorthAsking =
       wanted > 0
         ? queue.asked === 0 && (successors > 0 || (mayLease && queue.running === 0))
         : mayLease || (isProbeDue && queue.asked === 0 && reserving.size === 0);
-    if (isWorthAsking) asks.push({ queue, mayLease, mayReserve: false, successors });
+    if (!isWorthAsking) continue;
+    asks.push({ queue, mayLease, mayReserve: false, successors });
+    room -= successors;
   }
   const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
   worker.withheld = Number(
     slots === 0 && contenders.some((one) => one.fullClaims < BACKLOG_CLAIMS),
   );
 
-  const missing = target + free - slots - prefetch.size();
+  const missing = Math.min(target + free - slots - prefetch.size(), room);
   const prefetched =
     mayReserve && missing >= target * REFILL_SHARE
       ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, MAX_BACKLOGS)
@@ -163,7 +166,7 @@ const isPrefetchContested = (worker: WorkerState): boolean =>
 /** Without prefetch, a slot is free only in or after the exchange that stores its result. */
 function freeSlots(worker: WorkerState, { pending, inFlight }: Situation): number {
   const { concurrency, busy, running } = worker;
-  if (worker.prefetches) return Math.max(0, concurrency - busy);
+  if (worker.prefetch) return Math.max(0, concurrency - busy);
   const countEnds = (writes: readonly PendingWrite[]): number =>
     writes.filter(({ kind }) => kind !== "other").length;
   let used = running.size - countEnds(pending.slice(0, MAX_WRITES));

@@ -5,14 +5,13 @@ import type { Cancel } from "../runtime/clock.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { currentLeaseMs } from "./leases.ts";
-import { MAX_PREFETCH_BYTES, prefetchCount, waitLimitMs } from "./pace.ts";
+import { MAX_PREFETCH_BYTES, prefetchCount, prefetchLimit, waitLimitMs } from "./pace.ts";
 import { queueOf } from "./queues.ts";
 import {
   checkStart,
   claimedRecord,
   hasTooManyUnstored,
   releaseOf,
-  reservationMs,
   unrecordedStart,
 } from "./reserved-jobs.ts";
 import { startLeased } from "./start.ts";
@@ -22,6 +21,10 @@ import { releaseSuccessors } from "./successors.ts";
 // On a backlog of short Jobs a worker reserves some ahead of its free slots. A reserved Job stays
 // pending in the store, so one that never starts is charged nothing, even after a crash. Most run
 // and finish under their reservation, with one write for the whole attempt.
+//
+// The store cannot tell which reserved Jobs have started, so a reservation lasts as long as a lease:
+// a shorter one would repeat an attempt that only blocks the event loop. The number of reservations
+// is bounded instead, and with it the Jobs that wait for a blocked or dead worker.
 
 /** An attempt that runs this long is recorded as running. */
 const RECORD_MS = 50;
@@ -38,6 +41,8 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
+  /** How many more Jobs may be reserved, successors included. */
+  room(): number;
   /** How much more input may be reserved, counting a byte for each character that is held. */
   freeBytes(): number;
   /** Whether Jobs are reserved, successors included, are being released, or are deferred. */
@@ -119,14 +124,13 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       const batch = batches[0] as Batch;
       const now = clock.elapsed();
       sliceEndsAt ??= startSlice(now);
-      const isClosed = worker.isStopped || worker.isExclusive || !worker.prefetches;
+      const isClosed = worker.isStopped || worker.isExclusive || !worker.prefetch;
       if (isClosed || now > batch.startBy) releaseAll();
       if (size === 0 || now > sliceEndsAt) break;
       const reserved = batch.jobs[batch.next] as ReservedJob;
       const job = unrecordedStart(worker, reserved);
       // After a slow response, too little of the reservation may be left to start under it.
-      const heldMs = reservationMs(worker.leaseMs);
-      if (job && checkStart(job, heldMs, job.record.claimedAt as Instant) !== "start") {
+      if (job && checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) !== "start") {
         releaseAll();
         break;
       }
@@ -144,19 +148,18 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   return {
     release,
     size: () => size,
+    room: () => Math.max(0, prefetchLimit(worker) - size - countSuccessors(worker)),
     freeBytes: () => MAX_PREFETCH_BYTES - characters - successorCharacters(worker),
     holdsJobs: () =>
       size + countSuccessors(worker) + writes.size > 0 ||
       clock.elapsed() < (worker.suspectsDueAt ?? -Infinity),
     track,
-    target: () =>
-      worker.prefetches && store.reserveJobs
-        ? Math.max(
-            0,
-            prefetchCount(pace, worker.concurrency - countLongRunning(worker)) -
-              countSuccessors(worker),
-          )
-        : 0,
+    target() {
+      if (!store.reserveJobs) return 0;
+      const slots = worker.concurrency - countLongRunning(worker);
+      const count = prefetchCount(pace, slots, prefetchLimit(worker));
+      return Math.max(0, count - countSuccessors(worker));
+    },
     add(jobs) {
       const startBy = clock.elapsed() + waitLimitMs(pace);
       if (jobs.length > 0) batches.push({ jobs, startBy, next: 0 });

@@ -5,25 +5,12 @@ import { readJob, type WorkSpec } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import type { Running, StartingJob, WorkerState } from "./state.ts";
+import type { StartingJob, WorkerState } from "./state.ts";
 
 // What can become of a Job that a worker has reserved or claimed, and has not started.
 
 /** This bounds the finished Jobs that a crash repeats. */
 const MAX_UNSTORED = 1_000;
-
-const MIN_RESERVATION_MS = 5_000;
-const RESERVATIONS_PER_LEASE = 6;
-
-/** A reservation is shorter than a lease, so a blocked worker's Jobs soon go to others. */
-export const reservationMs = (leaseMs: number): number =>
-  Math.min(leaseMs, Math.max(MIN_RESERVATION_MS, Math.ceil(leaseMs / RESERVATIONS_PER_LEASE)));
-
-/** The length of the attempt's lease, or what was left of its reservation when it started. */
-export function holdMs({ leaseMs }: WorkerState, { hasLease, record }: Running): number {
-  const { reservedUntil = Infinity, claimedAt = 0 } = record;
-  return hasLease ? leaseMs : Math.min(leaseMs, reservedUntil - claimedAt);
-}
 
 /** Whether so many results wait to be stored that no more Jobs start. */
 export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>

@@ -45,7 +45,7 @@ export async function startLeased(
     !worker.isExclusive &&
     (crashIsolationMs(state) === 0 || !isolatedAttempt(worker));
   const hasSlot = (): boolean =>
-    (worker.prefetches ? worker.busy : Math.max(worker.busy, worker.running.size)) <
+    (worker.prefetch ? worker.busy : Math.max(worker.busy, worker.running.size)) <
     worker.concurrency;
   const suspect = jobs.find(
     ({ record, state }) =>

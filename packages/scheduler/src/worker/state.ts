@@ -22,8 +22,8 @@ export interface WorkerOptions {
   readonly leaseMs: number;
   /** How long a handler may take to end after its signal is aborted. */
   readonly graceMs: number;
-  /** False also keeps each slot until its result is stored. */
-  readonly prefetches: boolean;
+  /** The option of `start`. False also keeps each slot until its result is stored. */
+  readonly prefetch: boolean | number;
   /** Whether it gets the store's notifications, and so can take turns with others. */
   readonly isNotified?: boolean;
   readonly clock: Clock;
@@ -113,7 +113,7 @@ export interface WorkerState extends WorkerOptions {
   /** Resolves when the leases are renewed. Concurrent calls share a statement. */
   readonly renew: () => Promise<unknown>;
   concurrency: number;
-  prefetches: boolean;
+  prefetch: boolean | number;
   /** Slots in use, including those reserved for a claim in progress. */
   busy: number;
   /** Free slots that prefetched Jobs leave to queues that need leases. */

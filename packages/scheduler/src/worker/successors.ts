@@ -1,16 +1,9 @@
 import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import { isShort, prefetchCount, waitLimitMs } from "./pace.ts";
+import { isShort, prefetchCount, prefetchLimit, waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
-import {
-  checkStart,
-  hasTooManyUnstored,
-  holdMs,
-  releaseOf,
-  reservationMs,
-  unrecordedStart,
-} from "./reserved-jobs.ts";
+import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 // Under a global limit, a slot would be empty for a round trip after each attempt. So the worker
@@ -25,14 +18,14 @@ const REST_MS = 1_000;
 export function missingSuccessors(worker: WorkerState, queue: Queue, now: number): number {
   const { pace } = worker;
   const mayHaveAny =
-    worker.prefetches &&
     queue.report?.prefetch === "successors" &&
     now >= queue.successors.restsUntil &&
     isShort(pace, queue.name) &&
     !isSlotWanted(worker, queue);
   if (!mayHaveAny) return 0;
   const slots = Math.max(queue.running, queue.successors.slots);
-  const count = Math.ceil((prefetchCount(pace, worker.concurrency) * slots) / worker.concurrency);
+  const inAll = prefetchCount(pace, worker.concurrency, prefetchLimit(worker));
+  const count = Math.ceil((inAll * slots) / worker.concurrency);
   return count === 0 ? 0 : Math.max(0, Math.max(count, slots) - queue.successors.jobs.length);
 }
 
@@ -53,7 +46,7 @@ export function mayHandOver(worker: WorkerState, attempt: Running, ending: Attem
   const { abortReason, record, leaseEndsAt } = attempt;
   return (
     (abortReason ?? ending.completion ?? record.scheduleUid) === undefined &&
-    leaseEndsAt - worker.clock.elapsed() > holdMs(worker, attempt) / 3
+    leaseEndsAt - worker.clock.elapsed() > worker.leaseMs / 3
   );
 }
 
@@ -69,11 +62,11 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
     now <= first.startBy &&
     !worker.isStopped &&
     !worker.isExclusive &&
-    worker.prefetches &&
+    worker.prefetch !== false &&
     worker.busy < worker.concurrency &&
     !hasTooManyUnstored(worker) &&
     !isSlotWanted(worker, queue) &&
-    checkStart(job, reservationMs(worker.leaseMs), job.record.claimedAt as Instant) === "start";
+    checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) === "start";
   if (!mayStart) return void releaseSuccessors(worker, queue);
   queue.successors.jobs.shift();
   return job;

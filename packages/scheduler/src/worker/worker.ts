@@ -34,7 +34,7 @@ export interface Worker {
   /** Changes the settings that are given. Running attempts finish. */
   configure(settings: {
     readonly concurrency?: number | undefined;
-    readonly prefetch?: boolean | undefined;
+    readonly prefetch?: boolean | number | undefined;
   }): void;
   /** Follows a notification about the Jobs of these handlers, or of any. */
   wake(works?: readonly string[], ticket?: number): void;
@@ -171,9 +171,11 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     markAborted = resolve;
   });
   return {
-    configure({ concurrency = worker.concurrency, prefetch: prefetches = worker.prefetches }) {
+    configure(settings) {
+      const { concurrency = worker.concurrency } = settings;
       const isResized = concurrency !== worker.concurrency;
-      Object.assign(worker, { concurrency, prefetches });
+      worker.concurrency = concurrency;
+      worker.prefetch = settings.prefetch ?? worker.prefetch;
       if (isResized) warnOfUnreachableLimits(worker);
       exchanger.wake();
       beats.wake();

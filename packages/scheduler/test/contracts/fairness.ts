@@ -339,11 +339,11 @@ export function reservationContract(name: string, storeAt: StoreAt): void {
       expect(await own.claim({ aheadBytes }), "leases").toHaveLength(5 - expected.length);
     });
 
-    it("go to another worker after reservationMs", async () => {
+    it("go to another worker after a lease", async () => {
       const { enqueue, worker, clock } = await worldOf(storeAt);
       const [blocked, idle] = [await worker("a"), await worker("a")];
       await enqueue("a1 a2", { group });
-      await blocked.claim({ ahead: 10, reservationMs: 5_000 });
+      await blocked.claim({ ahead: 10, leaseMs: 5_000 });
       expect(await idle.claim()).toEqual([]);
       expect(idle.report()?.nextAt).toBe(START + 5_000);
       clock.now += 5_000;

@@ -50,7 +50,10 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       stuck.open();
       return opened.then(end);
     };
-    const worker = await started({ a }, { store, concurrency: 1, leaseSeconds: 3_600 });
+    const worker = await started(
+      { a },
+      { store, concurrency: 1, prefetch: 50, leaseSeconds: 3_600 },
+    );
     await stuck.opened;
     return { ...worker, id, ran, open };
   }
@@ -103,13 +106,14 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
         most = Math.max(most, result.jobs.filter(({ record }) => record.id[0] === "b").length);
         return result;
       };
-      await started({ a() {} }, { store: { ...store, queues: { ...queues, exchange } } });
+      const slow = { ...store, queues: { ...queues, exchange } };
+      await started({ a() {} }, { store: slow, prefetch: 1_000 });
       await allSucceed();
       expect(reserved.length).toBeGreaterThan(0);
       expect(most).toBeLessThanOrEqual(21);
     });
 
-    it("reserves for a sixth of a lease, and gives a recorded start a whole one", async () => {
+    it("reserves for a whole lease, so that a blocking attempt runs only once", async () => {
       const { store, allSucceed } = await backlog(200, { countsLost: true });
       const queues = store.queues as QueueStore;
       const minutes = { reserved: new Set<number>(), leased: new Set<number>() };
@@ -127,29 +131,37 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const watched = { ...store, queues: { ...queues, exchange } };
       await started({ a() {} }, { store: watched, leaseSeconds: 3_600 });
       await allSucceed();
-      expect(minutes).toEqual({ reserved: new Set([10]), leased: new Set([60]) });
+      expect(minutes).toEqual({ reserved: new Set([60]), leased: new Set([60]) });
     });
 
-    it("renews a reservation whose result cannot be stored, without a heartbeat", async () => {
-      const { store, allSucceed } = await backlog(300);
+    it.each([
+      ["its concurrency", {}, true, 4],
+      ["its concurrency, also of groups", { concurrency: { perGroup: 50 } }, true, 4],
+      ["a smaller number", {}, 2, 2],
+      ["a larger number", {}, 30, 30],
+    ])("holds at most as many unstarted Jobs as %s", async (_, limits, prefetch, expected) => {
+      const fields = "concurrency" in limits ? { group: "g" } : {};
+      const { store, all, allSucceed } = await backlog(300, fields);
       const queues = store.queues as QueueStore;
-      const renewal = gate();
-      let lateRenewals = 0;
+      const ran = new Set<string>();
+      let most = 0;
+      // A slow link makes the worker want all that it may prefetch.
       const exchange: Exchange = async (request) => {
-        if (request.writes.some(({ before }) => before.reservedUntil)) await renewal.opened;
-        return queues.exchange(request);
+        const [result] = await Promise.all([queues.exchange(request), sleep(10)]);
+        if (request.ahead === 0) return result;
+        const held = (await all()).filter(({ id, reservedUntil }) => reservedUntil && !ran.has(id));
+        most = Math.max(most, held.length);
+        return result;
       };
-      const keepJobs: Store["keepJobs"] = (jobs, leaseMs) => {
-        const ends = jobs.flatMap(({ reservedUntil }) => reservedUntil ?? []);
-        lateRenewals += ends.filter((at) => at <= store.now()).length;
-        if (ends.length > 0) renewal.open();
-        return store.keepJobs(jobs, leaseMs);
-      };
-      const slow = { ...store, keepJobs, queues: { ...queues, exchange } };
-      await started({ a() {} }, { store: slow, leaseSeconds: 30 });
-      await renewal.opened;
+      const scheduler = createScheduler({
+        store: { ...store, queues: { ...queues, exchange } },
+        work: { a: { ...limits, handler: ({ runId }) => void ran.add(runId) } },
+      });
+      onTestFinished(() => scheduler.stop());
+      await scheduler.start({ concurrency: 4, prefetch });
       await allSucceed();
-      expect(lateRenewals).toBe(0);
+      // SQLite reserves nothing under a limit.
+      expect(most).toBe("group" in fields && name !== "PostgreSQL" ? 0 : expected);
     });
 
     it("releases prefetched Jobs when it stops", async () => {
@@ -231,7 +243,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
         return store.saveJobs(writes);
       };
       let count = 0;
-      await started({ a: () => count++ }, { store: { ...store, saveJobs } });
+      await started({ a: () => count++ }, { store: { ...store, saveJobs }, prefetch: 1_000 });
       await blocked.opened;
       // No condition shows that a claim was not made.
       await sleep(500);

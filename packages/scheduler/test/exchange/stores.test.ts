@@ -40,7 +40,7 @@ it.each([0, 1])("the test scheduler starts no Job at its deadline after %i attem
   expect(await test.job("late")).toMatchObject({ status: "failed", attempts: n });
 });
 
-it.each([0, 1, "false", null, {}])("start refuses prefetch: %j", async (prefetch) => {
+it.each([0, 1.5, 1001, "false", null, {}])("start refuses prefetch: %j", async (prefetch) => {
   const scheduler = createScheduler({ store: memoryStore(Date.now), work: { a() {} } });
   onTestFinished(() => scheduler.stop());
   await expect(scheduler.start({ prefetch } as never)).rejects.toMatchObject({

@@ -23,7 +23,7 @@ import type { NewJob } from "./exchange.ts";
 // Applies each operation to a store and to the model, and compares what their claims take.
 
 /** The clock moves in steps of 100 ms, so it never stops exactly on an expiry. */
-const DURATIONS = { leaseMs: 2_950, reservationMs: 950 };
+const LEASE_MS = 950;
 const RETRY = { backoffLimit: 1, backoff: { kind: "Constant", delaySeconds: 1 } } as const;
 /** An exchange that takes no Job and reports a backlog must pass at least this many groups. */
 const PASSED_GROUPS = 20;
@@ -108,7 +108,7 @@ export async function claimWorld(
     const served = queues.filter((queue) => ownOf(queue).length > 0);
     const writes = served.flatMap((queue) => settle(queue, worker, outcomes));
     const result = await (store.queues as QueueStore).exchange({
-      ...DURATIONS,
+      leaseMs: LEASE_MS,
       worker: worker.id,
       startsAtOnce: true,
       writes,

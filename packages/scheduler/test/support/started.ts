@@ -8,17 +8,19 @@ import {
 import { memoryStore } from "../../src/testing.ts";
 import { waitUntil } from "./time.ts";
 
+type StartOptions = { concurrency?: number; prefetch?: number };
+
 /** A started scheduler that records its events and stops with the test. */
 export async function started(
   work: JobHandlers,
-  { concurrency, ...options }: Partial<SchedulerOptions> & { concurrency?: number } = {},
+  { concurrency, prefetch, ...options }: Partial<SchedulerOptions> & StartOptions = {},
 ) {
   const events: SchedulerEvent[] = [];
   const { store = memoryStore(Date.now) } = options;
   const onEvent = (event: SchedulerEvent) => void events.push(event);
   const scheduler = createScheduler({ onEvent, graceSeconds: 0.1, ...options, store, work });
   onTestFinished(() => scheduler.stop());
-  await scheduler.start({ concurrency });
+  await scheduler.start({ concurrency, prefetch });
   const reaches = (id: string, status: string) =>
     waitUntil(async () => (await scheduler.job(id))?.status === status, `${id} being ${status}`);
   const eventOf = async (wanted: SchedulerEvent["type"]) => {

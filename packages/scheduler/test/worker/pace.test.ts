@@ -22,7 +22,7 @@ it.each([
     const pace = newPace();
     const job = { queue: "a", spec: "x".repeat(characters) };
     for (let i = 0; i < attempts; i += 1) recordAttempt(pace, job, ms);
-    expect(prefetchCount(pace, 10)).toBe(expected);
+    expect(prefetchCount(pace, 10, MAX_PREFETCH)).toBe(expected);
   },
 );
 

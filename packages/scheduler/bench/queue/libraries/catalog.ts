@@ -3,12 +3,13 @@ import { handlersFor, type Load } from "../tasks/load.ts";
 import { bullmq } from "./bullmq.ts";
 import { graphileWorker } from "./graphile-worker.ts";
 import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
-import { mesh, meshSqlite } from "./mesh.ts";
+import { mesh, meshPrefetch, meshSqlite } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
 import { plainjob } from "./plainjob.ts";
 
 const LIBRARIES = new Map<string, Library>([
   ["mesh", mesh],
+  ["mesh-prefetch", meshPrefetch],
   ["mesh-sqlite", meshSqlite],
   ["bullmq", bullmq],
   ["pg-boss", pgBoss],

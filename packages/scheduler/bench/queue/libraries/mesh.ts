@@ -53,8 +53,8 @@ export const mesh: Library = {
       enqueueMany: setup.load.failEvery
         ? (jobs) => enqueueMany(jobs.map((job) => ({ ...job, backoffLimit: 1 })))
         : enqueueMany,
-      start: (concurrency, { prefetch } = {}) =>
-        scheduler.start({ concurrency, ...(prefetch === false && { prefetch }) }),
+      start: (concurrency, { prefetch = setup.settings.prefetch } = {}) =>
+        scheduler.start({ concurrency, ...(prefetch !== undefined && { prefetch }) }),
       async countSucceeded() {
         const counts = Object.values(await scheduler.counts());
         return counts.reduce((sum, { succeeded }) => sum + succeeded, 0);
@@ -72,6 +72,13 @@ export const mesh: Library = {
       },
     };
   },
+};
+
+/** Reserves about as many Jobs as the tuned peers do. */
+export const meshPrefetch: Library = {
+  ...mesh,
+  title: "Mesh, `prefetch: 1000`",
+  settings: { ...mesh.settings, prefetch: 1000 },
 };
 
 export const meshSqlite: Library = {

@@ -152,7 +152,7 @@ const endsLease = (write: JobWrite): boolean =>
 
 /** A `claim_request` with a `queue_claim` for each queue: see `routines/types.sql`. */
 function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOptions): string {
-  const { worker, slots, ahead, leaseMs, reservationMs = leaseMs } = request;
+  const { worker, slots, ahead, leaseMs } = request;
   const queueOf = queueNames(request.queues);
   const handovers = new Set(request.handovers);
   const ends = request.writes.filter((write) => endsLease(write) && !handovers.has(write));
@@ -186,7 +186,6 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
     ahead,
     ahead_bytes: request.aheadBytes,
     lease_until: now + leaseMs,
-    reserve_until: now + reservationMs,
     expired_by: request.keepsReservations ? Number.MIN_SAFE_INTEGER : now,
     lock_prefix: options.lockPrefix,
     starts_at_once: request.startsAtOnce === true,

@@ -15,7 +15,7 @@ import {
 import type { PostgresMigration } from "./script.ts";
 
 /** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 5;
+export const ROUTINES_VERSION = 6;
 
 /** The installed name of a type, or of a function that is not a trigger's. */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;

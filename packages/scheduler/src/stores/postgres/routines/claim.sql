@@ -254,7 +254,7 @@ declare
   q mesh.queue_claim;
   leased tid[];
   reserved tid[];
-  -- Handlers whose reservations hold a slot of their group. Those count, and last, like leases.
+  -- Handlers whose reservations hold a slot of their group. Those count like leases.
   counted text[];
 begin
   foreach q in array queues loop
@@ -288,8 +288,7 @@ begin
     perform set_config('mesh.claim_step', 'reserve', true);
     return query update mesh.jobs j
       set version = version + 1,
-        reserved_until = case when work = any(counted) and group_key <> '' then r.lease_until
-          else r.reserve_until end,
+        reserved_until = r.lease_until,
         lease_expires_at = case when work = any(counted) and group_key <> '' then r.lease_until end,
         was_abandoned = was_abandoned or reserved_until is not null
       from unnest(reserved) address

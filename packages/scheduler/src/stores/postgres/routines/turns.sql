@@ -112,7 +112,7 @@ begin
       -- No trigger fires when a reservation expires.
       next_turn_at := case when upcoming.free_at <= r.now then 0
         when turn.group_key <> '' then least(upcoming.free_at,
-          case when q.may_reserve and taken > 0 then r.reserve_until end) end;
+          case when q.may_reserve and taken > 0 then r.lease_until end) end;
     end if;
     ended := ended || turn.addresses;
     next_turns[i] := next_turn_at;

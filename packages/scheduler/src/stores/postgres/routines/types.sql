@@ -8,8 +8,8 @@ create type mesh.claim_request as (
   slots int,
   ahead int,
   ahead_bytes bigint,
+  -- The end of new leases and reservations.
   lease_until bigint,
-  reserve_until bigint,
   -- A reservation that ends by this time has expired.
   expired_by bigint,
   lock_prefix text,
