@@ -20,8 +20,8 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
-    order: `quickstart tutorial jobs job-states handlers flow-control queues schedules transactions
-      workers postgres sqlite managing-jobs sql dashboard using-the-dashboard nestjs
+    order: `quickstart tutorial jobs job-states handlers children flow-control schedules transactions
+      workers postgres sqlite managing-jobs sql dashboard nestjs
       observability retention testing bundlers-and-tests production troubleshooting migrating`,
   },
   {
@@ -45,7 +45,11 @@ const sections: readonly Section[] = [
     folders: ["reference/benchmarks"],
     order: "scheduler scheduler-operations fleet cron",
   },
-  { text: "Internals", folders: ["internals"], order: "architecture specification" },
+  {
+    text: "Internals",
+    folders: ["internals"],
+    order: "architecture specification exchange waits tables",
+  },
   { text: "Design decisions", folders: ["internals/decisions"] },
 ];
 

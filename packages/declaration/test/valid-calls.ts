@@ -230,6 +230,7 @@ const JOBS = {
   currentTask: { state: running },
   deadlineOf: states.map(({ job }) => ({ job: returned(job) })),
   decideApplication: { "known?": { status: "failed", isSame: false }, options: { replace: true } },
+  decideChildren: { facts: { hasUnfinished: true, hasFailed: true }, onFailure: "Fail" },
   decideDependencies: { dependencies: [{ id: "a", status: "cancelled" }] },
   decideStart: { facts: { deadlineAt: later, heldUntil: now + 30_000, leaseMs: 30_000, now } },
   explainFailure: { failure: { reason: "nodeLost", message: "no heartbeat" } },

@@ -1,5 +1,6 @@
 // Not an entry of the published package: `@mesh/scheduler` bundles these functions.
 
+export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
 export {
   attemptDeadlineOf,
   attemptLimits,

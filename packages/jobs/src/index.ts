@@ -39,7 +39,9 @@ export {
   type JobReason,
   type JobState,
   type JobStatus,
+  type JobWaitFor,
   type RetryBudget,
+  type Snooze,
   type Task,
   type TaskStatus,
 } from "./model/job.ts";
@@ -77,9 +79,11 @@ export {
 } from "./policy/retry.ts";
 export { type ActiveRun, activeRun } from "./queries/active-run.ts";
 export { decideApplication, type JobApplication } from "./queries/apply.ts";
+export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
 export {
   type Dependency,
   type DependencyDecision,
+  type DependencyFailurePolicy,
   decideDependencies,
 } from "./queries/dependencies.ts";
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";

@@ -1,5 +1,6 @@
 // What must hold after any chaos, read from the database and from the journal of the handlers.
 import { tsImport } from "tsx/esm/api";
+import { treeViolations } from "./trees.mjs";
 
 const { flowViolations } = await tsImport("./flow-laws.ts", import.meta.url);
 const { LIMITS } = await tsImport("./flow-load.ts", import.meta.url);
@@ -21,6 +22,7 @@ export async function brokenLaws({ read, table }, journal) {
     ...(await lostRuns({ read, table })),
     ...(await tooManyAttempts({ read, table })),
     ...(await leftClaimed({ read, table })),
+    ...(await treeViolations({ read, table }, journal)),
     ...journalFaults(journal),
     ...flowViolations(journal, LIMITS),
   ];

@@ -5,6 +5,7 @@ import { tsImport } from "tsx/esm/api";
 import { createScheduler } from "../dist/index.js";
 import { chance } from "./random.mjs";
 import { openStore, turnReadOnly } from "./store.mjs";
+import { newTree, treeHandlers } from "./trees.mjs";
 
 const { enqueueRound, flowHandlers } = await tsImport("./flow-load.ts", import.meta.url);
 const { creditHandler } = await tsImport("./balance.ts", import.meta.url);
@@ -57,6 +58,7 @@ const { burst, ...limited } = flowHandlers({ random, note });
 const scheduler = schedulerOf({
   work,
   ...limited,
+  ...treeHandlers({ random, note, send: (...args) => scheduler.send(...args) }),
   ...(await creditHandler(place, store, { random, note })),
 });
 // A worker prefetches only while no slow handler has a backlog.
@@ -144,7 +146,10 @@ async function operate() {
 let producing = Promise.resolve();
 async function produce() {
   while (!isCalm) {
-    await enqueueRound(scheduler, { random, note }).catch(({ code, stack }) => {
+    const round = scheduler
+      .enqueue(newTree())
+      .then(() => enqueueRound(scheduler, { random, note }));
+    await round.catch(({ code, stack }) => {
       if (!isAway(code)) note({ type: "refused", operation: "enqueueRound", message: stack });
     });
     await pause(random.between(1_000, 3_000));

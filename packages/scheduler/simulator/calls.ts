@@ -25,8 +25,8 @@ export async function makeCall(
   const resolved: unknown[] = [];
   const call: Call = { process: host.id, from: now(), to: Infinity, method, args: resolved };
   const requests: Request[] = [];
-  const [first, second] = args as readonly [unknown, (Options | null)?];
-  const { transaction: plan, ...options } = second ?? {};
+  const [first] = args;
+  const { transaction: plan, ...options } = (args[method === "send" ? 3 : 1] ?? {}) as Options;
 
   function tagged(given: EnqueuedJob): EnqueuedJob {
     const { namespace = "default" } = options;
@@ -34,6 +34,7 @@ export async function makeCall(
     const after = given.after?.flatMap((id) => jobAt(id, journal, namespace)?.id ?? []);
     const input: Input = { ...(given.input as Input), tag };
     const job = { ...given, input, after: after?.length ? after : undefined };
+    if (job.after === undefined) delete job.onDependencyFailure;
     requests.push({ call, namespace, job });
     journal.requests.set(tag, requests.at(-1) as Request);
     return job;
@@ -45,7 +46,9 @@ export async function makeCall(
   else if (method === "jobs") resolved.push(nextPage(first as Options, journal));
   else if (typeof first === "string" && first.startsWith("#")) {
     const { id = "unknown", namespace } = jobAt(first, journal) ?? {};
-    resolved.push(id, {
+    // The value of a message is the index of its call.
+    const message = method === "send" ? [args[1], journal.calls.length] : [];
+    resolved.push(id, ...message, {
       ...options,
       namespace,
       ...(options.signal && { signal: abortSoon(host) }),
@@ -59,7 +62,10 @@ export async function makeCall(
     call.transaction = rollsBack ? "rollback" : "commit";
     const { client, commit, rollBack } = await host.begin();
     try {
-      const result = await send([resolved[0], { ...(resolved[1] as object), transaction: client }]);
+      const result = await send([
+        ...resolved.slice(0, -1),
+        { ...(resolved.at(-1) as object), transaction: client },
+      ]);
       await new Promise<void>((resolve) => host.process.after(ms, resolve));
       return rollsBack ? undefined : await commit().then(() => result);
     } finally {

@@ -29,6 +29,7 @@ const RATE_MARGIN_MS = 100;
 /** These change limits, or add Jobs and workers that the journal does not describe. */
 const UNTRACKED: readonly Method[] = [
   "setLimits",
+  "reschedule",
   "retry",
   "retryMany",
   "rerun",
@@ -76,9 +77,14 @@ function* overtaking(journal: Journal): Iterable<string> {
   }
 }
 
-/** Workers with nothing to start write nothing but heartbeats. */
-function* quiet({ end }: Journal): Iterable<string> {
+/** Workers with nothing to start write nothing but heartbeats and postponed expiries. */
+function* quiet({ end, requests, attempts }: Journal): Iterable<string> {
+  const dependencies = [...requests.values()].flatMap(({ job }) => job.after ?? []);
+  const children = attempts.filter(({ call }) => call).map(({ runId }) => runId);
+  const listed = end?.jobs.filter(({ parent }) => parent).map(({ id }) => id) ?? [];
+  const held = new Set([...dependencies, ...children, ...listed]);
   for (const [table, rows] of Object.entries(end?.idleWrites ?? {})) {
+    if (["jobs", "job_counts"].includes(table) && rows <= held.size) continue;
     if (table !== "workers") yield `idle workers wrote ${rows} rows of ${table}`;
   }
 }
@@ -113,7 +119,8 @@ function* longWaits(journal: Journal): Iterable<Wait> {
   const { releases, requests, faults, calls } = journal;
   if (releases.some(({ isScript }) => isScript)) return;
   const untracked = calls.filter((call) => UNTRACKED.includes(call.method) || call.transaction);
-  const horizon = Math.min(...[...faults, ...untracked].map(({ from }) => from));
+  const parents = journal.attempts.filter(({ found }) => found);
+  const horizon = Math.min(...[...faults, ...untracked, ...parents].map(({ from }) => from));
   const predecessorsOf = predecessorFinder(journal);
   for (const [work, own] of groupBy(journal.attempts, ({ work }) => work)) {
     // Before the first fault, only the first processes have run.

@@ -22,6 +22,7 @@ import {
   START,
   type Step,
 } from "./scenario.ts";
+import { trees } from "./trees.ts";
 
 // Three ways to put steps together: a wide mix, a few that repeat, and the life of one schedule.
 
@@ -78,7 +79,10 @@ const FEATURES: readonly (readonly [fields: (keyof EnqueuedJob)[], operations: M
   [["id"], ["delete", "retry"]],
   [["unique"], ["cancel", "cancel", "retry"]],
   [["debounce"], ["retry", "retryMany", "promote"]],
-  [["after"], ["runDue", "runDue", "cancel", "delete", "delete"]],
+  [
+    ["after", "onDependencyFailure"],
+    ["runDue", "runDue", "cancel", "delete", "delete"],
+  ],
   [["group"], ["pauseWork", "setLimits"]],
   [
     ["startAt", "activeDeadlineSeconds"],
@@ -281,5 +285,6 @@ export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
   { weight: 16, arbitrary: repetitive },
   { weight: 4, arbitrary: failing },
   { weight: 8, arbitrary: backlogs },
+  { weight: 16, arbitrary: trees },
   ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
 );

@@ -62,6 +62,17 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
   "history-limit-exceeded": inScheduler("stores/optional", "store.listOldRuns?.(filter) ?? "),
+  "child-wakes-no-parent": inScheduler("jobs/notices", "calls.length === 0", "true"),
+  "message-wakes-no-job": inScheduler(
+    "jobs/notices",
+    "await waits.oldestUnread(job, name)",
+    "false",
+  ),
+  "children-outlive-parent": inScheduler("jobs/notices", 'cause === "ended"', "false"),
+  "child-outcome-is-lost": inScheduler(
+    "handlers/children",
+    "if (child !== undefined) return outcomeOf(child);",
+  ),
   "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
 };

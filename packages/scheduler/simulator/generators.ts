@@ -62,7 +62,16 @@ const name = one("s", "T.t");
 export const behaviour = some<Behaviour>(
   {
     ms: one(20, 300, 2_000, 8_000),
-    end: one("throw", "throw", "exitCode", "permanent", "snooze", "snoozeInStep", "complete"),
+    end: one(
+      "throw",
+      "throw",
+      "retryAfter",
+      "exitCode",
+      "permanent",
+      "snooze",
+      "snoozeInStep",
+      "complete",
+    ),
     step: one("before", "beside"),
     stepOption: one("key", "delaySeconds"),
     cleanUpMs: one(100, 1_500, 30_000),
@@ -101,6 +110,7 @@ export const jobFields: Generators<EnqueuedJob> = {
   unique: key,
   debounce: some({ key, seconds: one(0, 1, 3), maxSeconds: one(3, 6) }, 0.5, ["key", "seconds"]),
   after: fc.array(job, { minLength: 1, maxLength: 2 }),
+  onDependencyFailure: one("Wait", "Fail", "Continue"),
 };
 
 const newJob = some(jobFields, 0.08, ["work", "input"]);
@@ -160,6 +170,7 @@ const filter: Generators<JobsFilter> = {
   since: instant,
   until: instant,
   search: one("throw", "x"),
+  parent: one("x", "y"),
 };
 
 const limitFields: Generators<FlowLimits> = {
@@ -272,6 +283,12 @@ export const CALLS: {
   retryMany: [2, bulk],
   cancelMany: [1, bulk],
   promote: [2, job, inNamespace],
+  reschedule: [
+    2,
+    job,
+    some({ namespace, startAt: instant, delaySeconds: one(0, 5), priority: one(1, -1) }, 0.4),
+  ],
+  send: [1, job, one("m", "n"), one(0), some({ namespace, transaction, idempotencyKey: key }, 0.4)],
   promoteMany: [1, bulk],
   delete: [2, job, some({ namespace, transaction }, 0.2)],
   deleteMany: [1, bulk],

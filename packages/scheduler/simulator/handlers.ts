@@ -10,7 +10,7 @@ import type {
 import type { Transaction } from "./databases.ts";
 import { type Attempt, type Journal, runIdOf } from "./journal.ts";
 import type { Process } from "./process.ts";
-import type { Behaviour, Input, Release } from "./scenario.ts";
+import type { Behaviour, Input, Release, Wait } from "./scenario.ts";
 
 // The handlers of a simulated service. They do what their input says, and record it.
 
@@ -82,7 +82,8 @@ const wrapErrors: Middleware = (_, next) =>
 async function attempt(context: JobContext<Input>, host: Host): Promise<unknown> {
   const { journal, now } = host;
   const { work, runId, idempotencyKey: job, input, signal } = context;
-  const behaviour = input.calls[journal.attempts.filter((one) => one.job === job).length] ?? {};
+  const { length } = journal.attempts.filter((one) => one.job === job && !one.isWaiting);
+  let behaviour: Behaviour = {};
   const entry: Attempt = {
     from: now(),
     to: Infinity,
@@ -94,6 +95,7 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
     tag: input.tag ?? "",
     scheduledAt: context.scheduledAt?.getTime(),
     abortedAt: Infinity,
+    call: input.call,
   };
   journal.attempts.push(entry);
   const onAbort = (): void => {
@@ -104,6 +106,8 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
   if (signal.aborted) onAbort();
   signal.addEventListener("abort", onAbort);
   try {
+    if (input.waits) await awaitAll(input.waits, context, entry);
+    behaviour = input.calls[length] ?? {};
     const result = await behave(behaviour, context, host, entry);
     entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
     return result;
@@ -114,6 +118,33 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
   } finally {
     entry.to = Math.min(entry.to, now());
   }
+}
+
+async function awaitAll(
+  waits: readonly Wait[],
+  { children, receive }: JobContext<Input>,
+  entry: Attempt,
+): Promise<void> {
+  const found: unknown[] = [];
+  Object.assign(entry, { found, isWaiting: true });
+  const all = waits.map(async (wait, i) => {
+    if ("message" in wait) {
+      const { message, timeoutSeconds } = wait;
+      found[i] = (await receive(message, { timeoutSeconds, key: `${i}` })) ?? "timeout";
+      return;
+    }
+    const jobs = wait.children.map((job, index) => {
+      const origin = { tag: `${entry.tag}/${i}.${index}`, call: `${entry.job} ${i}` };
+      return { ...job, input: { ...(job.input as Input), ...origin } };
+    });
+    const outcomes = await children(`parts-${i}`, jobs, { onFailure: wait.onFailure });
+    found[i] = outcomes.map(({ id, status, error }) => ({ id, status, error: error?.message }));
+  });
+  await Promise.all(all).catch((error: Error) => {
+    entry.isDelayed = /snoozed/.test(error.message);
+    throw error;
+  });
+  entry.isWaiting = false;
 }
 
 async function behave(
@@ -192,6 +223,8 @@ function endAs(
       throw Object.assign(new Error("no such address"), { exitCode: 64 });
     case "permanent":
       throw new library.PermanentError("no such user");
+    case "retryAfter":
+      throw new library.RetryAfterError("too many requests", { seconds: 2 });
     case "snooze":
       return snooze({ seconds: SNOOZE_SECONDS });
     case "snoozeInStep":

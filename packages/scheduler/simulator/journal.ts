@@ -36,10 +36,16 @@ export interface Attempt extends Span {
   willRetry?: boolean;
   /** When the function of its step began and returned, if it ran. */
   step?: Span;
-  /** A step with a delay has snoozed it. */
+  /** A wait or a step with a delay has snoozed it. */
   isDelayed?: boolean;
   /** How often it ran the function of its step with a key. */
   keyedRuns?: number;
+  /** As in the input of a child. */
+  readonly call?: string | undefined;
+  /** For each wait that has returned: outcomes, the index of a `send` call, or "timeout". */
+  found?: unknown[];
+  /** It has not got past its waits. */
+  isWaiting?: boolean;
 }
 
 export interface Call extends Span {

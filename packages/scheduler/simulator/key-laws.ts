@@ -81,7 +81,11 @@ function* ids(journal: Journal): Iterable<string> {
       ),
     );
     const isExpired = (end?.at ?? Infinity) - START + ttlSeconds * 1_000 < call.from - 1;
-    if (isExpired && stored?.id === job.id && !stored?.isNew)
+    // A dependent keeps it, and it is deleted up to an hour after that.
+    const mayBeHeld = [...journal.requests.values()].some(
+      (one) => one.namespace === namespace && one.job.after?.includes(job.id as string),
+    );
+    if (isExpired && !mayBeHeld && stored?.id === job.id && !stored?.isNew)
       yield `${runId} outlived its retention`;
   }
 }

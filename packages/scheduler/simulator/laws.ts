@@ -26,6 +26,7 @@ import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./
 import { KEY_LAWS } from "./key-laws.ts";
 import { type Input, LONG_BACKOFF, LONG_WAIT_SECONDS, type Method, START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
+import { WAIT_LAWS } from "./wait-laws.ts";
 
 // The manual's guarantees, as checks of a journal.
 
@@ -54,6 +55,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   pauses,
   occurrences,
   waits,
+  ...WAIT_LAWS,
   counts,
   ...SCHEDULE_LAWS,
 };
@@ -178,8 +180,16 @@ function* hooks(journal: Journal): Iterable<string> {
   }
 }
 
-const REVIVALS = ["retry", "retryMany", "promote", "promoteMany"] as const;
-const REMOVALS = ["cancel", "cancelMany", "delete", "deleteMany", "apply", "sync"] as const;
+const REVIVALS = ["retry", "retryMany", "promote", "promoteMany", "reschedule"] as const;
+const REMOVALS = [
+  "cancel",
+  "cancelMany",
+  "delete",
+  "deleteMany",
+  "apply",
+  "sync",
+  "reschedule",
+] as const;
 
 /** `willRetry` and `isLastAttempt` agree with what follows, unless something later interferes. */
 function* promises(journal: Journal): Iterable<string> {
@@ -298,7 +308,9 @@ function* times(journal: Journal): Iterable<string> {
   if (wasCalled(journal, "rerun")) return;
   for (const [tag, request] of journal.requests) {
     const { job, stored, namespace } = request;
-    const [startAt] = wasCalled(journal, "promote", "promoteMany") ? [0] : startOf(request);
+    const [startAt] = wasCalled(journal, "promote", "promoteMany", "reschedule")
+      ? [0]
+      : startOf(request);
     const deadline = deadlineOf(journal, request);
     for (const { from, to, abortedAt, runId } of journal.attempts.filter(
       (one) => one.tag === tag,
@@ -323,7 +335,7 @@ function* times(journal: Journal): Iterable<string> {
 /** The latest time at which the deadline of a request can be. */
 function deadlineOf(journal: Journal, request: Request): number {
   const { job, call } = request;
-  if (job.debounce || wasCalled(journal, "retry", "retryMany")) return Infinity;
+  if (job.debounce || wasCalled(journal, "retry", "retryMany", "reschedule")) return Infinity;
   if (job.after && !isUndisturbed(journal)) return Infinity;
   const [, startAt] = startOf(request);
   const releasedAt = job.after ? readyAt(journal, request) + NOTICE_MS : call.to;
@@ -349,7 +361,11 @@ const isUndisturbed = ({ faults, releases, claimMs }: Journal): boolean =>
 /** A Job that nothing holds back starts soon, if a worker or a `runDue` call has a free slot. */
 function* starts(journal: Journal): Iterable<string> {
   const { faults, claimMs, attempts, calls, releases } = journal;
-  if (faults.length > 0 || claimMs > 0 || wasCalled(journal, "pauseWork", "retry", "retryMany"))
+  if (
+    faults.length > 0 ||
+    claimMs > 0 ||
+    wasCalled(journal, "pauseWork", "retry", "retryMany", "reschedule")
+  )
     return;
   const [{ isScript, concurrency: slots = 10 } = {}] = releases;
   for (const [tag, request] of journal.requests) {
@@ -378,6 +394,7 @@ function isWorking(call: Call, from: number, to: number, busy: number): boolean 
 function* dependencies({ attempts, requests }: Journal): Iterable<string> {
   for (const { tag, from, runId } of attempts) {
     const { job, namespace = "" } = requests.get(tag) ?? {};
+    if (job?.onDependencyFailure === "Continue") continue;
     for (const other of job?.after?.map((id) => runIdOf(namespace, id)) ?? []) {
       const ended = attempts.filter((one) => one.runId === other && one.to <= from);
       if (!ended.some(({ outcome }) => outcome === "returned")) yield `${runId} overtook ${other}`;
@@ -443,6 +460,8 @@ function* waits(journal: Journal): Iterable<string> {
       delayed: job?.delaySeconds === LONG_WAIT_SECONDS,
       backoff: isDeepStrictEqual(job?.backoff, LONG_BACKOFF),
       debounced: isBlocked,
+      // The law `wake-ups` checks these.
+      snoozed: (input as Input | undefined)?.waits !== undefined,
       // A run that waits for another of its schedule names no blocker.
       ordered: isBlocked || (wait?.blockedBy === undefined && end?.jobs.some(isWaitingRun(id))),
     };

@@ -1,4 +1,5 @@
 import type {
+  EnqueuedJob,
   JobContext,
   Scheduler,
   SchedulerOptions,
@@ -18,7 +19,14 @@ export const LONG_BACKOFF = { kind: "Constant", delaySeconds: LONG_WAIT_SECONDS 
 /** What a handler does in one call. */
 export interface Behaviour {
   readonly ms?: number;
-  readonly end?: "throw" | "exitCode" | "permanent" | "snooze" | "snoozeInStep" | "complete";
+  readonly end?:
+    | "throw"
+    | "exitCode"
+    | "permanent"
+    | "retryAfter"
+    | "snooze"
+    | "snoozeInStep"
+    | "complete";
   /** The handler first runs a step, or runs it beside the rest of its work. */
   readonly step?: "before" | "beside";
   /** That step has a key and is reached twice, or has a delay. */
@@ -28,20 +36,33 @@ export interface Behaviour {
   readonly reports?: true;
 }
 
+/** A call of `children` or `receive`. */
+export type Wait =
+  | { readonly children: readonly EnqueuedJob[]; readonly onFailure: "Fail" | "Continue" }
+  | { readonly message: string; readonly timeoutSeconds: number };
+
 /** A Job's input. After the last behaviour, its handler succeeds at once. */
 export interface Input {
   readonly calls: readonly Behaviour[];
   /** Identifies the request that made the Job. It is added when the request is sent. */
   readonly tag?: string;
+  /** The handler first awaits these, in parallel. */
+  readonly waits?: readonly Wait[];
+  /** For a child: its parent's `idempotencyKey` and the index of the wait. */
+  readonly call?: string;
 }
 
-/** The behaviour that makes a handler call each function of its context. */
-export const CONTEXT_CALLS: Readonly<Record<FunctionsOf<JobContext>, Behaviour>> = {
+/** The behaviour that makes a handler call each function of its context but `enqueue*`. */
+export const CONTEXT_CALLS: Readonly<
+  Record<Exclude<FunctionsOf<JobContext>, "enqueue" | "enqueueMany">, Behaviour | Wait>
+> = {
   step: { step: "before" },
   progress: { reports: true },
   log: { reports: true },
   snooze: { end: "snooze" },
   complete: { end: "complete" },
+  children: { children: [], onFailure: "Fail" },
+  receive: { message: "m", timeoutSeconds: 1 },
 };
 
 type FunctionsOf<T> = { [K in keyof T]-?: T[K] extends CallableFunction ? K : never }[keyof T];

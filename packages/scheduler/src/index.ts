@@ -10,13 +10,17 @@ export type {
   JobFor,
   ManageCalls,
   PromoteCalls,
+  RescheduleCalls,
+  RescheduleOptions,
   TypedJobView,
 } from "./api/jobs.ts";
 export type { QueueCalls } from "./api/queues.ts";
 export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
+export type { MessageCalls, SendOptions } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export { RetryAfterError } from "./handlers/retry-after.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";
@@ -26,9 +30,17 @@ export type { JobWait } from "./inspect/why-job.ts";
 export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
 export type { CallError, CallErrorCode, StoreErrorCode } from "./model/errors.ts";
-export { isCallError, isStoreError, PermanentError, StoreError } from "./model/errors.ts";
+export {
+  ChildFailedError,
+  isCallError,
+  isStoreError,
+  PermanentError,
+  StoreError,
+} from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
+  ChildOutcome,
+  ChildrenOptions,
   CompleteOptions,
   EndedAttempt,
   FailedAttempt,
@@ -38,6 +50,7 @@ export type {
   JobContext,
   JobHandlers,
   Middleware,
+  ReceiveOptions,
   RegisterOptions,
   Snoozed,
   StepOptions,

@@ -2,14 +2,22 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
 import { type FlowCalls, flowCalls, type QueuePauses } from "./api/flow.ts";
-import type { BatchCalls, DeleteCalls, JobCalls, ManageCalls, PromoteCalls } from "./api/jobs.ts";
+import type {
+  BatchCalls,
+  DeleteCalls,
+  JobCalls,
+  ManageCalls,
+  PromoteCalls,
+  RescheduleCalls,
+} from "./api/jobs.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { type QueueCalls, queueCalls } from "./api/queues.ts";
 import type { RegisterCalls } from "./api/register.ts";
 import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
+import { type MessageCalls, sender } from "./api/send.ts";
 import { type SyncCalls, syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
-import { DEFAULT_WAIT_SECONDS, waitTimeout } from "./api/wait-for.ts";
+import { DEFAULT_WAIT_SECONDS, handlerWarning, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { catchUpWithDefinitions } from "./jobs/late-defaults.ts";
@@ -42,6 +50,8 @@ export interface TestScheduler<W extends JobHandlers>
     ManageCalls,
     DeleteCalls,
     PromoteCalls,
+    RescheduleCalls,
+    MessageCalls,
     BatchCalls<W>,
     FlowCalls<W>,
     QueueCalls,
@@ -137,6 +147,7 @@ export function createTestScheduler<W extends JobHandlers>(
     now = end;
     return count;
   };
+  const checkCaller = handlerWarning();
   const scheduler: TestScheduler<W> = {
     ...scheduleCalls(ready, works),
     ...manageCalls(ready),
@@ -144,6 +155,7 @@ export function createTestScheduler<W extends JobHandlers>(
     ...flowCalls<W>(ready),
     ...queueCalls(ready),
     ...jobCalls<W>(ready, () => undefined),
+    send: (id, name, value, settings) => sender(ready)([id, name, value], settings),
     events,
     register(work, settings) {
       definitions.register(work, settings);
@@ -162,6 +174,7 @@ export function createTestScheduler<W extends JobHandlers>(
     /** Advances the clock until the Job has finished. */
     async waitFor<Result>(id: string, settings?: WaitOptions): Promise<FinishedJob<Result>> {
       const key = jobKey("waitFor", id, settings);
+      checkCaller(id)?.(runtime);
       const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = settings ?? {};
       const load = async (): Promise<JobDetails> => {
         signal?.throwIfAborted();

@@ -71,7 +71,7 @@ it("the keys of counts and turns stay unique after their sequences have restarte
 
 it("the manual says what needs each index and trigger of jobs", async () => {
   await open();
-  const page = readFileSync(new URL("../../../docs/library/sql.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/internals/tables.md", import.meta.url), "utf8");
   const { rows } = await pool.query(`select 'index ' || indexname as name from pg_indexes
       where schemaname = '${schema}' and tablename = 'jobs'
     union all select 'trigger ' || tgname from pg_trigger where tgrelid = '${schema}.jobs'::regclass`);

@@ -35,7 +35,7 @@ describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncom
     await transaction.query("commit");
     await expire();
     await scheduler.runDue();
-    expect(await ids()).toEqual(["second"]);
+    expect(await ids()).toEqual(["first", "second"]);
     expect((await scheduler.job("second"))?.status).toBe("succeeded");
   });
 

@@ -168,6 +168,10 @@ export interface JobRow {
   readonly priority?: number | undefined;
   /** When a queued Job is or was due. */
   readonly dueAt?: At | undefined;
+  /** Replaces `dueAt` while it waits for children or a message: "waiting for 3 children". */
+  readonly waiting?: string | undefined;
+  /** The id of the Job that created it with `children`. */
+  readonly parent?: string | undefined;
   /** The start of the input as JSON; only in `queue/jobs` of a service. */
   readonly inputPreview?: string | undefined;
   /** The id of a failed Job that this one waits for; only under `queue/` of a service. */
@@ -207,6 +211,10 @@ export interface QueueJobPage extends JobPage {
   readonly steps: readonly { readonly name: string; readonly at: At; readonly result?: unknown }[];
   /** The Jobs that must succeed first. */
   readonly after: readonly JobLink[];
+  /** Its stored children by status; absent if there are none. */
+  readonly children?: readonly { readonly status: JobStatus; readonly count: number }[] | undefined;
+  /** How often its handler has called `snooze`. */
+  readonly snoozes?: number | undefined;
   /** Set while it is queued; `reason` and `message` are those of `whyJob`. */
   readonly wait?:
     | {

@@ -6,6 +6,7 @@ export const FILTER_LABELS = {
   waiting: "Waiting",
   work: "Handler",
   group: "Group",
+  parent: "Parent",
   namespace: "Namespace",
   since: "Since",
   until: "Until",

@@ -1,7 +1,7 @@
 import type { ScheduleRow } from "@mesh/views";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { get, useLink } from "./connection.ts";
-import { idOf } from "./schedule-names.ts";
+import { idOf, sortedByName } from "./schedule-names.ts";
 
 const PAGE = 1_000;
 /** How often a long list is read anew: what happens to its schedules comes at once. */
@@ -29,9 +29,11 @@ export function useSchedules(): Listed {
         const page = await get<readonly ScheduleRow[]>(`schedules?${query}`);
         all.push(...page);
         const end = page.at(-1);
-        if (end === undefined || page.length < PAGE) return set({ all });
+        if (end === undefined || page.length < PAGE) return set({ all: sortedByName(all) });
         // The first time, what is known is shown at once.
-        set((before) => ((before.all?.length ?? 0) > all.length ? before : { all: [...all] }));
+        set((before) =>
+          (before.all?.length ?? 0) > all.length ? before : { all: sortedByName(all) },
+        );
         after = `${end.namespace}/${idOf(end)}`;
       }
     };

@@ -63,7 +63,7 @@ export function Filters({
   ...props
 }: FilterProps & { readonly handlers: readonly string[] | undefined }) {
   const { filter, onChange } = props;
-  const { status, work, waiting, error } = filter;
+  const { status, work, waiting, error, parent, namespace = "default" } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
   const hint = handlers ? "Job id, error or input" : "Job id or error";
   return (
@@ -95,6 +95,18 @@ export function Filters({
       <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
         Clear
       </button>
+      {parent !== undefined && (
+        <p class="active-filter">
+          <span class="quiet">Children of</span> <a href={to.job(namespace, parent)}>{parent}</a>
+          <button
+            type="button"
+            class="plain"
+            onClick={() => onChange({ ...filter, parent: undefined })}
+          >
+            Show all Jobs
+          </button>
+        </p>
+      )}
       {waiting !== undefined && (
         <p class="active-filter">
           <span class="quiet">Waiting</span> <strong>{waitingLabel(waiting)}</strong>

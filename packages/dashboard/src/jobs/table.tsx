@@ -2,7 +2,7 @@ import type { About, JobRow } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
-import { Status, to } from "../components/kit.tsx";
+import { readable, Status, to } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
 import { workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
@@ -78,6 +78,12 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
           <code class={status === "cancelled" ? "quiet" : "bad"} title={error}>
             {error}
           </code>
+        )}
+        {job.waiting && <p class="relation">{readable(job.waiting, now)}</p>}
+        {job.parent !== filter.parent && job.parent && (
+          <p class="relation">
+            Child of <a href={to.job(namespace, job.parent)}>{job.parent}</a>
+          </p>
         )}
         <FailedDependency job={job} />
         {status === "failed" && <WaitingJobs namespace={namespace} dependents={job.dependents} />}

@@ -1,10 +1,25 @@
-import type { About, Dependents, JobLink, JobPage, QueueJobPage } from "@mesh/views";
+import {
+  type About,
+  type Dependents,
+  formatCount,
+  type JobLink,
+  type JobPage,
+  type QueueJobPage,
+} from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { cancel, deleteJob, promote, retry, runAgain } from "../api/actions.ts";
 import { verbsOfJob } from "../api/bulk-actions.ts";
 import { useData } from "../api/connection.ts";
 import { withQuery } from "../api/job-filter.ts";
-import { ActionButton, ErrorMessage, ExactTime, readable, Status, to } from "../components/kit.tsx";
+import {
+  ActionButton,
+  ErrorMessage,
+  ExactTime,
+  ProgressBar,
+  readable,
+  Status,
+  to,
+} from "../components/kit.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
 import { countOfDependents, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
@@ -20,7 +35,8 @@ interface Props {
   readonly about: About;
 }
 
-const isUnfinished = ({ status }: Job): boolean => status === "pending" || status === "running";
+const isUnfinished = ({ status }: Pick<Job, "status">): boolean =>
+  status === "pending" || status === "running";
 
 export function JobView(props: {
   readonly namespace: string;
@@ -30,7 +46,8 @@ export function JobView(props: {
   const { namespace, id, about } = props;
   const path = `${about?.hasQueue ? "queue/" : ""}jobs/${encodeURIComponent(id)}`;
   const { value: job, error } = useData<Job>(about && withQuery(path, { namespace }), {
-    pollWhile: ({ status }) => status === "running",
+    pollWhile: (one) =>
+      one.status === "running" || one.children?.some(({ status }) => status === "running") === true,
   });
   return (
     <div class="job-details">
@@ -96,13 +113,17 @@ const Section = (props: { readonly name: string; readonly children: ComponentChi
 
 function Details({ job, about }: Props) {
   const { input, result, resultError, progress, wait } = job;
-  const { logs = [], droppedLogs = 0, steps = [], after = [], dependents } = job;
+  const { logs = [], droppedLogs = 0, after = [], dependents } = job;
+  // The step that creates children is complete long before they are.
+  const steps =
+    job.steps?.filter(({ name }) => !job.children || !name.includes(" (children)")) ?? [];
   const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>
       <Facts job={job} about={about} />
       <div class="job-columns">
         <div>
+          {job.children && <Children job={job} counts={job.children} />}
           {wait && <Wait job={job} wait={wait} />}
           {progress !== undefined && (
             <Section name="Progress">
@@ -165,12 +186,14 @@ function Facts({ job, about: { hasQueue } }: Props) {
     Handler: hasQueue && <a href={to.handler(work)}>{work}</a>,
     Image: !hasQueue && <span title={work}>{workName(work)}</span>,
     Group: group && <a href={to.jobList({ namespace, group })}>{group}</a>,
+    Parent: job.parent && <a href={to.job(namespace, job.parent)}>{job.parent}</a>,
     Namespace: namespace !== "default" && namespace,
     Priority: job.priority,
     Created: time(job.createdAt),
     Started: time(job.startedAt),
-    Due: job.status === "pending" && time(job.dueAt ?? job.startAt),
+    Due: job.status === "pending" && !job.waiting && time(job.dueAt ?? job.startAt),
     Ended: time(job.endedAt),
+    Snoozes: job.snoozes,
     "Retry limit": job.backoffLimit?.toString(),
   };
   return (
@@ -184,6 +207,35 @@ function Facts({ job, about: { hasQueue } }: Props) {
           </div>
         ))}
     </dl>
+  );
+}
+
+const STATUS_ORDER = ["failed", "running", "pending", "succeeded", "cancelled"];
+
+function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["children"]> }) {
+  const filter = { namespace: props.job.namespace, parent: props.job.id };
+  const counts = STATUS_ORDER.flatMap((one) => props.counts.filter(({ status }) => status === one));
+  const sum = (some: typeof counts) => some.reduce((total, { count }) => total + count, 0);
+  const total = sum(counts);
+  return (
+    <Section name="Children">
+      <ul class="card job-items">
+        <li>
+          <ProgressBar done={total - sum(counts.filter(isUnfinished))} total={total} />
+        </li>
+        {counts.map(({ status, count }) => (
+          <li key={status} class="job-link">
+            <a href={to.jobList({ ...filter, status })}>
+              {formatCount(count)} {count === 1 ? "child" : "children"}
+            </a>
+            <Status of={status} />
+          </li>
+        ))}
+        <li>
+          <a href={to.jobList(filter)}>Show all children</a>
+        </li>
+      </ul>
+    </Section>
   );
 }
 
@@ -201,7 +253,7 @@ function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job
           {WORKER_REASONS.includes(reason) && <a href={to.workers}>View workers</a>}
           {HANDLER_REASONS.includes(reason) && <a href={to.handler(job.work)}>View handler</a>}
         </p>
-        {blockedBy.length > 0 && (
+        {blockedBy.length > 0 && !job.waiting && (
           <>
             <h3>Blocked by</h3>
             <JobLinks jobs={blockedBy} />

@@ -28,8 +28,8 @@ export function JobsView(
   const { params, pushParams, replaceParams, about } = props;
   const state = parseListState(params);
   const { filter } = state;
-  const { work, namespace, group, since, until } = filter;
-  const totalsPath = withQuery("queue/totals", { work, namespace, group, since, until });
+  const { work, namespace, group, parent, since, until } = filter;
+  const totalsPath = withQuery("queue/totals", { work, namespace, group, parent, since, until });
   const { value: totals } = useData<JobTotals>(totalsPath);
   // The options stay while the totals of another filter load.
   const handlers = useRef<readonly string[]>([]);

@@ -42,7 +42,7 @@ export function applyReport<S extends JobPolicy>(
 /** Makes the current task pending again. No task is added, so snoozes cost no attempt or space. */
 export function snooze<S extends JobPolicy>(
   state: JobState<S>,
-  { until }: SnoozeEvent,
+  { until, isCounted, reason, waits }: SnoozeEvent,
   at: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
@@ -58,6 +58,10 @@ export function snooze<S extends JobPolicy>(
   const job = copyJob(state.job);
   job.status = "pending";
   job.updatedAt = at;
+  if (job.snooze || isCounted || reason || waits?.length) {
+    const count = (job.snooze?.count ?? 0) + (isCounted ? 1 : 0);
+    job.snooze = { count, ...(reason && { reason }), ...(waits?.length && { waits }) };
+  }
   return advanced(
     withTask(state, job, task),
     job.suspendedAt === undefined ? [startEffect(task)] : undefined,
@@ -115,7 +119,9 @@ function finish<S extends JobPolicy>(
     return advanced(withTask(state, job, ended));
   }
   const isCounted = decision.retry === "counted";
-  const next = retryTask(state, isCounted, at, nextTaskId);
+  const usual = retryTask(state, isCounted, at, nextTaskId);
+  const delayMs = ending.status === "failed" ? ending.retryAfterMs : undefined;
+  const next = delayMs === undefined ? usual : { ...usual, notBefore: at + delayMs };
   job.status = "pending";
   if (isCounted) job.attempts += 1;
   else job.ignoredFailures += 1;

@@ -98,12 +98,13 @@ function assign<S extends JobPolicy>(
 /** Gives a failed Job a new task and a fresh retry budget. Its earlier tasks stay unchanged. */
 function reopen<S extends JobPolicy>(
   state: JobState<S>,
-  { deadlineSeconds }: RetryEvent,
+  { deadlineSeconds, includesCancelled }: RetryEvent,
   acceptedAt: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
   const {
     reason: _reason,
+    snooze: _snooze,
     completedAt: _completedAt,
     suspendedAt: _suspendedAt,
     ...job
@@ -111,7 +112,8 @@ function reopen<S extends JobPolicy>(
   const last = currentTask(state);
   if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
   if (!isTerminalJob(job.status)) return ignored(state, "notForward");
-  if (job.status !== "failed") return ignored(state, "jobEnded");
+  const mayReopen = job.status === "failed" || (includesCancelled && job.status === "cancelled");
+  if (!mayReopen) return ignored(state, "jobEnded");
   // A Job fails at its deadline while its attempt is still stopping. Attempts must not overlap.
   if (!isTerminalTask(last.actualStatus)) return ignored(state, "tooEarly");
   const at = Math.max(acceptedAt, last.updatedAt);

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { FailureReason } from "./job.ts";
+import type { FailureReason, JobWaitFor } from "./job.ts";
 
 /** A report that a task has started. */
 export interface TaskBeginning {
@@ -26,6 +26,8 @@ export type TaskEnding =
        * `maxIgnored` applies. `isPermanent` takes precedence.
        */
       readonly isWorkerError?: boolean | undefined;
+      /** Replaces the backoff, if a retry follows: whole milliseconds, from 0 to 10^12. */
+      readonly retryAfterMs?: number | undefined;
       readonly message?: string | undefined;
     }
   | { readonly status: "removed" };
@@ -56,6 +58,8 @@ export interface RetryEvent {
   readonly at: Instant;
   /** Whole seconds from `at` to the new deadline; the spec's `activeDeadlineSeconds` by default. */
   readonly deadlineSeconds?: number | undefined;
+  /** Also reopens a cancelled Job, such as the child of a parent that is retried. */
+  readonly includesCancelled?: boolean | undefined;
 }
 
 /** A running task asks to start again later, which costs no attempt. */
@@ -64,6 +68,10 @@ export interface SnoozeEvent {
   readonly taskId: string;
   readonly at: Instant;
   readonly until: Instant;
+  /** These three are recorded in the Job's `snooze`. */
+  readonly isCounted?: boolean | undefined;
+  readonly reason?: string | undefined;
+  readonly waits?: readonly JobWaitFor[] | undefined;
 }
 
 /** A cancellation with a reason, which is stored as the message of a task that had not started. */

@@ -50,6 +50,8 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly archived?: ArchivedTasks;
   /** Set by `retryRequested`, which restarts `attempts`, `ignoredFailures` and the deadline. */
   readonly budget?: RetryBudget;
+  /** Set by a `taskSnoozed` that says why, and cleared by `retryRequested`. */
+  readonly snooze?: Snooze;
   readonly lastExitCode?: number;
   readonly reason?: JobReason;
   readonly suspendedAt?: Instant;
@@ -58,6 +60,27 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly updatedAt: Instant;
   readonly completedAt?: Instant;
 }
+
+/** How often a Job has snoozed, and why it did so last. */
+export interface Snooze {
+  /** The snoozes with `isCounted`. */
+  readonly count: number;
+  readonly reason?: string;
+  /** As soon as one of these is there, end the snooze with `promoteJob`. */
+  readonly waits?: readonly JobWaitFor[];
+}
+
+/** What a snoozed Job waits for, other than a time. */
+export type JobWaitFor =
+  | { readonly kind: "message"; readonly name: string; readonly until: Instant }
+  | {
+      readonly kind: "children";
+      readonly name: string;
+      /** Identifies the children that were created together. */
+      readonly call: string;
+      readonly count: number;
+      readonly onFailure: "Fail" | "Continue";
+    };
 
 /** Where the current retry budget of a reopened Job begins. */
 export interface RetryBudget {
@@ -192,6 +215,7 @@ export function copyJob<S extends JobPolicy>(job: Job<S>): Mutable<Job<S>> {
   };
   if (job.lastExitCode !== undefined) copy.lastExitCode = job.lastExitCode;
   if (job.budget !== undefined) copy.budget = job.budget;
+  if (job.snooze !== undefined) copy.snooze = job.snooze;
   if (job.archived !== undefined) copy.archived = job.archived;
   if (job.reason !== undefined) copy.reason = job.reason;
   if (job.suspendedAt !== undefined) copy.suspendedAt = job.suspendedAt;

@@ -8,6 +8,7 @@ import {
   text,
   utf8Length,
   variantOf,
+  wholeNumber,
 } from "@mesh/input";
 import type { CancelEvent, JobEvent, TaskReport, TransitionEvent } from "../model/event.ts";
 import {
@@ -20,6 +21,8 @@ import {
   message,
 } from "./bounds.ts";
 import { TransitionError } from "./errors.ts";
+
+const MAX_DELAY_MS = 1e12;
 
 const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 
@@ -50,7 +53,7 @@ export function isJobEvent(event: TransitionEvent): boolean {
       return Number.isSafeInteger(deadlineSeconds) && deadlineSeconds >= 1;
     }
     case "taskSnoozed":
-      return isText(event.taskId) && isInstant(event.until);
+      return isText(event.taskId) && isInstant(event.until) && isMessage(event.reason);
     case "cancelRequested":
       return isMessage((event as CancelEvent).message);
     case "deleteRequested":
@@ -68,7 +71,11 @@ function shapeOfEvent(): Check {
   const request = mapOf(head);
   const report = { ...head, taskId: text, status: text };
   const begun = mapOf(report, { containerId: text });
-  const causes = { isPermanent: flag, isWorkerError: flag };
+  const causes = {
+    isPermanent: flag,
+    isWorkerError: flag,
+    retryAfterMs: wholeNumber(0, MAX_DELAY_MS),
+  };
   return variantOf("type", {
     taskAssigned: mapOf({ ...head, taskId: text, nodeId: text }),
     taskReported: variantOf("status", {
@@ -97,6 +104,7 @@ function isReport(report: TaskReport): boolean {
       return (
         (report.exitCode === undefined || isExitCode(report.exitCode)) &&
         (report.reason === undefined || failureReasons.includes(report.reason)) &&
+        (report.retryAfterMs === undefined || isDelay(report.retryAfterMs)) &&
         isMessage(report.message)
       );
     case "removed":
@@ -113,6 +121,10 @@ function isText(value: unknown): boolean {
 function isMessage(value: string | undefined): boolean {
   if (value === undefined) return true;
   return typeof value === "string" && utf8Length(value) <= MAX_MESSAGE;
+}
+
+function isDelay(ms: number): boolean {
+  return Number.isInteger(ms) && ms >= 0 && ms <= MAX_DELAY_MS;
 }
 
 function isExitCode(value: number): boolean {

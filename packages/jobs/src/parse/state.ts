@@ -8,6 +8,7 @@ import {
   problem,
   readPlain,
   text,
+  variantOf,
   versionOf,
   wholeNumber,
 } from "@mesh/input";
@@ -44,6 +45,16 @@ function any(): void {}
 function shapeOfJob(): Check {
   const positive = wholeNumber(1, Number.MAX_SAFE_INTEGER);
   const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+  const wait = variantOf("kind", {
+    message: mapOf({ kind: text, name: text, until: instant }),
+    children: mapOf({
+      kind: text,
+      name: text,
+      call: text,
+      count,
+      onFailure: oneOf(["Fail", "Continue"]),
+    }),
+  });
   return mapOf(
     {
       id: text,
@@ -59,6 +70,7 @@ function shapeOfJob(): Check {
     {
       budget: mapOf({ startedAt: instant, earlierTasks: positive }, { deadlineSeconds: positive }),
       archived: mapOf({ count: positive, started: count }, { firstStartedAt: instant }),
+      snooze: mapOf({ count }, { reason: message, waits: listOf(wait) }),
       lastExitCode: exitCode,
       reason: oneOf(["backoffLimit", "failurePolicy", "deadlineExceeded"]),
       suspendedAt: instant,

@@ -1,4 +1,4 @@
-import { checkList, checkString } from "@mesh/input";
+import { checkList, checkString, quote } from "@mesh/input";
 import type { JobStatus } from "../model/job.ts";
 
 /** A Job that must succeed before another starts. `expired` means removed without a success. */
@@ -6,6 +6,9 @@ export interface Dependency {
   readonly id: string;
   readonly status: JobStatus | "expired";
 }
+
+/** What a Job does about a dependency that ends without succeeding. */
+export type DependencyFailurePolicy = "Wait" | "Fail" | "Continue";
 
 /** What becomes of a Job that waits for others. */
 export type DependencyDecision =
@@ -16,23 +19,45 @@ export type DependencyDecision =
 /**
  * Starts a Job once all its dependencies have succeeded, and cancels it once one of them never can.
  * A failed one keeps it waiting, because a retry can still succeed.
+ * With `Fail`, any end but a success fails the Job. With `Continue`, it starts once all have ended.
  *
  * @example
  * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
  */
-export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision {
+export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision;
+/** The same under a policy, which is `Wait` if undefined. */
+export function decideDependencies(
+  dependencies: readonly Dependency[],
+  onFailure: DependencyFailurePolicy | undefined,
+): DependencyDecision | { readonly action: "fail"; readonly message: string };
+export function decideDependencies(
+  dependencies: readonly Dependency[],
+  onFailure: DependencyFailurePolicy = "Wait",
+): DependencyDecision | { readonly action: "fail"; readonly message: string } {
+  checkString(onFailure, "onFailure");
+  if (!["Wait", "Fail", "Continue"].includes(onFailure)) {
+    throw new TypeError(`onFailure must be Wait, Fail or Continue, found ${quote(onFailure)}`);
+  }
   for (const dependency of checkList(dependencies, "dependencies")) {
     checkString(dependency?.id, "dependencies[].id");
     checkString(dependency.status, "dependencies[].status");
   }
-  const blockedBy = dependencies.filter(({ status }) => status !== "succeeded");
-  const unsatisfiable = blockedBy.find(
-    ({ status }) => status === "cancelled" || status === "expired",
-  );
-  if (unsatisfiable !== undefined) {
-    const cause =
-      unsatisfiable.status === "cancelled" ? "was cancelled" : "expired without succeeding";
-    return { action: "cancel", message: `its dependency ${unsatisfiable.id} ${cause}` };
+  const blockedBy: Dependency[] = [];
+  for (const dependency of dependencies) {
+    const { id, status } = dependency;
+    if (status === "succeeded") continue;
+    const hasEnded = status === "failed" || status === "cancelled" || status === "expired";
+    if (!hasEnded || (status === "failed" && onFailure === "Wait")) blockedBy.push(dependency);
+    else if (onFailure !== "Continue") {
+      const message = `its dependency ${id} ${ENDINGS[status]}`;
+      return { action: onFailure === "Fail" ? "fail" : "cancel", message };
+    }
   }
   return blockedBy.length === 0 ? { action: "start" } : { action: "wait", blockedBy };
 }
+
+const ENDINGS = {
+  failed: "failed",
+  cancelled: "was cancelled",
+  expired: "expired without succeeding",
+};

@@ -7,6 +7,7 @@ import { SQLITE_VERSIONS, VERSIONS } from "./peers.ts";
 import { updatePage } from "./report.ts";
 import { backlog } from "./sections/backlog.ts";
 import { badDays } from "./sections/bad-days.ts";
+import { children } from "./sections/children.ts";
 import { dashboard } from "./sections/dashboard.ts";
 import { empty, sqlite } from "./sections/empty.ts";
 import { manage } from "./sections/manage.ts";
@@ -17,7 +18,7 @@ import { transactions } from "./sections/transactions.ts";
 const PAGES = [
   {
     file: "scheduler.md",
-    sections: [ordinary, backlog, empty, sqlite, badDays, snapshot],
+    sections: [ordinary, backlog, empty, sqlite, children, badDays, snapshot],
     introduction: `# Benchmarks of \`@mesh/scheduler\`
 
 \`npm run bench -w @mesh/scheduler -- FLAGS\` repeats a measurement; it needs PostgreSQL and Redis installed.

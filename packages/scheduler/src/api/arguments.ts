@@ -11,6 +11,7 @@ import {
   namespaceName,
   namespaceOf,
   nameUpTo,
+  priority,
   satisfying,
 } from "../validation/input.ts";
 
@@ -61,8 +62,10 @@ const OPTIONS = {
   job: { namespace },
   retry: { namespace },
   promote: { namespace },
+  reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },
   delete: { namespace, transaction: anyValue },
   cancel: { namespace, transaction: anyValue },
+  send: { namespace, transaction: anyValue, idempotencyKey: keyName },
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;

@@ -15,8 +15,9 @@ import {
 } from "../manage/bulk.ts";
 import { type Canceller, createCanceller } from "../manage/canceller.ts";
 import { writeWithin } from "../manage/in-transaction.ts";
+import { reschedule } from "../manage/reschedule.ts";
 import { retryJobs } from "../manage/retry.ts";
-import { deletion, rewriteJobs } from "../manage/rewrite.ts";
+import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
@@ -28,6 +29,7 @@ import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
+import type { When } from "../validation/instants.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
 import type { JobId } from "./wait-for.ts";
@@ -215,11 +217,30 @@ export interface PromoteCalls {
   promoteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
 }
 
+/** The options of `reschedule`: a time, a priority, or both. What is omitted does not change. */
+export interface RescheduleOptions extends InNamespace {
+  /** The earliest start. A time that has passed means now. */
+  readonly startAt?: When | undefined;
+  /** The same as a delay from now. */
+  readonly delaySeconds?: number | undefined;
+  readonly priority?: number | undefined;
+}
+
+/** The scheduler's method for changing a waiting Job. */
+export interface RescheduleCalls {
+  /**
+   * Changes a Job's start or priority, and keeps its id and keys. Returns false if it is running,
+   * finished or past its deadline. A time for a Job that waits for children or a message is
+   * rejected with the code `conflict`.
+   */
+  reschedule(jobId: string, options: RescheduleOptions): Promise<boolean>;
+}
+
 /** `onCancelled` lets this process's worker abort its handlers without a notification. */
 export function manageCalls(
   ready: (transaction?: unknown) => Promise<Runtime>,
   onCancelled?: () => void,
-): ManageCalls & DeleteCalls & PromoteCalls {
+): ManageCalls & DeleteCalls & PromoteCalls & RescheduleCalls {
   const load = async (key: JobKey): Promise<readonly [Runtime, readonly JobRecord[]]> => {
     const runtime = await ready();
     const records = await runtime.store.loadJobs([key]);
@@ -256,6 +277,10 @@ export function manageCalls(
       const [{ store }, records] = await load(jobKey("promote", id, options));
       return (await rewriteJobs(store, records, (job) => promotion(job, store.now()))) > 0;
     },
+    async reschedule(id, options) {
+      const key = jobKey("reschedule", id, options);
+      return reschedule((await ready()).store, key, options ?? {});
+    },
     async promoteMany(filter, extra?: unknown) {
       checkFilter("promoteMany", filter, extra);
       return { count: await promoteMatching(await ready(), filter) };
@@ -267,6 +292,7 @@ export function manageCalls(
         return writeWithin((await ready(transaction)).store, { key, transaction }, deletion);
       }
       const [{ store }, records] = await load(key);
+      await checkDeletable(store, records);
       return (await rewriteJobs(store, records, deletion)) > 0;
     },
     async deleteMany(filter, extra?: unknown) {

@@ -3,6 +3,7 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { groupBy } from "../model/collections.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
+import { isInHandler } from "../model/handler-frame.ts";
 import { type JobKey, keyText } from "../model/records.ts";
 import { MAX_TIMER_MS } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -54,6 +55,7 @@ interface Waiter {
 export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close(): void } {
   const waiters = new Set<Waiter>();
   let loop: Loop | undefined;
+  const checkCaller = handlerWarning();
   const poll = async ({ store }: Runtime): Promise<Instant> => {
     const asked = [...waiters];
     const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
@@ -76,7 +78,9 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
     async waitFor<Result>(id: string, options?: WaitOptions): Promise<FinishedJob<Result>> {
       const key = jobKey("waitFor", id, options);
       const { timeoutSeconds = DEFAULT_WAIT_SECONDS, signal } = options ?? {};
+      const warn = checkCaller(id);
       const runtime = await ready();
+      warn?.(runtime);
       checkPart(runtime.store, "jobData");
       signal?.throwIfAborted();
       return new Promise((resolve) => {
@@ -127,6 +131,23 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
         );
       }
     },
+  };
+}
+
+/**
+ * Returns a check for `waitFor` to call before its first `await`. For the first call from a
+ * handler, the check returns a function that warns.
+ */
+export function handlerWarning(): (id: string) => ((runtime: Runtime) => void) | undefined {
+  let hasWarned = false;
+  return (id) => {
+    if (hasWarned || !isInHandler()) return undefined;
+    hasWarned = true;
+    const message =
+      `waitFor holds a slot inside a handler while it waits for ${id}, and a worker whose slots ` +
+      "all wait runs nothing: use children from the handler's context, which frees the slot";
+    return ({ emit, store }) =>
+      emit({ type: "worker.warning", code: "waitForInHandler", at: store.now(), message });
   };
 }
 

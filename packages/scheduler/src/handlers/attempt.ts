@@ -1,5 +1,6 @@
 import { mapOf } from "@mesh/input";
-import { currentTask } from "@mesh/jobs";
+import { currentTask, isJobSpecError } from "@mesh/jobs";
+import { isCallError, PermanentError } from "../model/errors.ts";
 import type { CompleteOptions } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
@@ -24,6 +25,17 @@ export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
 export function leaseLost(what: string): Error {
   const message = `${what}: the attempt lost its lease, was cancelled or passed its deadline`;
   return Object.assign(new Error(message), { code: "leaseLost" });
+}
+
+/** Runs the checks of a call. What they refuse would be refused in each retry too. */
+export async function asPermanent<T>(call: string, run: () => T | Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!isCallError(error) && !isJobSpecError(error)) throw error;
+    const { message, code } = error as Error & { readonly code?: string };
+    throw Object.assign(new PermanentError(`${call}: ${message}`), { code });
+  }
 }
 
 /**

@@ -2,16 +2,20 @@ import { createHash } from "node:crypto";
 import { type Instant, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
+import { earliest } from "../model/collections.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { checkPart } from "../stores/optional.ts";
 import { duration, durationMs } from "../validation/durations.ts";
-import { check } from "../validation/input.ts";
+import { check, nameUpTo } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
+import { checkChildren } from "./children.ts";
 import { reporterOf } from "./progress.ts";
+import { receiverOf } from "./receive.ts";
 import { stepsOf } from "./steps.ts";
+import { attemptWaits } from "./waits.ts";
 
 /** What an attempt's context is made of. */
 export interface AttemptSource extends AttemptHandle {
@@ -56,6 +60,8 @@ function functionsOf(source: AttemptSource): Functions {
   };
   return {
     step: (name, run, options) => tools().step(name, run, options),
+    children: (name, jobs, options) => tools().children(name, jobs, options),
+    receive: (name, options) => tools().receive(name, options),
     progress: (value) => tools().progress(value),
     log: (text) => tools().log(text),
     snooze: (options) => tools().snooze(options),
@@ -63,11 +69,13 @@ function functionsOf(source: AttemptSource): Functions {
   };
 }
 
+const FUNCTIONS = ["step", "children", "receive", "progress", "log", "snooze", "complete"] as const;
+
 const INHERITED: object = /* @__PURE__ */ inheritedFunctions();
 
 function inheritedFunctions(): object {
   const prototype = {};
-  for (const name of ["step", "progress", "log", "snooze", "complete"] as const) {
+  for (const name of FUNCTIONS) {
     Object.defineProperty(prototype, name, {
       get(this: WithSource): unknown {
         return functionsOf(this[SOURCE])[name];
@@ -103,6 +111,7 @@ export function contextOf(source: AttemptSource, ownsFunctions: boolean): JobCon
   context.namespace = record.namespace;
   context.work = record.work;
   context.attempt = attemptNumber(record);
+  context.snoozes = record.history === undefined ? 0 : (readJob(record).job.snooze?.count ?? 0);
   context.group = source.spec.group;
   context.priority = source.spec.priority ?? 0;
   context.enqueuedAt = new Date(record.createdAt);
@@ -135,8 +144,7 @@ function idempotencyKeyOf(record: JobRecord): string {
 }
 
 /** The functions of a handler's context, which are built when it first calls one. */
-export interface Tools
-  extends Pick<JobContext, "step" | "progress" | "log" | "snooze" | "complete"> {
+export interface Tools extends Pick<JobContext, (typeof FUNCTIONS)[number]> {
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(
     ending: AttemptEnding,
@@ -146,7 +154,10 @@ export interface Tools
 
 export const NOT_COMMITTED =
   "the handler called complete, but that call failed or its transaction was not committed";
-const snoozeShape = /* @__PURE__ */ mapOf({ seconds: duration });
+const snoozeShape = /* @__PURE__ */ mapOf(
+  { seconds: duration },
+  { reason: /* @__PURE__ */ nameUpTo(200) },
+);
 
 function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
@@ -154,6 +165,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` was called while the clock was stale. */
   let repeatSnooze: (() => void) | undefined;
+  let requested: AttemptEnding["snooze"];
   let completing: Promise<JobWrite | undefined> | undefined;
   const steps = stepsOf(handle, {
     isCompleting: () => completing !== undefined,
@@ -161,12 +173,19 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       snoozeUntil = Math.min(snoozeUntil ?? at, at);
     },
   });
+  const waits = attemptWaits(steps);
+  const receive = receiverOf(handle, steps);
   return {
     step: steps.step as Tools["step"],
+    children: (name, jobs, options) =>
+      waits.run(name, () => checkChildren(steps, { handle, name, jobs }, options)),
+    receive: (name, options) => waits.run(name, () => receive(name, options)) as never,
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
+      if (steps.isSuspended()) return SNOOZE as Snoozed;
+      requested = { isCounted: true, reason: options.reason };
       const { store } = handle.runtime;
       const delayMs = durationMs(options.seconds);
       const snooze = (): void => {
@@ -177,6 +196,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       return SNOOZE as Snoozed;
     },
     async complete(options) {
+      if (steps.isSuspended()) throw SNOOZE;
       const [earlier, write] = [completing, completeWithin(handle, options)];
       completing = write.catch(() => earlier);
       await write;
@@ -187,14 +207,18 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
+      const mayWait = snoozeUntil !== undefined || steps.isSuspended() || waits.hasForgotten();
       // Another attempt may follow, and must not repeat a step that is still running.
-      const lateError = (hasFailed || snoozeUntil !== undefined) && (await steps.close());
+      const lateError = (hasFailed || mayWait) && (await steps.close());
       await reporter.close();
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
+      const unmet = mayWait ? waits.unmet : [];
+      const until = earliest([snoozeUntil, ...unmet.map((one) => one.until)]);
+      const snooze = { ...requested, waits: unmet.flatMap(({ wait }) => wait ?? []) };
       // As a failure, it can never count as a late success.
-      if (snoozeUntil !== undefined) return { status: "failed", snoozeUntil, completion };
+      if (until !== undefined) return { status: "failed", snoozeUntil: until, snooze, completion };
       // Returning must not complete a Job whose writes were rolled back.
       return completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;
     },

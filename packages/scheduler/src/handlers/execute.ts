@@ -7,11 +7,13 @@ import type {
   Middleware,
   WorkDefinition,
 } from "../model/handler.ts";
+import { asMeshHandler } from "../model/handler-frame.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { parseInput } from "../validation/schema.ts";
 import { type AttemptSource, contextOf } from "./context.ts";
+import { retryAfterMsOf } from "./retry-after.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
@@ -26,14 +28,10 @@ export function runHandler(
   const isOfDefinition = isDefinition(handler);
   const context = contextOf(source, isOfDefinition);
   const run = (): unknown => (handler as Handler<unknown>)(context);
-  const result = inNeutralContext(() => {
-    try {
-      // This also starts a lazy thenable, such as an ORM query, in the neutral context.
-      return Promise.resolve(around ? around(context, record, run, source.attempt) : run());
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  });
+  const traced =
+    around && (() => around(context, record, () => asMeshHandler(run), source.attempt));
+  // This also starts a lazy thenable, such as an ORM query, in the neutral context.
+  const result = inNeutralContext(() => asMeshHandler(traced ?? run));
   const finish = (ending: AttemptEnding): unknown =>
     source.tools === undefined ? onEnd(ending) : source.tools.finish(ending, failureOf).then(onEnd);
   const { remoteClock } = source.runtime.store;
@@ -61,6 +59,7 @@ function failureOf(error: unknown): AttemptEnding {
     exitCode: exitCodeOf(error),
     message: messageOf(error),
     isPermanent,
+    retryAfterMs: retryAfterMsOf(error),
     error,
   };
 }
@@ -82,7 +81,7 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
       const input = await parseInput(schema, context, (message) => new PermanentError(message));
       Object.assign(context, { input });
     }
-    return definition.handler(context);
+    return asMeshHandler(() => definition.handler(context));
   };
   const runFrom = async (index: number, context: JobContext): Promise<unknown> => {
     const wrap = chain[index];

@@ -1,14 +1,17 @@
 import { createHash } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { type Diagnostic, describeProblems, type Instant, mapOf, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
 import type { StepOptions } from "../model/handler.ts";
+import { asMeshHandler } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
+import type { JobRecord } from "../model/records.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import { duration, oneStart, startAtOf } from "../validation/durations.ts";
 import { anyValue, check, keyName, satisfying } from "../validation/input.ts";
@@ -27,7 +30,9 @@ type Step = (name: string, run: () => unknown, options?: StepOptions) => Promise
 
 /** The work of a step without a result. It can ask whether another step has one. */
 type Body = (isStored: (name: string) => boolean) => unknown;
-type PlainStep = (name: string, run: Body) => Promise<unknown>;
+/** Stores an entry, and what must be stored with it. False if the Job has changed. */
+export type WriteEntry = (job: JobRecord, entry: JobDataEntry) => Promise<boolean>;
+type PlainStep = (name: string, run: Body, write?: WriteEntry) => Promise<unknown>;
 
 /** What steps need to know of their attempt, and can ask of it. */
 interface StepHost {
@@ -39,6 +44,15 @@ interface StepHost {
 /** The steps of one attempt. */
 export interface Steps {
   readonly step: Step;
+  /** A step without options, for use inside `track`. */
+  readonly runPlain: PlainStep;
+  /** Counts `run` as a running step. */
+  track<T>(name: string, run: () => Promise<T>): Promise<T>;
+  /** Returns a function that waits until no step runs, except those that may contain this call. */
+  watchOthers(): () => Promise<void>;
+  /** Makes all further steps throw the snooze, so that no `catch` around a wait runs one. */
+  suspend(): void;
+  isSuspended(): boolean;
   /** Whether one of them has returned a snooze. */
   hasSnoozed(): boolean;
   /**
@@ -49,34 +63,69 @@ export interface Steps {
 }
 
 export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
-  const runStep = withOptions(stepRunner(handle, host), handle, host);
-  let running = 0;
+  const runPlain = stepRunner(handle, host);
+  const runStep = withOptions(runPlain, handle, host);
+  /** Each running step, with its name and key if the handler gave it a function. */
+  const running = new Map<Promise<unknown>, string | undefined>();
+  /** The steps whose function has been called. */
+  const entered = new Set<string | undefined>();
   let hasSnoozed = false;
+  let isSuspended = false;
   let lateError: unknown;
   let onIdle: (() => void) | undefined;
+  const track = async <T>(name: string, run: () => Promise<T>, label?: string): Promise<T> => {
+    if (isSuspended) throw SNOOZE;
+    if (onIdle !== undefined && running.size === 0) {
+      throw new Error(`the step ${quote(name)} did not start: its attempt has ended`);
+    }
+    const result = (async () => run())();
+    running.set(result, label);
+    try {
+      return await result;
+    } catch (error) {
+      hasSnoozed ||= error === SNOOZE;
+      if (onIdle !== undefined && isPermanentError(error)) lateError ??= error;
+      throw error;
+    } finally {
+      running.delete(result);
+      if (running.size === 0) onIdle?.();
+    }
+  };
   return {
-    async step(name, run, options) {
-      if (onIdle !== undefined && running === 0) {
-        throw new Error(`the step ${quote(name)} did not start: its attempt has ended`);
-      }
-      running += 1;
-      try {
-        return await runStep(name, run, options);
-      } catch (error) {
-        hasSnoozed ||= error === SNOOZE;
-        if (onIdle !== undefined && isPermanentError(error)) lateError ??= error;
-        throw error;
-      } finally {
-        running -= 1;
-        if (running === 0) onIdle?.();
-      }
+    async step(name, run, options = {}) {
+      checkStep(name, run, options);
+      const label = `${name}\n${options.key}`;
+      const enter = (): unknown => {
+        entered.add(label);
+        return asMeshHandler(run);
+      };
+      return track(name, () => runStep(name, enter, options), label);
     },
-    hasSnoozed: () => hasSnoozed,
+    runPlain,
+    track,
+    watchOthers() {
+      const enclosing = new Set(entered);
+      return async () => {
+        for (;;) {
+          // The code that follows a step begins its next one first.
+          await setImmediate();
+          const others = [...running].filter(([, label]) => !enclosing.has(label));
+          if (others.length === 0) return;
+          await Promise.allSettled(others.map(([result]) => result));
+        }
+      };
+    },
+    suspend() {
+      // The handler may already have ended, with an error of its own.
+      isSuspended ||= onIdle === undefined;
+    },
+    isSuspended: () => isSuspended,
+    hasSnoozed: () => hasSnoozed || isSuspended,
     async close() {
       const idle = new Promise<void>((resolve) => {
         onIdle = resolve;
       });
-      if (running === 0) return undefined;
+      if (running.size === 0) return undefined;
       const timer = setTimeout(() => onIdle?.(), MAX_WAIT_MS).unref();
       await idle;
       clearTimeout(timer);
@@ -98,7 +147,6 @@ function withOptions(runStep: PlainStep, handle: AttemptHandle, host: StepHost):
     return result;
   };
   return (name, run, options = {}) => {
-    checkStep(name, run, options);
     const { key } = options;
     const stored = key === undefined ? name : storedName("key", name, key);
     const body: Body = async (isStored) => {
@@ -118,7 +166,7 @@ function withOptions(runStep: PlainStep, handle: AttemptHandle, host: StepHost):
 }
 
 /** A readable name that only these parts have. It is stored, so its derivation must not change. */
-function storedName(kind: "key" | "due", ...parts: readonly string[]): string {
+export function storedName(kind: "key" | "due", ...parts: readonly string[]): string {
   const label = parts
     .join(" ")
     .slice(0, LABEL_LENGTH)
@@ -131,7 +179,7 @@ function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): PlainSte
   const data = partsOf(handle.runtime.store).jobData;
   const used = new Set<string>();
   let loading: Promise<Map<string, string | undefined>> | undefined;
-  return async (name, run) => {
+  return async (name, run, write) => {
     if (used.has(name)) {
       throw new PermanentError(
         `the step ${quote(name)} is used twice: give each step its own name, or a key`,
@@ -161,7 +209,7 @@ function stepRunner(handle: AttemptHandle, { isCompleting }: StepHost): PlainSte
         throw error;
       }
       // After `complete`, its transaction decides whether this work counts.
-      if (!isCompleting()) await saveStep(handle, name, json);
+      if (!isCompleting()) await saveEntry(handle, { kind: "step", name, value: json }, write);
     }
     const { value, error } = decodeOutcome(json);
     if (error === undefined) return value;
@@ -194,21 +242,29 @@ function requestedStart(name: string, options: StepOptions, now: Instant): Insta
 }
 
 /** Checks only what is needed to find a stored step. */
-function checkStep(name: unknown, run: unknown, options: unknown): void {
+export function checkStepName(name: unknown, options: unknown): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);
   keyShape(options, "/options", problems);
   if (problems.length > 0) throw new PermanentError(describeProblems("invalid step", problems));
+}
+
+function checkStep(name: unknown, run: unknown, options: unknown): void {
+  checkStepName(name, options);
   if (typeof run !== "function")
     throw new PermanentError(`the step ${quote(name)} needs a function, found ${quote(run)}`);
 }
 
 /** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */
-async function saveStep(handle: AttemptHandle, name: string, value: string): Promise<void> {
+export async function saveEntry(
+  handle: AttemptHandle,
+  { kind, name, value }: Omit<JobDataEntry, "at">,
+  write: WriteEntry = (...entry) => partsOf(handle.runtime.store).jobData.writeStep(...entry),
+): Promise<void> {
   const { store } = handle.runtime;
-  const entry = { kind: "step", name, value, at: store.now() } as const;
+  const entry = { kind, name, value, at: store.now() };
   let { record } = handle.attempt;
-  while (!(await duringOutage(handle, () => partsOf(store).jobData.writeStep(record, entry)))) {
+  while (!(await duringOutage(handle, () => write(record, entry)))) {
     const [stored] = await store.loadJobs([record]);
     const isOwn =
       stored !== undefined &&
@@ -226,7 +282,10 @@ async function saveStep(handle: AttemptHandle, name: string, value: string): Pro
  * Repeats a call while the store is down and the attempt lasts, so that no step runs twice for
  * that.
  */
-async function duringOutage<T>({ signal }: AttemptHandle, call: () => Promise<T>): Promise<T> {
+export async function duringOutage<T>(
+  { signal }: AttemptHandle,
+  call: () => Promise<T>,
+): Promise<T> {
   for (;;) {
     try {
       return await inNeutralContext(call);

@@ -35,7 +35,7 @@ import {
   type Route,
 } from "./routes.ts";
 
-const INDEXED_FIELDS = ["namespace", "work", "group", "since", "until"];
+const INDEXED_FIELDS = ["namespace", "work", "group", "parent", "since", "until"];
 
 /** The routes of the Job list, which services and fleet servers both have. */
 export const LIST_ROUTES: readonly Route[] = [

@@ -7,20 +7,22 @@ import { factsOf, storedState } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobPosition, JobScan } from "../stores/listing.ts";
+import { type JobPosition, type JobScan, matchesParent } from "../stores/listing.ts";
 import { anyValue, check, namespaceName, namespaceOf, satisfying } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {
-  /** All namespaces if omitted, or `default` with a `group` or `unique`. */
+  /** All namespaces if omitted, or `default` with a `group`, `unique` or `parent`. */
   readonly namespace?: string | undefined;
   readonly work?: string | undefined;
   readonly status?: JobStatus | undefined;
   readonly group?: string | undefined;
   /** The `unique` key with which a Job was enqueued. */
   readonly unique?: string | undefined;
+  /** The id of the Job that created them with `children`. */
+  readonly parent?: string | undefined;
   /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
   readonly since?: When | undefined;
   readonly until?: When | undefined;
@@ -54,6 +56,7 @@ const FILTER = {
   work: text,
   group: text,
   unique: text,
+  parent: text,
   since: anyValue,
   until: anyValue,
   search: text,
@@ -141,11 +144,13 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
     waiting === "retry" ? isRetrying(record) : queuedStateOf(record, now) === waiting;
   // The store matches hidden fields too, which would show in how far a search gets.
   const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
-  const namespace = unique === undefined ? filter.namespace : namespaceOf(filter);
+  const parent = filter.parent === undefined ? undefined : { id: filter.parent };
+  const namespace = (unique ?? parent) === undefined ? filter.namespace : namespaceOf(filter);
   return {
     scan: {
+      parent,
       // A group's key contains its namespace.
-      namespace: group === undefined ? namespace : undefined,
+      namespace: group === undefined || parent ? namespace : undefined,
       groupKey: group && groupKeyOf(namespaceOf(filter), group),
       work,
       status,
@@ -154,6 +159,8 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       hint: searchHint ?? (waiting === "retry" || waiting === "backoff" ? RETRY_HINT : undefined),
     },
     matches: (record) =>
+      // A custom store may ignore this field of the scan.
+      matchesParent(record, parent) &&
       (unique === undefined || factsOf(record).unique === unique) &&
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
       (asOf === undefined || hadStatusAt(record, asOf)) &&

@@ -4,13 +4,15 @@ import { explainJobReason, type JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
-import { factsOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import { dueAtOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
+import { callPrefixOf, describeWaits, waitsOf } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
 import { jobReports, summaryOf } from "./views.ts";
@@ -39,6 +41,8 @@ export function jobRow(record: JobRecord, naming: Naming): JobRow {
   const { scheduledAt, startAt } = factsOf(record);
   const { attempts = 0, explanation, firstStartedAt, endedAt } = summaryOf(record);
   const { group, priority } = JSON.parse(record.spec) as WorkSpec;
+  // A woken Job is due at its creation time.
+  const waits = waitsOf(record, createdAt);
   return {
     namespace,
     id,
@@ -54,7 +58,9 @@ export function jobRow(record: JobRecord, naming: Naming): JobRow {
     message: explanation || undefined,
     group,
     priority,
-    dueAt: isoIfKnown(dueAtOf(record)),
+    dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
+    waiting: waits.length > 0 ? describeWaits(waits) : undefined,
+    parent: parentOf(record)?.id,
   };
 }
 
@@ -87,12 +93,28 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     droppedLogs,
     steps: steps.map((step) => ({ ...step, at: step.at.toISOString() })),
     after: await linksTo(store, key.namespace, factsOf(record).after),
+    children: steps.length > 0 ? await countChildren(store, record) : undefined,
+    snoozes: readJob(record).job.snooze?.count || undefined,
     wait: wait && {
       ...wait,
       until: wait.until?.toISOString(),
       blockedBy: await linksTo(store, key.namespace, wait.blockedBy),
     },
   };
+}
+
+async function countChildren(store: Store, job: JobRecord): Promise<QueueJobPage["children"]> {
+  if (store.waits === undefined) return undefined;
+  const parent = { id: job.id, callPrefix: callPrefixOf(job) };
+  const { counts } = await partsOf(store).manage.tally({
+    namespace: job.namespace,
+    parent,
+    order: "asc",
+  });
+  const found = Object.entries(counts).filter(([, count]) => count > 0);
+  return found.length > 0
+    ? found.map(([status, count]) => ({ status: status as JobStatus, count }))
+    : undefined;
 }
 
 /** The name of the schedule that made a run; it stays in the run's id after a removal. */

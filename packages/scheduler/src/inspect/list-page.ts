@@ -58,7 +58,7 @@ function previewOf({ spec }: JobRecord): string | undefined {
   return json && json.length > PREVIEW_LENGTH ? `${json.slice(0, PREVIEW_LENGTH)}…` : json;
 }
 
-/** Exact by handler and namespace; bounded with a group or a time. */
+/** Exact by handler, namespace and parent; bounded with a group or a time. */
 export async function readTotals(runtime: Runtime, filter: DashboardFilter): Promise<JobTotals> {
   const { store } = runtime;
   const countAll = async (namespace?: string) =>
@@ -67,7 +67,7 @@ export async function readTotals(runtime: Runtime, filter: DashboardFilter): Pro
     );
   const handlers = (await countAll()).map(([work]) => work);
   const hasTime = (filter.since ?? filter.until) !== undefined;
-  if (filter.group === undefined && !hasTime) {
+  if ((filter.group ?? filter.parent) === undefined && !hasTime) {
     const own = (await countAll(filter.namespace)).filter(
       ([work]) => work === (filter.work ?? work),
     );

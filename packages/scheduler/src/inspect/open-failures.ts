@@ -65,7 +65,7 @@ export async function findOpenFailures(
       .map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
     const ofSchedules = await findUnresolvedRuns(store, failures);
     const open = new Set([...ofSchedules.open, ...(await withoutRerun(store, failures))]);
-    const resolved = failures.filter((one) => !open.has(one) && one.job.scheduleUid === undefined);
+    const resolved = failures.filter((one) => !open.has(one));
     for (const failure of await stillAwaited(store, resolved)) open.add(failure);
     for (const failure of failures.filter((one) => open.has(one))) {
       addFailure(groups, failure, ofSchedules.names, labelOf);
@@ -83,7 +83,21 @@ export async function findOpenFailures(
       except.add(group.storeKey);
     }
   } while (after !== undefined && groups.size < MAX_GROUPS);
+  for (const failure of await findOldBlockers(store, since)) {
+    addFailure(groups, failure, new Map(), labelOf);
+  }
   return [...groups.values()].slice(0, MAX_GROUPS);
+}
+
+/** A failure that blocks another Job needs attention at any age. One page of them is examined. */
+async function findOldBlockers(store: Store, before: Instant): Promise<readonly Failure[]> {
+  const after = { createdAt: before, id: "" };
+  const jobs = await store.listJobs({ only: "failed", after, omitsAttempts: true, limit: PAGE });
+  const failures = jobs.map((job) => ({ job, at: job.createdAt }));
+  return stillAwaited(
+    store,
+    failures.filter(({ at }) => at < before),
+  );
 }
 
 /** A page, and the cursor of the next if `read` has one Job more than that. */

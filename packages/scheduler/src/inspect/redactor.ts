@@ -68,9 +68,13 @@ function maskColumns(record: JobRecord, mask: Mask): JsonColumns {
   const { value, error } = decodeOutcome(record.result);
   const state = storedState(record);
   const tasks = state.tasks?.map((task) => ({ ...task, message: mask(task.message) }));
+  const snooze = state.job?.snooze;
+  const job = snooze
+    ? { ...state.job, snooze: { ...snooze, reason: mask(snooze.reason) } }
+    : state.job;
   return {
     spec: JSON.stringify({ ...spec, input: mask(spec.input) }),
     result: record.result && JSON.stringify({ value: mask(value), error: mask(error) }),
-    history: record.history && JSON.stringify({ ...state, tasks }),
+    history: record.history && JSON.stringify({ ...state, job, tasks }),
   };
 }

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
 import { decodeInput } from "../model/input.ts";
-import { factsOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
@@ -141,6 +141,8 @@ export interface JobDetails {
   readonly resultError?: string | undefined;
   /** The Jobs that had to succeed first. */
   readonly after?: readonly string[] | undefined;
+  /** The id of the Job that created it with `children`. */
+  readonly parent?: string | undefined;
 }
 
 export function jobDetails(record: JobRecord): JobDetails {
@@ -156,7 +158,7 @@ export function jobDetails(record: JobRecord): JobDetails {
     status,
     attempts,
     createdAt: new Date(createdAt),
-    ...present({ result, resultError, after: factsOf(record).after }),
+    ...present({ result, resultError, after: factsOf(record).after, parent: parentOf(record)?.id }),
     ...present({ input, group, priority, startedAt, endedAt, message }),
   };
 }
@@ -242,8 +244,9 @@ export async function jobReports(store: Store, record: JobRecord): Promise<JobRe
   const entries = await partsOf(store).jobData.read(record);
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
+  // `receive` stores its timeout as a step, which would look like a received message.
   const steps = entries
-    .filter(({ kind }) => kind === "step")
+    .filter(({ kind, name }) => kind === "step" && !name.includes(" (message) (due "))
     .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),

@@ -1,14 +1,15 @@
 import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { deadlineOf } from "@mesh/jobs";
+import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
-import { decideForJob } from "../jobs/dependencies.ts";
+import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { groupBy } from "../model/collections.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { describeWaits, isRealTime, MAX_DESCRIBED_WAITS, waitsOf } from "../model/waits.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
@@ -40,6 +41,8 @@ export async function explainJobWait(
   if (dueAt === undefined) {
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
+  const waits = waitsOf(record, store.now());
+  if (waits.length > 0) return explainWaits(store, record, waits, dueAt);
   const { job } = readJob(record);
   if (startWindowMs(readJob(record)) === 0) {
     const until = new Date(deadlineOf(job) as Instant);
@@ -103,6 +106,7 @@ export async function explainJobWait(
     work,
     queue: queue.isShared ? `the queue ${name}` : work,
     group: job.spec.group,
+    snooze: job.snooze,
     limits,
     pauses,
     isDue: dueAt <= now,
@@ -135,10 +139,40 @@ export function slotsFor(
     });
 }
 
+async function explainWaits(
+  store: Store,
+  { namespace, id }: JobRecord,
+  waits: readonly JobWaitFor[],
+  dueAt: Instant,
+): Promise<JobWait> {
+  const { manage } = partsOf(store);
+  const counts = [];
+  const blockedBy: string[] = [];
+  for (const [i, wait] of waits.slice(0, MAX_DESCRIBED_WAITS).entries()) {
+    if (wait.kind !== "children") continue;
+    const children = { namespace, parent: { id, call: wait.call }, order: "asc" } as const;
+    const tally = await manage.tally(children);
+    counts[i] = tally.counts;
+    for (const status of ["running", "pending"] as const) {
+      const limit = MAX_BLOCKERS - blockedBy.length;
+      if (limit === 0 || !tally.counts[status]) continue;
+      const { records } = await manage.scan({ ...children, status, limit });
+      blockedBy.push(...records.map((child) => child.id));
+    }
+  }
+  return {
+    reason: "snoozed",
+    message: `${id} is ${describeWaits(waits, counts)}`,
+    ...(isRealTime(dueAt) && { until: new Date(dueAt) }),
+    ...(blockedBy.length > 0 && { blockedBy }),
+  };
+}
+
 async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {
   const decision = await decideForJob(store, record);
   if (decision.action !== "wait") {
-    const fate = decision.action === "start" ? "its dependencies have succeeded" : decision.message;
+    const ended = factsOf(record).onDependencyFailure === "Continue" ? "ended" : "succeeded";
+    const fate = decision.action === "start" ? `its dependencies have ${ended}` : decision.message;
     return {
       reason: "dependency",
       message: `${record.id} waits for a worker to notice that ${fate}`,
@@ -162,6 +196,7 @@ interface Circumstances {
   /** What the limits belong to, in words. */
   readonly queue: string;
   readonly group: string | undefined;
+  readonly snooze: Snooze | undefined;
   readonly limits: FlowLimits;
   readonly pauses: ReadonlyMap<string, WorkPause>;
   readonly isDue: boolean;
@@ -180,8 +215,11 @@ function describeWait(reason: WaitReason, circumstances: Circumstances): string 
       return "is delayed";
     case "backoff":
       return "waits for its next attempt";
-    case "snoozed":
-      return "was snoozed by its handler";
+    case "snoozed": {
+      const { count = 0, reason: note } = circumstances.snooze ?? {};
+      const times = count > 1 ? ` ${count} times` : "";
+      return `was snoozed by its handler${times}${note ? ` (${note})` : ""}`;
+    }
     case "dependency":
       return "waits for another Job";
     case "debounced":

@@ -1,19 +1,15 @@
-import { type Dependency, type DependencyDecision, decideDependencies } from "@mesh/jobs";
-import { groupBy } from "../model/collections.ts";
 import { rangeError } from "../model/errors.ts";
-import { factsOf, readJob } from "../model/job-state.ts";
-import { isBlocked } from "../model/phase.ts";
-import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { factsOf } from "../model/job-state.ts";
+import type { JobKey, JobRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import type { EdgeState, NewEdge } from "../stores/job-data.ts";
+import type { NewEdge } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
-import type { Store } from "../stores/store.ts";
-import { unblock } from "./blocked-runs.ts";
-import { type PendingEvent, sendEvents } from "./transitions.ts";
+import { decideBlocked } from "./blocked-jobs.ts";
+import { followNotices } from "./notices.ts";
 
 // A Job with `after` is stored as blocked, with one row for each unfinished dependency.
 // Completions know nothing of these rows: a separate pass watches the Jobs that they name.
@@ -89,44 +85,27 @@ export function edgesOf(
 const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
   (factsOf(job).after ?? []).map((id) => ({ namespace: job.namespace, id }));
 
-/** What is known of a waiting Job's dependencies. Those that have no row any more succeeded. */
-export async function decideForJob(store: Store, job: JobRecord): Promise<DependencyDecision> {
-  return decideDependencies((await partsOf(store).jobData.dependencies([job])).map(dependencyOf));
-}
-
-const dependencyOf = ({ afterId, status }: EdgeState): Dependency => ({ id: afterId, status });
-
 /**
- * Unblocks or cancels the Jobs of which a dependency has ended. It is safe to repeat after a crash,
- * because their rows are deleted last. Returns whether more is to do now, later or not at all.
+ * Follows the notices, and decides the Jobs of which a dependency has ended.
+ * Returns whether more is to do now, later or not at all.
  */
 export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
   const { store } = runtime;
   const { jobData } = partsOf(store);
   const found = await jobData.settle(PAGE);
   if (found === undefined) return "none";
-  const { settled, hasMore } = found;
+  const { settled, hasNotices } = found;
+  const hasMore = (hasNotices && (await followNotices(runtime))) || found.hasMore;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
   const keys = [...byKeyText(settled).values()];
-  const blocked = (await store.loadJobs(keys)).filter(isBlocked);
-  const edges = groupBy(await jobData.dependencies(blocked), keyText);
-  const at = store.now();
-  const unblocks: JobWrite[] = [];
-  const cancellations: PendingEvent[] = [];
-  for (const record of blocked) {
-    const decision = decideDependencies((edges.get(keyText(record)) ?? []).map(dependencyOf));
-    if (decision.action === "start") unblocks.push(unblock(record, at));
-    if (decision.action !== "cancel") continue;
-    const event = { type: "cancelRequested", at, message: decision.message } as const;
-    cancellations.push({ record, state: readJob(record), event });
-  }
-  await sendEvents(runtime, cancellations);
-  if ((await store.saveJobs(unblocks)).length === unblocks.length) await jobData.forget(settled);
+  await decideBlocked(runtime, await store.loadJobs(keys), settled);
   return "more";
 }
 
 /** The least time between two passes, so that a stream of completions costs few queries. */
 const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
+/** For this long after a pass has found something, the next step of a tree is expected. */
+const BUSY_MS = 1_000;
 /** A Job can end in a process that runs no such pass. */
 const POLL_MS = 1_000;
 
@@ -145,6 +124,7 @@ export function startResolver(
 ): Resolver {
   const { now } = runtime.store;
   let notBefore = 0;
+  let busyUntil = 0;
   let isWanted = false;
   /** No Job has a dependency, and a notification will announce the next one. */
   let isIdle = false;
@@ -156,7 +136,9 @@ export function startResolver(
     const state = await resolveDependencies(runtime);
     isIdle = state === "none" && rotation.isShared;
     if (state === "more") onProgress?.();
-    notBefore = performance.now() + PAUSE_MS[state];
+    if (state !== "none") busyUntil = performance.now() + BUSY_MS;
+    const isBusy = state === "none" && performance.now() < busyUntil;
+    notBefore = performance.now() + PAUSE_MS[isBusy ? "waiting" : state];
     return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
   });
   const wake = (): void => {

@@ -1,6 +1,6 @@
 import { type Debounce, debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
-import { createJob, type JobPolicy } from "@mesh/jobs";
+import { createJob, type DependencyFailurePolicy, type JobPolicy } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import { rangeError, typeError } from "../model/errors.ts";
 import { encodeInput } from "../model/input.ts";
@@ -43,6 +43,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly debounce?: Debounce | undefined;
   /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
   readonly after?: readonly string[] | undefined;
+  /** If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. */
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
 }
 
 /** The result of `enqueue`. */
@@ -61,15 +63,17 @@ export function recordOfJob(
   job: EnqueuedJob,
   namespace: string,
   uid?: string,
+  child?: Pick<RunFacts, "parent" | "trace"> & { readonly id: string },
 ): JobRecord {
   checkJob(job);
   const {
-    id = runtime.newId(),
+    id = child?.id ?? runtime.newId(),
     startAt,
     delaySeconds,
     unique,
     debounce: givenDebounce,
     after: givenAfter,
+    onDependencyFailure,
     ...rest
   } = encodeInput(runtime.definitions?.withDefaults(job) ?? job);
   const now = runtime.store.now();
@@ -87,13 +91,15 @@ export function recordOfJob(
   const start = hasPassedDeadline(spec) ? expiredStart(spec, now) : startAfter(waits, spec, now);
   const created = createJob(start.spec, { jobId: id, namespace, now: start.createdAt });
   const record = newRecord(created, {
+    parent: child?.parent,
     startAt: start.waits.startAt,
     uid,
     unique: start.waits.unique,
     debounce: start.waits.debounce,
     after: start.waits.after,
+    onDependencyFailure: start.waits.after && onDependencyFailure,
     awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
-    trace: runtime.telemetry?.trace(),
+    trace: child ? child.trace : runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
   return start.waits.after === undefined ? record : asBlocked(record);
@@ -134,7 +140,8 @@ const MAX_BATCH_BYTES = 64 * 2 ** 20;
 /** The records of the argument of `enqueueMany`. An error names the index of its Job. */
 export function recordsOfJobs(
   jobs: readonly EnqueuedJob[],
-  recordOf: (job: EnqueuedJob) => JobRecord,
+  recordOf: (job: EnqueuedJob, index: number) => JobRecord,
+  call = "enqueueMany",
 ): readonly JobRecord[] {
   if (!Array.isArray(jobs)) {
     throw typeError("invalidArgument", `enqueueMany takes an array of Jobs, found ${quote(jobs)}`);
@@ -142,14 +149,14 @@ export function recordsOfJobs(
   const tooLarge = (limit: string): Error =>
     rangeError(
       "limitExceeded",
-      `enqueueMany takes at most ${limit}: split jobs into several calls, in one transaction ` +
+      `${call} takes at most ${limit}: split jobs into several calls, in one transaction ` +
         "if they must commit together",
     );
   if (jobs.length > MAX_BATCH_JOBS) throw tooLarge(`${MAX_BATCH_JOBS} Jobs, found ${jobs.length}`);
   let bytes = 0;
   return Array.from(jobs, (job: EnqueuedJob, index) => {
     try {
-      const record = recordOf(job);
+      const record = recordOf(job, index);
       bytes += Buffer.byteLength(record.spec) + (record.run?.length ?? 0);
       if (bytes > MAX_BATCH_BYTES) throw tooLarge(`${MAX_BATCH_BYTES / 2 ** 20} MiB of input`);
       return record;

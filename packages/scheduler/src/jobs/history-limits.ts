@@ -1,9 +1,10 @@
 import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
-import type { JobWrite, ScheduleChange } from "../model/records.ts";
+import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
+import { heldKeys } from "./retention.ts";
 
 /** Runs are deleted in pages, and only so many at a time that other work does not wait long. */
 const PAGE = 200;
@@ -58,11 +59,14 @@ async function deleteOldRuns(
   history: RunHistory | undefined,
 ): Promise<void> {
   for (const outcome of ["succeeded", "failed"] as const) {
-    const keep = history?.[outcome];
+    let keep = history?.[outcome];
     if (keep === undefined) continue;
     for (let page = 0; page < MAX_PAGES; page += 1) {
       const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
-      if (old.length > 0) await store.saveJobs(old.map(removal));
+      const held = await heldKeys(store, old);
+      const free = old.filter((run) => !held.has(keyText(run)));
+      if (free.length > 0) await store.saveJobs(free.map(removal));
+      keep += held.size;
       if (old.length < PAGE) break;
     }
   }

@@ -1,11 +1,13 @@
 import type { Instant } from "@mesh/input";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
-import type { JobRecord, JobWrite } from "../model/records.ts";
+import { isFinished } from "../model/phase.ts";
+import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
-import { type RetentionProgress, sweepRetention } from "./retention.ts";
+import { heldUntil } from "../stores/waits.ts";
+import { heldKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 const PROBLEM_MS = 60_000;
@@ -115,7 +117,13 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
   const now = store.now();
   const events: PendingEvent[] = [];
   const others: JobWrite[] = [];
+  const held = await heldKeys(store, due.filter(isFinished));
   for (const { record, state } of await readJobs(runtime, due, laterRecord)) {
+    if (held.has(keyText(record))) {
+      const until = heldUntil(state.job.completedAt ?? now, now);
+      others.push(expire(record, Math.max(until, expiryOf(state, runtime.retention)), now));
+      continue;
+    }
     const event = { type: "timeReached", at: now } as const;
     const { step } = advanceJob(record, state, event, runtime.retention);
     if (step.outcome === "advanced") events.push({ record, state, event });

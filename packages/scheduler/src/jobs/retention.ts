@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { readJob } from "../model/job-state.ts";
-import type { JobRecord, JobWrite } from "../model/records.ts";
+import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { expiryOf, keptJobsOf, type Retention } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
 
 const SWEEP_PAGE = 500;
 const MIN_INTERVAL_MS = 5_000;
@@ -48,6 +49,14 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
   if (await partsOf(store).pruneHistory(keep, SWEEP_PAGE)) return "more";
   progress.sweptAt = now;
   return "done";
+}
+
+/** The keys of those Jobs whose parent or dependent may still read their outcome. */
+export async function heldKeys(
+  store: Store,
+  jobs: readonly JobRecord[],
+): Promise<ReadonlySet<string>> {
+  return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
 }
 
 const shortestKeepMs = (retention: Retention): number =>

@@ -1,15 +1,16 @@
 import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
-import { currentTask, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
+import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
-import { isLeased } from "../model/phase.ts";
+import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
@@ -71,9 +72,17 @@ export async function sendEvents(
       .filter(({ before }) => before.scheduleUid !== undefined);
     await applyHistoryLimits(runtime, ofSchedules);
     await unblockDuringPause(store, ofSchedules);
+    const blocked = writes.filter(({ before }) => isBlocked(before) && factsOf(before).after);
+    if (blocked.length > 0) await forgetEdges(store, blocked);
     left = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
+}
+
+/** The edges of a Job that has ended while blocked would keep the resolver polling. */
+async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<void> {
+  const { jobData } = partsOf(store);
+  await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));
 }
 
 /**
@@ -201,7 +210,9 @@ async function reload(
     }
     // A remote worker reports its own start, so only a leased attempt is known by it.
     const isOfAttempt = "taskId" in event && isLeased(pending.record);
-    if (isOfAttempt && isStartedAnew(pending.state, state)) {
+    // Only retention deletes a finished Job, because it knows which ones are held.
+    const mayDelete = event.type === "timeReached" && isFinished(record);
+    if (mayDelete || (isOfAttempt && isStartedAnew(pending.state, state))) {
       results[index] = { record, state, wasIgnored: true };
       return [];
     }
@@ -234,6 +245,7 @@ export type AttemptEnding = TaskEnding & {
   /** The JSON of the `Outcome` that it returned. */
   readonly result?: string | undefined;
   readonly snoozeUntil?: Instant | undefined;
+  readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
   /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
   readonly completion?: JobWrite | undefined;
 };
@@ -241,7 +253,7 @@ export type AttemptEnding = TaskEnding & {
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },
-  { error, result, snoozeUntil: until, completion, ...ending }: AttemptEnding,
+  { error, result, snoozeUntil: until, snooze, completion, ...ending }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
   const state = readJob(record);
@@ -249,6 +261,6 @@ export function endOf(
   const event: TransitionEvent =
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
-      : { type: "taskSnoozed", taskId, at, until };
+      : { type: "taskSnoozed", taskId, at, until, ...snooze };
   return { record, state, event, error, result, completion };
 }

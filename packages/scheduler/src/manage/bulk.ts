@@ -14,7 +14,14 @@ import type { JobPosition, JobScan } from "../stores/listing.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
-import { deletion, MAX_ROUNDS, rewriteJobs, type WriteOf, writesOf } from "./rewrite.ts";
+import {
+  awaitedChildren,
+  deletion,
+  MAX_ROUNDS,
+  rewriteJobs,
+  type WriteOf,
+  writesOf,
+} from "./rewrite.ts";
 
 /** The argument of `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`. */
 export interface BulkFilter extends JobsFilter {
@@ -143,14 +150,15 @@ function deleting(runtime: Runtime, filter: BulkFilter): Change {
   return async (records) => remove(await withoutAwaited(runtime.store, records));
 }
 
-/** Deleting a failed Job would cancel the Jobs that wait for its retry. */
+/** Leaves out children of unfinished parents, and failed Jobs for whose retry others wait. */
 async function withoutAwaited(
-  { jobData }: Store,
+  store: Store,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const failed = records.filter(({ status }) => status === "failed");
-  const edges = (failed.length > 0 && (await jobData?.dependents?.(failed, 1))) || [];
+  const edges = (failed.length > 0 && (await store.jobData?.dependents?.(failed, 1))) || [];
   const awaited = new Set(edges.map(({ namespace, afterId: id }) => keyText({ namespace, id })));
+  for (const child of await awaitedChildren(store, records)) awaited.add(keyText(child));
   return records.filter((record) => !awaited.has(keyText(record)));
 }
 

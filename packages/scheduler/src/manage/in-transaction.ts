@@ -3,6 +3,7 @@ import { StoreError, unknownJob } from "../model/errors.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
+import { checkDeletable } from "./rewrite.ts";
 
 /** A round repeats only if the Job changed between the read and the write. */
 const MAX_ROUNDS = 20;
@@ -26,6 +27,7 @@ export async function writeWithin(
     if (record === undefined) throw unknownJob(key);
     const write = writeOf(record);
     if (write === undefined) return false;
+    if (write.next === undefined) await checkDeletable(store, [record], transaction);
     if (await partsOf(store).jobData.saveWithin(transaction, write)) return true;
   }
   throw new StoreError("failed", `the Job ${key.id} keeps changing`, "repeat the call");

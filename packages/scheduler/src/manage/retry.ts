@@ -1,15 +1,18 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
+import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
-import { jobEvent } from "../model/events.ts";
+import { reopenedEvent } from "../model/events.ts";
 import { factsOf, flowOf, requestedDeadlineOf } from "../model/job-state.ts";
+import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, ScheduleRecord } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
+import type { Edge } from "../stores/job-data.ts";
 import { findKeyHolders, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
@@ -43,7 +46,8 @@ export async function retryJobs(
     count += saved.size;
     const conflicts: JobRecord[] = [];
     for (const { write } of plan.retries) {
-      if (saved.has(keyText(write.before))) announce(runtime, write.before);
+      if (saved.has(keyText(write.before)))
+        runtime.emit(reopenedEvent(write.before, runtime.store.now()));
       else conflicts.push(write.before);
     }
     const reloaded = await reloadJobs(runtime.store, conflicts);
@@ -142,11 +146,18 @@ async function saveRetries(store: Store, retries: readonly Retry[]): Promise<rea
 }
 
 /** An enqueue may take a key after the plan was made. The unique index then rejects the batch. */
-async function saveJobs(store: Store, writes: readonly JobWrite[]): Promise<readonly JobKey[]> {
+async function saveJobs(store: Store, planned: readonly JobWrite[]): Promise<readonly JobKey[]> {
+  const writes: JobWrite[] = [];
+  const edges: Edge[] = [];
+  for (const write of planned) {
+    const unmet = await unmetDependencies(store, write.before);
+    writes.push(unmet.length > 0 ? { ...write, next: asBlocked(write.next as JobRecord) } : write);
+    edges.push(...unmet);
+  }
   try {
     const { flow } = store;
-    const hasKeys = flow && writes.some(({ before }) => keyOf(before));
-    const saved = hasKeys && (await flow.transact((tx) => saveWithKeys(tx, writes)));
+    const needsFlow = flow && (edges.length > 0 || writes.some(({ before }) => keyOf(before)));
+    const saved = needsFlow && (await flow.transact((tx) => saveWithKeys(tx, writes, edges)));
     return saved || (await store.saveJobs(writes));
   } catch (error) {
     const { code, message } = error as { code?: string; message: string };
@@ -159,10 +170,14 @@ async function saveJobs(store: Store, writes: readonly JobWrite[]): Promise<read
 async function saveWithKeys(
   tx: FlowTransaction,
   writes: readonly JobWrite[],
+  edges: readonly Edge[],
 ): Promise<readonly JobKey[] | undefined> {
   const debounced = writes.map(({ before }) => before).filter(isDebounced);
   const superseded = debounced.length > 0 && (await tx.superseded?.(debounced, { locks: true }));
-  return superseded && superseded.length > 0 ? [] : tx.save?.(writes);
+  const saved = superseded && superseded.length > 0 ? [] : await tx.save?.(writes);
+  const keys = new Set(saved?.map(keyText));
+  if (edges.length > 0) await tx.addEdges(edges.filter((edge) => keys.has(keyText(edge))));
+  return saved;
 }
 
 const isDebounced = (record: JobRecord): boolean => factsOf(record).debounce !== undefined;
@@ -195,10 +210,4 @@ function saveRuns(
       },
     };
   });
-}
-
-function announce({ store, emit }: Runtime, record: JobRecord): void {
-  const { uid } = factsOf(record);
-  const message = `${record.id} was reopened with a fresh retry budget`;
-  emit({ ...jobEvent("job.reopened", record, { at: store.now(), message }), ...(uid && { uid }) });
 }

@@ -1,6 +1,9 @@
 import { isStateError } from "@mesh/jobs";
+import { rangeError } from "../model/errors.ts";
+import { parentOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { byKeyText, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { callPrefixOf } from "../model/waits.ts";
 import { removal } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
 import { reloadJobs } from "./retry.ts";
@@ -10,6 +13,38 @@ export type WriteOf = (record: JobRecord) => JobWrite | undefined;
 
 /** A cancelled Job whose attempt is still stopping is not finished. */
 export const deletion: WriteOf = (record) => (isFinished(record) ? removal(record) : undefined);
+
+/** Those of the Jobs whose parent is unfinished. It would take a deleted child for cancelled. */
+export async function awaitedChildren(
+  store: Store,
+  records: readonly JobRecord[],
+  transaction?: unknown,
+): Promise<readonly JobRecord[]> {
+  const links = records.flatMap((child) => {
+    const parent = parentOf(child);
+    return parent ? { ...parent, namespace: child.namespace, child } : [];
+  });
+  if (links.length === 0) return [];
+  const parents = byKeyText(await store.loadJobs([...byKeyText(links).values()], transaction));
+  return links.flatMap((link) => {
+    const parent = parents.get(keyText(link));
+    const isAwaited = parent && !isFinished(parent) && link.call.startsWith(callPrefixOf(parent));
+    return isAwaited ? link.child : [];
+  });
+}
+
+/** Throws for a finished child of an unfinished parent. */
+export async function checkDeletable(
+  store: Store,
+  records: readonly JobRecord[],
+  transaction?: unknown,
+): Promise<void> {
+  const [child] = await awaitedChildren(store, records.filter(isFinished), transaction);
+  if (child === undefined) return;
+  const reason = `its parent ${parentOf(child)?.id} still needs its outcome`;
+  const fix = "wait for the parent to end, or cancel it";
+  throw rangeError("conflict", `${child.id} cannot be deleted, because ${reason}: ${fix}`);
+}
 
 /** How often a Job that keeps changing is tried. */
 export const MAX_ROUNDS = 10;

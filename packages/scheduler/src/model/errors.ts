@@ -122,6 +122,24 @@ export class PermanentError extends Error {
   }
 }
 
+/** Thrown by `children` when a child has finally failed or was cancelled. `cause` is its error. */
+export class ChildFailedError extends PermanentError {
+  override name = "ChildFailedError";
+  readonly code = "childFailed";
+  readonly childId: string;
+  /** The child's position in the list. */
+  readonly index: number;
+
+  constructor(
+    message: string,
+    options: { readonly childId: string; readonly index: number; readonly cause?: unknown },
+  ) {
+    super(message, options);
+    this.childId = options.childId;
+    this.index = options.index;
+  }
+}
+
 /** Also true for an error of another copy of this package. A handler can throw any value. */
 export function isPermanentError(error: unknown): boolean {
   try {

@@ -13,6 +13,7 @@ import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts
 import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
+import { describeSnooze } from "./waits.ts";
 
 /** A structured event with a human-readable message. */
 export interface SchedulerEvent {
@@ -21,6 +22,7 @@ export interface SchedulerEvent {
     | "job.retried"
     | "job.reopened"
     | "job.snoozed"
+    | "job.blocked"
     | "job.failed"
     | "job.cancelled"
     | "job.notStopping"
@@ -77,6 +79,12 @@ export function jobEvent(
   { at, message }: Pick<SchedulerEvent, "at" | "message">,
 ): SchedulerEvent {
   return { type, at, namespace, jobId, work, message };
+}
+
+export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {
+  const { uid } = factsOf(record);
+  const message = `${record.id} was reopened with a fresh retry budget`;
+  return { ...jobEvent("job.reopened", record, { at, message }), ...(uid && { uid }) };
 }
 
 /** Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. */
@@ -148,7 +156,7 @@ export function jobEvents(
       ];
     case "pending": {
       const { snoozedAt, notBefore = at } = currentTask(state);
-      const message = `${id} is snoozed until ${new Date(notBefore).toISOString()}`;
+      const message = `${id} is ${describeSnooze(job.snooze, notBefore)}`;
       return snoozedAt === undefined ? [] : [{ ...base, type: "job.snoozed", message }];
     }
     default:

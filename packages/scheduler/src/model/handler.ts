@@ -46,17 +46,53 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
     run: () => T,
     options?: StepOptions,
   ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
+  /** How often the Job has returned `snooze`, since its creation or its last `retry`. */
+  readonly snoozes: number;
+  /** Creates Jobs once, waits for them without holding a slot, and returns their outcomes. */
+  readonly children: (
+    name: string,
+    jobs: readonly { readonly work: string; readonly [field: string]: unknown }[],
+    options?: ChildrenOptions,
+  ) => Promise<readonly ChildOutcome[]>;
+  /** Returns the oldest unread value of `send` with this name, or `undefined` after the timeout. */
+  readonly receive: <T = unknown>(name: string, options: ReceiveOptions) => Promise<T | undefined>;
   /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
   readonly progress: (value: unknown) => void;
   /** Appends a line to the Job's log. */
   readonly log: (text: string) => void;
   /** Return this to free the slot and start again later, without using an attempt. */
-  readonly snooze: (options: { readonly seconds: number }) => Snoozed;
+  readonly snooze: (options: {
+    readonly seconds: number;
+    readonly reason?: string | undefined;
+  }) => Snoozed;
   /**
    * Makes the Job succeed if and only if `transaction` commits, and resolves to `result`. It
    * rejects if the attempt no longer has the Job: then roll back.
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
+}
+
+/** The options of `children`. */
+export interface ChildrenOptions {
+  /** `Fail`, the default, rejects at the first failure. `Continue` returns every outcome. */
+  readonly onFailure?: "Fail" | "Continue" | undefined;
+}
+
+/** How a child has ended. */
+export interface ChildOutcome {
+  readonly id: string;
+  readonly status: "succeeded" | "failed" | "cancelled";
+  readonly result: unknown;
+  /** A copy of its last error, or why it has no result. */
+  readonly error: Error | undefined;
+}
+
+/** The options of `receive`. */
+export interface ReceiveOptions {
+  /** Counts from when the call was first reached. */
+  readonly timeoutSeconds: number;
+  /** Tells calls of one name apart, as in a loop. A repeated key gets the first result. */
+  readonly key?: string | undefined;
 }
 
 /** The options of `step`. */

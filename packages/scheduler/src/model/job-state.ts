@@ -1,6 +1,7 @@
 import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type {
+  DependencyFailurePolicy,
   FailurePolicy,
   JobEvent,
   JobPolicy,
@@ -44,6 +45,7 @@ export interface RunFacts {
   readonly history?: RunHistory | undefined;
   /** The ids of the Jobs that must succeed first. */
   readonly after?: readonly string[] | undefined;
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
   readonly unique?: string | undefined;
   readonly debounce?: Debounce | undefined;
   /**
@@ -51,8 +53,19 @@ export interface RunFacts {
    * has a `backoffLimit`, and so cannot tell whether the caller gave one.
    */
   readonly awaitsDefaults?: "all" | "exceptBackoffLimit" | undefined;
+  readonly parent?: ParentLink | undefined;
   /** Set for a Job that calls `onFailed`. */
   readonly failure?: FailureReport | undefined;
+}
+
+/** Which call of `children` has created a Job. The parent is in the same namespace. */
+export interface ParentLink {
+  readonly id: string;
+  readonly call: string;
+  /** Its position in the list of that call. */
+  readonly index: number;
+  /** 1 if the parent has none. */
+  readonly depth: number;
 }
 
 /** What `onFailed` is told. It is a copy, because the failed Job may be deleted or retried. */
@@ -101,6 +114,12 @@ const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.pars
 
 export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
   given.run === undefined ? {} : parseFacts(given);
+
+/** Whether the Job has a parent, without parsing its facts. That one is written first. */
+export const isChild = ({ run }: JobRecord): boolean => run?.startsWith('{"parent":') === true;
+
+export const parentOf = (job: JobRecord): ParentLink | undefined =>
+  isChild(job) ? factsOf(job).parent : undefined;
 
 /** A new Job as a store keeps it. */
 export function newRecord(
@@ -219,8 +238,14 @@ function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
 }
 
 function pastState({ history, spec }: JobRecord): WorkState {
-  const { job, tasks } = JSON.parse(history as string) as Pick<WorkState, "job" | "tasks">;
+  const { job, tasks } = parseHistory(history as string);
   return parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: specOf(spec) }, tasks });
+}
+
+/** The inverse of `historyText`. */
+function parseHistory(text: string): Pick<WorkState, "job" | "tasks"> {
+  const { job, tasks, snooze } = JSON.parse(text);
+  return { job: snooze === undefined ? job : { ...job, snooze }, tasks };
 }
 
 function specOf(text: string): WorkSpec {
@@ -230,10 +255,10 @@ function specOf(text: string): WorkSpec {
 }
 
 /** The history without validation, which is faster than `readJob`. Empty if it is unreadable. */
-export function storedState({ history }: JobRecord): Partial<WorkState> {
+export function storedState({ history }: Pick<JobRecord, "history">): Partial<WorkState> {
   if (history === undefined) return {};
   try {
-    const state = JSON.parse(history) as WorkState;
+    const state = parseHistory(history);
     return state.tasks.every(({ message = "" }) => typeof message === "string") ? state : {};
   } catch {
     return {};

@@ -276,8 +276,9 @@ function remainingStartOf(record: JobRecord, state: WorkState): Instant {
 }
 
 /** The state without its spec, as the `history` column stores it. */
-export function historyText({ job: { spec: _, ...job }, tasks }: WorkState): string {
-  return JSON.stringify({ job, tasks: withoutOldMessages(tasks) });
+export function historyText({ job: { spec: _, snooze, ...job }, tasks }: WorkState): string {
+  // Release 2726143 refuses an unknown field of the Job, but ignores one beside it.
+  return JSON.stringify({ snooze, job, tasks: withoutOldMessages(tasks) });
 }
 
 function dueAtOnWorker(job: JobRecord, desired: "running" | "removed"): Instant | undefined {

@@ -5,7 +5,7 @@ import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
-import { HAS_DEPENDENCIES } from "../stores/notifications.ts";
+import { HAS_DEPENDENCIES, HAS_NOTICES } from "../stores/notifications.ts";
 import type { WorkerOptions } from "../worker/state.ts";
 import { startWorker, type Worker } from "../worker/worker.ts";
 import type { SchedulerOptions } from "./options.ts";
@@ -75,7 +75,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
       worker.wake(works, ticket);
       // An earlier release sends no ticket, and does not say which Jobs have dependencies.
       const mayHaveNew = ticket === undefined || (works?.includes(HAS_DEPENDENCIES) ?? true);
-      if (mayHaveNew) resolver.wake();
+      if (mayHaveNew || (works?.includes(HAS_NOTICES) && rotation.hasTurn(ticket))) resolver.wake();
       else resolver.noteChange();
     }
     if (topic === "changes") worker.renewSoon();

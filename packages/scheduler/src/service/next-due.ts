@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { FOREVER } from "@mesh/views";
 import { earliest } from "../model/collections.ts";
+import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { claimableAt } from "../stores/claims.ts";
 import type { QueueReport } from "../stores/exchange.ts";
@@ -31,7 +31,7 @@ export async function nextWorkAt(
     // The lease of another handler's Job can hold a slot of a shared queue, or block a dependent.
     await store.nextDueAt(definitions?.names() ?? [], "claimed"),
   ]);
-  return at === undefined || at >= FOREVER ? undefined : Math.max(Math.ceil(at), store.now());
+  return at === undefined || !isRealTime(at) ? undefined : Math.max(Math.ceil(at), store.now());
 }
 
 /**

@@ -7,6 +7,7 @@ import { type AttemptEnding, endOf, sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import type { Handler } from "../model/handler.ts";
 import { readJob } from "../model/job-state.ts";
+import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
 import { partsOf } from "../stores/optional.ts";
@@ -57,5 +58,6 @@ export async function passOnce(
     await callOnSucceeded(runtime, { record, stored: sent?.record });
   }
   if (claimed.length > 0) return store.now();
-  return earliest([decisions, times, await store.nextDueAt(works, "waiting")]);
+  const at = earliest([decisions, times, await store.nextDueAt(works, "waiting")]);
+  return at !== undefined && isRealTime(at) ? at : undefined;
 }

@@ -6,11 +6,13 @@ import type {
   JobCalls,
   ManageCalls,
   PromoteCalls,
+  RescheduleCalls,
 } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { type QueueCalls, queueCalls } from "../api/queues.ts";
 import type { RegisterCalls } from "../api/register.ts";
 import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
+import { type MessageCalls, sender } from "../api/send.ts";
 import { type SyncCalls, syncCalls } from "../api/sync.ts";
 import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
@@ -43,6 +45,8 @@ export interface Scheduler<W extends JobHandlers = Handlers>
     ManageCalls,
     DeleteCalls,
     PromoteCalls,
+    RescheduleCalls,
+    MessageCalls,
     BatchCalls<W>,
     FlowCalls<W>,
     QueueCalls,
@@ -102,6 +106,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const canceller = createCanceller();
   const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller);
   const manage = manageCalls(open, onCancelled);
+  const send = boundToTransaction(options.store, sender(open));
   const calls = {
     waitFor: waiter.waitFor,
     ...schedules,
@@ -120,6 +125,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
   const scheduler: Scheduler<W> = {
     ...calls,
+    send: (id, name, value, settings) => send([id, name, value], settings),
     handler,
     register(work, settings) {
       definitions.register(work, settings);

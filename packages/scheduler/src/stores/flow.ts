@@ -149,8 +149,8 @@ export interface FlowTransaction {
     options?: { readonly locks: boolean },
   ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
   /**
-   * Gives waiting Jobs another spec, `run` and due time, and Jobs that were just claimed another
-   * spec. Returns those without a version conflict.
+   * Gives waiting Jobs another spec, `run`, history and due time, and Jobs that were just claimed
+   * another spec. Returns those without a version conflict.
    */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /**

@@ -6,7 +6,7 @@ import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 
 /** A finished step or archived attempts by name, or with an empty name the progress or the log. */
 export interface JobDataEntry {
-  readonly kind: "step" | "progress" | "log" | "attempts";
+  readonly kind: "step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent";
   readonly name: string;
   /** JSON. */
   readonly value: string;
@@ -23,12 +23,15 @@ export interface NewEdge extends Edge {
   readonly hasSucceeded?: boolean;
 }
 
+/** An edge to delete. A blocked Job with this creation time and version does not need it. */
+export interface SpentEdge extends Edge, Partial<Pick<JobRecord, "createdAt" | "version">> {}
+
 export interface EdgeState extends Edge {
   readonly status: Dependency["status"];
 }
 
 export interface JobDataStore {
-  /** In the order in which they were first written. */
+  /** In the order of their first writes. Outcomes, messages and dependents are left out. */
   read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
   /** The steps and progress of many Jobs. */
   values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
@@ -44,12 +47,17 @@ export interface JobDataStore {
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
   /** Up to `limit` edges to each of the Jobs, from Jobs that still wait. */
   dependents?(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
-  /** Finds edges whose dependency succeeded or never will. Undefined if there is no edge at all. */
-  settle(
-    limit: number,
-  ): Promise<{ readonly settled: readonly Edge[]; readonly hasMore: boolean } | undefined>;
+  /** Finds edges whose dependency succeeded or never will. Undefined without an edge or notice. */
+  settle(limit: number): Promise<
+    | {
+        readonly settled: readonly Edge[];
+        readonly hasMore: boolean;
+        readonly hasNotices?: boolean;
+      }
+    | undefined
+  >;
   /** Deletes settled edges, except those that a Job which is still blocked may need. */
-  forget(edges: readonly Edge[]): Promise<void>;
+  forget(edges: readonly SpentEdge[]): Promise<void>;
 }
 
 /** What a removed Job is to those that still wait for it. */

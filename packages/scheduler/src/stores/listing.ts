@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { groupKeyOf } from "../model/flow-keys.ts";
+import { parentOf } from "../model/job-state.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
 
 // What a store can be asked for, and what it lists.
@@ -126,6 +127,10 @@ export interface JobScan {
   readonly work?: string | undefined;
   readonly status?: JobStatus | undefined;
   readonly groupKey?: string | undefined;
+  /** Only the children of this Job of `namespace`: all, or those of some of its calls. */
+  readonly parent?:
+    | { readonly id: string; readonly call?: string; readonly callPrefix?: string }
+    | undefined;
   /** Both inclusive. */
   readonly createdSince?: Instant | undefined;
   readonly createdUntil?: Instant | undefined;
@@ -148,8 +153,17 @@ export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
   const fields = ["namespace", "work", "status"] as const;
   return (
     fields.every((field) => query[field] === undefined || query[field] === job[field]) &&
+    matchesParent(job, query.parent) &&
     job.createdAt >= createdSince &&
     job.createdAt <= createdUntil &&
     (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
+  );
+}
+
+export function matchesParent(job: JobRecord, parent: JobScan["parent"]): boolean {
+  if (parent === undefined) return true;
+  const { id, call = "" } = parentOf(job) ?? {};
+  return (
+    id === parent.id && call === (parent.call ?? call) && call.startsWith(parent.callPrefix ?? "")
   );
 }

@@ -1,3 +1,4 @@
+import { isChild } from "../model/job-state.ts";
 import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 
@@ -12,6 +13,8 @@ export type NewsListener = (news: News, works?: readonly string[], ticket?: numb
 
 /** Among the handlers of a notification, this says that one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
+/** Among the handlers of a notification, this says that there may be a new `Notice`. */
+export const HAS_NOTICES = "\t";
 /** Among the handlers of a notification, this says that it is the turn of every worker. */
 export const EVERY_WORKER = "\n";
 
@@ -44,6 +47,10 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
     topics.push("changes");
   return topics;
 }
+
+/** Whether the write is of a child, or of a Job that has waited. A poll finds any other notice. */
+export const mayAddNotice = ({ before, next = before }: JobWrite): boolean =>
+  isChild(before) || next.history?.includes(',"waits":[') === true;
 
 /** Whether a worker has the Job and must learn of a change. */
 const needsNotice = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";

@@ -16,7 +16,7 @@ import type { ListedRun, Occurrence, OldRunFilter } from "./listing.ts";
 import type { Store } from "./store.ts";
 import { readsOf } from "./usage.ts";
 
-type Part = "flow" | "jobData" | "manage" | "monitor";
+type Part = "flow" | "jobData" | "waits" | "manage" | "monitor";
 type Feature = Part | "editSchedules" | "storesFollowUps" | "sharedQueues";
 type Method =
   | "editSchedules"
@@ -40,6 +40,7 @@ export function partsOf(store: Store): Parts {
   return {
     flow: store.flow ?? NO_FLOW,
     jobData: store.jobData ?? NO_JOB_DATA,
+    waits: store.waits ?? NO_WAITS,
     manage: store.manage ?? NO_MANAGE,
     monitor: store.monitor ?? NO_MONITOR,
     editSchedules: (scope, edit) =>
@@ -67,6 +68,7 @@ export function checkPart(store: Store, part: Feature): void {
 const LIMITATIONS: Readonly<Record<Feature, string>> = {
   flow: "does not support flow control",
   jobData: "does not support steps, progress or dependencies",
+  waits: "does not support children or messages",
   manage: "cannot list or count Jobs",
   monitor: "has no queue statistics",
   editSchedules: "does not support sync",
@@ -99,6 +101,7 @@ const NO_FLOW = missing("flow", {
 });
 const writeStep = async (): Promise<boolean> => false;
 const NO_JOB_DATA = missing("jobData", { read: none, values: none, settle: nothing, writeStep });
+const NO_WAITS = missing("waits", { notices: none, held: none });
 const NO_MANAGE = missing("manage");
 const NO_MONITOR = missing("monitor", { addRollups: nothing });
 

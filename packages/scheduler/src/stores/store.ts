@@ -31,6 +31,7 @@ import type {
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
 import type { NewsListener, StoreWarning } from "./notifications.ts";
+import type { WaitStore } from "./waits.ts";
 
 export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
 
@@ -63,6 +64,8 @@ export interface Store {
   readonly manage?: ManageStore | undefined;
   readonly monitor?: MonitorStore | undefined;
   readonly jobData?: JobDataStore | undefined;
+  /** Children and messages. It needs `jobData`. */
+  readonly waits?: WaitStore | undefined;
   /** Whether `saveJobs` stores `JobWrite.followUp`, which `onFailed` needs. */
   readonly storesFollowUps?: boolean | undefined;
   /** Creates or migrates the tables. Refuses those of a newer release. */

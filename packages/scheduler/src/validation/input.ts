@@ -30,6 +30,8 @@ export function check(value: unknown, shape: Check, headline: string): void {
   if (problems.length > 0) throw typeError("invalidArgument", describeProblems(headline, problems));
 }
 
+export const priority: Check = wholeNumber(-(2 ** 31), 2 ** 31 - 1);
+
 export const anyValue: Check = () => undefined;
 
 /** Accepts the values that pass a test, which `wanted` describes. */
@@ -70,7 +72,7 @@ export const TEMPLATE = {
   ttlSecondsAfterFailed: anyValue,
   failurePolicy: anyValue,
   countsLost: flag,
-  priority: wholeNumber(-(2 ** 31), 2 ** 31 - 1),
+  priority,
   group: keyName,
 } satisfies Record<Exclude<keyof WorkSpec, "work" | "name">, Check>;
 
@@ -94,6 +96,7 @@ const jobFields = mapOf(
     delaySeconds: duration,
     unique: keyName,
     after: dependencyIds,
+    onDependencyFailure: oneOf(["Wait", "Fail", "Continue"]),
     debounce: mapOf({ key: keyName, seconds: duration }, { maxSeconds: duration }),
   },
 );
@@ -102,6 +105,10 @@ const jobShape: Check = (value, pointer, problems) => {
   jobFields(value, pointer, problems);
   const job = value as { readonly debounce?: Debounce; readonly [field: string]: unknown };
   if (problems.length === 0) oneStart(job, pointer, problems);
+  if (problems.length === 0 && job.onDependencyFailure !== undefined && job.after === undefined) {
+    const help = "list the dependencies in after, or remove it";
+    problems.push(problem("shape.type", "/onDependencyFailure", "needs after", { help }));
+  }
   if (problems.length > 0 || job.debounce === undefined) return;
   for (const field of ["id", "unique", "startAt", "delaySeconds", "after"].filter(
     (name) => job[name] !== undefined,

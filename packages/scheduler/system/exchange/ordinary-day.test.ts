@@ -4,6 +4,7 @@ import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob, type JobContext } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
+import { START } from "../../test/support/exchange.ts";
 import { gate, started } from "../../test/support/started.ts";
 import { waitUntil } from "../../test/support/time.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
@@ -11,7 +12,10 @@ import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
 const IDLE_STATEMENTS_PER_SECOND = 3;
 
-async function cluster(size: number, { limits = {}, concurrency = 10, url = serverUrl } = {}) {
+async function cluster(
+  size: number,
+  { limits = {}, work = {}, concurrency = 10, url = serverUrl } = {},
+) {
   const { newPool, schema, admin } = postgresFixture();
   let statements = 0;
   const countedPool = (connectionString: string) =>
@@ -45,7 +49,7 @@ async function cluster(size: number, { limits = {}, concurrency = 10, url = serv
       return input === "hold" ? held.opened : undefined;
     };
     workers.push(
-      await started({ mail: { ...limits, handler } }, { store: newStore(), concurrency }),
+      await started({ ...work, mail: { ...limits, handler } }, { store: newStore(), concurrency }),
     );
   }
   onTestFinished(held.open);
@@ -74,6 +78,11 @@ const WORKLOADS = {
   tenants: { limits: { concurrency: { perGroup: 2 } }, job: (i: number) => ({ group: `t${i}` }) },
 };
 
+const WAITING = {
+  parent: ({ children }: JobContext) => children("parts", [{ work: "other" }]),
+  receiver: ({ receive }: JobContext) => receive("approval", { timeoutSeconds: 3_600 }),
+};
+
 describe.each([1, 16])("with %i workers", (size) => {
   it.each(Object.entries(WORKLOADS))(
     "a Job costs at most 8 statements: %s",
@@ -84,6 +93,45 @@ describe.each([1, 16])("with %i workers", (size) => {
       expect(new Set(ranOn).size).toBeGreaterThan(size / 2);
     },
   );
+});
+
+it("a plain Job costs the same statements while a parent and a receiver wait", async () => {
+  const { newPool, schema } = postgresFixture();
+  let statements = 0;
+  const pool = newPool({ max: 1, idleTimeoutMillis: 0 }).on("connect", (client) => {
+    (client as unknown as pg.Client).connection.on("commandComplete", () => statements++);
+  });
+  // No time passes and no worker polls, so the count is exact.
+  const store = postgresStore(pool, { schema, now: () => START });
+  const scheduler = createScheduler({ store, work: { ...WAITING, mail() {} } });
+  onTestFinished(() => scheduler.stop());
+  const fewestPerJob = async () => {
+    const counts = [];
+    for (let i = 0; i < 10; i += 1) {
+      const before = statements;
+      await scheduler.enqueue({ work: "mail" });
+      await scheduler.runDue();
+      counts.push(statements - before);
+    }
+    return Math.min(...counts);
+  };
+  const alone = await fewestPerJob();
+  await scheduler.enqueueMany([{ work: "parent" }, { work: "receiver" }]);
+  expect(await fewestPerJob()).toBe(alone);
+  const one = { pending: 1 };
+  expect(await scheduler.counts()).toMatchObject({ parent: one, receiver: one, other: one });
+});
+
+it("a Job costs at most 8 statements on started workers whose other Jobs wait", async () => {
+  const { workers, oneByOne, admin, schema } = await cluster(4, { work: WAITING });
+  await workers[0]?.scheduler.enqueueMany([{ work: "parent" }, { work: "receiver" }]);
+  const snoozes = () =>
+    workers.flatMap(({ events }) => events.filter(({ type }) => type === "job.snoozed")).length;
+  const notices = async () => (await admin.query(`select from ${schema}.notices`)).rowCount;
+  await waitUntil(async () => snoozes() === 2 && (await notices()) === 0, "both Jobs to wait");
+  await oneByOne(8);
+  expect(await oneByOne(160)).toBeLessThanOrEqual(8);
+  expect([snoozes(), await notices()]).toEqual([2, 0]);
 });
 
 it("a Job costs at most 8 statements behind PgBouncer, with a direct listener", async () => {

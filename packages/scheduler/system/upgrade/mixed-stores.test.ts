@@ -2,7 +2,9 @@ import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import type { JobRecord } from "../../src/model/records.ts";
-import { finishUpgradeSql, migrate, migrationSql } from "../../src/postgres.ts";
+import { finishUpgradeSql, migrate } from "../../src/postgres.ts";
+import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
+import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { buildReleases, type Release } from "./releases.ts";
@@ -141,16 +143,22 @@ it("the migration gets its locks between the calls of busy workers, and fails no
   expect(problems).toEqual([]);
 });
 
-it("the migration reads no Job, and is not repeated after its index was dropped", async () => {
+it("the migration defers the scan of a large table, and is not repeated without its index", async () => {
   const { admin, schema, start } = await previousSchema();
   await (await start(previous)).stop();
+  await admin.query(`insert into ${schema}.jobs (namespace, id, version, work, status, spec, created_at)
+    select 'old', n, 1, 'mail', 'succeeded', repeat(' ', 1700), 0 from generate_series(1, 10000) n`);
   const client = await postgresFixture().admin.connect();
   onTestFinished(() => client.release(true));
-  await client.query(`begin; ${migrationSql({ schema })}`);
+  await client.query(`begin; ${postgresTarget(schedulerMigrations(schema)).upgradeFrom(13)}`);
   const { rows } = await client.query(`select seq_scan + idx_scan as scans
     from pg_stat_xact_user_tables where relid = '${schema}.jobs'::regclass`);
   expect(rows).toEqual([{ scans: "0" }]);
-  await client.query(`commit; drop index ${schema}.turns_in_order;
+  await client.query("commit");
+  // That release restarts while an index is still to be built.
+  await (await start(previous)).stop();
+  await migrate(admin, { schema, onWarning() {} });
+  await client.query(`drop index ${schema}.turns_in_order;
     alter table ${schema}.turns drop constraint turns_pkey`);
   await expect(migrate(admin, { schema })).resolves.toBeUndefined();
 });

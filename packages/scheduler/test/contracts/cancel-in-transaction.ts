@@ -21,14 +21,47 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
           reject(signal.reason);
         });
       });
+    const approve = ({ receive }: JobContext) => receive("approval", { timeoutSeconds: 3_600 });
     // No heartbeat falls into a test, so only a notification can abort the handler.
-    const service = await started({ slow }, { store, leaseSeconds: 3_600 });
+    const service = await started(
+      { slow, approve: { handler: approve } },
+      { store, leaseSeconds: 3_600 },
+    );
     const cancel = async (id: string, end: string): Promise<boolean> => {
       await send("begin");
       return service.scheduler.cancel(id, { transaction }).finally(() => send(end));
     };
     return { ...service, transaction, send, cancel, aborts };
   }
+
+  describe(`send in a transaction on ${name}`, () => {
+    it("wakes the Job with the commit, and a rollback leaves no message or key", async () => {
+      const { scheduler, transaction, send, eventOf, reaches } = await setUp();
+      await scheduler.enqueue({ work: "approve", id: "a" });
+      await eventOf("job.snoozed");
+      const options = { transaction, idempotencyKey: "hook" };
+      for (const end of ["rollback", "commit"]) {
+        await send("begin");
+        expect(await scheduler.send("a", "approval", end, options)).toEqual({ isNew: true });
+        expect(await scheduler.send("a", "approval", "again", options)).toEqual({ isNew: false });
+        await send(end);
+      }
+      await reaches("a", "succeeded");
+      expect(await scheduler.job("a")).toMatchObject({ result: "commit" });
+    });
+
+    it("reaches a Job of the same transaction, which a refusal leaves usable", async () => {
+      const { scheduler, transaction, send, reaches } = await setUp();
+      const approve = () => scheduler.send("a", "approval", "yes", { transaction });
+      await send("begin");
+      await expect(approve()).rejects.toMatchObject({ code: "notFound" });
+      await scheduler.enqueue({ work: "approve", id: "a" }, { transaction });
+      await approve();
+      await send("commit");
+      await reaches("a", "succeeded");
+      expect(await scheduler.job("a")).toMatchObject({ result: "yes" });
+    });
+  });
 
   describe(`cancel in a transaction on ${name}`, () => {
     it("ends a waiting Job and its dependents only with the commit", async () => {

@@ -148,13 +148,14 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
     });
   });
 
-  describe(`${name}: a repeated request whose dependency has expired`, () => {
+  describe(`${name}: a repeated request whose dependency was deleted`, () => {
     it.each([{ id: "x" }, { unique: "k" }])("returns the Job with %j", async (fields) => {
       const { scheduler, runAt, statusOf } = setUp();
       const job = { work: "other", after: ["scan"], ...fields };
       await scheduler.enqueue({ work: "a", id: "scan", ttlSecondsAfterFinished: 1 });
       const { id } = await scheduler.enqueue(job);
       for (const seconds of [0, 5]) await runAt(seconds);
+      await scheduler.delete("scan");
       expect(await statusOf("scan")).toBeUndefined();
       expect(await scheduler.enqueue(job)).toMatchObject({ id, isNew: false });
       await expect(scheduler.enqueueMany([job, { work: "a", after: ["scan"] }])).rejects.toThrow(

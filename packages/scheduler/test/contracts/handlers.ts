@@ -234,7 +234,7 @@ export function handlerContract(name: string, make: Make): void {
 
     it("starts a Job after all its dependencies, also those that are deleted at once", async () => {
       const { open, opened } = gate();
-      const { client, reaches, expire } = await setUp({ a: () => {}, slow: () => opened });
+      const { client, reaches } = await setUp({ a: () => {}, slow: () => opened });
       await expect(
         client.enqueueMany([
           { work: "a", id: "p", after: ["q"] },
@@ -247,7 +247,8 @@ export function handlerContract(name: string, make: Make): void {
         { work: "a", id: "r", after: ["p", "q"], group: "g" },
         { work: "a", id: "s", after: ["r"] },
       ]);
-      await waitUntil(() => expire().then(async () => !(await client.job("p"))));
+      await reaches("p", "succeeded");
+      await client.delete("p");
       expect(await client.whyJob("r")).toMatchObject({ reason: "dependency", blockedBy: ["q"] });
       open();
       await reaches("s", "succeeded");

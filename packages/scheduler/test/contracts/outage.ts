@@ -222,7 +222,7 @@ function relations(make: MakeStore): void {
     const { listJobs } = store;
     const listThenDelete: typeof listJobs = async (filter) => {
       const jobs = await listJobs(filter);
-      await scheduler.delete("invoice");
+      if (jobs.length > 0) await scheduler.delete("invoice");
       return jobs;
     };
     Object.assign(store, { listJobs: listThenDelete });

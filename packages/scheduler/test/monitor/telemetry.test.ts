@@ -13,7 +13,12 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-base";
 import { afterAll, afterEach, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/index.ts";
+import {
+  createScheduler,
+  type Handlers,
+  type JobHandlers,
+  type SchedulerEvent,
+} from "../../src/index.ts";
 import { withTelemetry } from "../../src/monitor/telemetry.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import { memoryStore } from "../../src/testing.ts";
@@ -154,4 +159,24 @@ it("without the package nothing is traced, and nothing fails", async () => {
   const missing = Object.assign(new Error("not installed"), { code: "ERR_MODULE_NOT_FOUND" });
   expect(await withTelemetry(runtime, () => Promise.reject(missing))).toBe(runtime);
   expect(await withTelemetry(runtime)).toHaveProperty("telemetry");
+});
+
+it("links a child to its parent's attempt, whose wait is no error", async () => {
+  const work: JobHandlers = {
+    parent: { handler: ({ children }) => children("parts", [{ work: "part" }]) },
+    part: { handler() {} },
+  };
+  const scheduler = createScheduler({ store: memoryStore(Date.now), work, onEvent() {} });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.enqueue({ work: "parent" });
+  await scheduler.runDue({ concurrency: 1 });
+  const [parent, child] = ["work parent", "work part"].map((name) =>
+    spans.getFinishedSpans().find((span) => span.name === name),
+  );
+  expect(parent).toMatchObject({
+    status: { code: SpanStatusCode.UNSET },
+    attributes: { "mesh.outcome": "snoozed" },
+    events: [],
+  });
+  expect(child?.links.map((link) => link.context.spanId)).toEqual([parent?.spanContext().spanId]);
 });

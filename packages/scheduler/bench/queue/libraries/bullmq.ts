@@ -9,8 +9,15 @@ export const bullmq: Library = {
   open,
 };
 
+interface BullJob {
+  readonly name: string;
+  readonly data: Job["input"];
+  readonly attemptsMade: number;
+  getChildrenValues(): Promise<object>;
+}
+
 async function open({ location, peersFolder, handlers, settings, load }: Setup): Promise<Queue> {
-  const { Queue, Worker } = peerLoader(peersFolder)("bullmq");
+  const { FlowProducer, Queue, Worker } = peerLoader(peersFolder)("bullmq");
   const [url, prefix = "bench"] = location.split("#");
   const connection = { url };
   // A limit applies to a whole queue, so each limited handler needs its own.
@@ -27,14 +34,17 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
   const [firstWork = ""] = works;
   const queue = queueOf(firstWork);
   await queue.waitUntilReady();
+  const flows = load.hasParent ? new FlowProducer({ connection }).on("error", abort) : undefined;
+  await flows?.waitUntilReady();
+  let parent = async (_: BullJob): Promise<void> => {};
 
   const { workers = 1, slotsPerWorker = 1, removeOnComplete } = settings;
   const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
   const attempts = load.failEvery ? 2 : undefined;
   const entryOf = ({ work: name, input: data, priority }: Job): object =>
     priority || attempts ? { name, data, opts: { priority, attempts } } : { name, data };
-  const dispatch = (job: { name: string; data: Job["input"]; attemptsMade: number }): unknown =>
-    handlers[job.name]?.(job.data, job.attemptsMade + 1);
+  const dispatch = (job: BullJob): unknown =>
+    job.name === "parent" ? parent(job) : handlers[job.name]?.(job.data, job.attemptsMade + 1);
   const startWorkers = (work: string, slots: number): void => {
     // A `Worker` fills its free slots one round trip at a time, so several small ones are faster.
     const size = load.handlerMs ? Math.max(1, slotsPerWorker) : Math.ceil(slots / workers);
@@ -53,6 +63,12 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
         await queueOf(work).addBulk(jobs.filter((job) => job.work === work).map(entryOf));
       }
     },
+    runParent: (jobs) =>
+      new Promise((resolve, reject) => {
+        parent = async (job) => resolve(Object.values(await job.getChildrenValues()));
+        const children = jobs.map((job) => ({ ...entryOf(job), queueName: prefix }));
+        flows.add({ name: "parent", queueName: prefix, children }).catch(reject);
+      }),
     async start(concurrency, { slotsByHandler = { [firstWork]: concurrency } } = {}) {
       for (const [work, slots] of Object.entries(slotsByHandler)) startWorkers(work, slots);
     },

@@ -27,6 +27,10 @@ export interface FlowLoad {
   readonly blockedHandlers?:
     | { readonly count: number; readonly isRateLimited: boolean }
     | undefined;
+  /** Mesh stores the result of a definition, but not that of a plain function. */
+  readonly storesResults?: boolean | undefined;
+  /** The Jobs are the children of one parent. */
+  readonly hasParent?: boolean | undefined;
   /** One Job in this many fails its first attempt. */
   readonly failEvery?: number | undefined;
   /** How long a handler takes. Peers have other best settings for such Jobs than for no-ops. */
@@ -36,7 +40,7 @@ export interface FlowLoad {
 }
 
 /** `attempt` counts from 1. */
-export type Handler = (input: Job["input"], attempt?: number) => Promise<void>;
+export type Handler = (input: Job["input"], attempt?: number) => Promise<unknown>;
 
 export interface StartOptions {
   /** The concurrency by handler, for a library whose handlers cannot share slots. */
@@ -68,6 +72,8 @@ export interface Setup extends Target {
 export interface Queue {
   enqueue(job: Job): Promise<unknown>;
   enqueueMany(jobs: readonly Job[]): Promise<unknown>;
+  /** Enqueues a parent of these Jobs, and resolves with the results that its handler has read. */
+  runParent?(jobs: readonly Job[]): Promise<readonly unknown[]>;
   start(concurrency: number, options?: StartOptions): Promise<unknown>;
   /** Whether all `count` completions were stored when the call began. */
   isDrained(count: number): Promise<boolean>;

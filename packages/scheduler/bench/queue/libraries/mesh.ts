@@ -37,11 +37,15 @@ export const mesh: Library = {
   settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE },
   async open(setup) {
     let succeeded = 0;
+    let parent = async (_: JobContext): Promise<void> => {};
     const scheduler = await openScheduler(setup, {
-      work: workOf(setup),
+      work: {
+        ...workOf(setup),
+        ...(setup.load.hasParent && { parent: (context: JobContext) => parent(context) }),
+      },
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
-        else if (!event.message.includes(PLANNED_FAILURE))
+        else if (event.type !== "job.snoozed" && !event.message.includes(PLANNED_FAILURE))
           console.error(`${event.type}: ${event.message}`);
       },
     });
@@ -53,6 +57,16 @@ export const mesh: Library = {
       enqueueMany: setup.load.failEvery
         ? (jobs) => enqueueMany(jobs.map((job) => ({ ...job, backoffLimit: 1 })))
         : enqueueMany,
+      runParent: (jobs) =>
+        new Promise((resolve, reject) => {
+          parent = async ({ children }) =>
+            resolve(
+              (await children("parts", jobs as readonly Pick<Job, "work">[])).map(
+                ({ result }) => result,
+              ),
+            );
+          scheduler.enqueue({ work: "parent" }).catch(reject);
+        }),
       start: (concurrency, { prefetch = setup.settings.prefetch } = {}) =>
         scheduler.start({ concurrency, ...(prefetch !== undefined && { prefetch }) }),
       async countSucceeded() {
@@ -91,9 +105,9 @@ export const meshSqlite: Library = {
 export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
   const limits = limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
-    const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<void> =>
+    const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<unknown> =>
       run(input, attempt);
-    return [name, limits ? { handler, ...limits } : handler];
+    return [name, limits || load.storesResults ? { handler, ...limits } : handler];
   });
   const { count = 0, isRateLimited = false } = load.blockedHandlers ?? {};
   for (let index = 0; index < count; index += 1) {

@@ -169,7 +169,7 @@ function timedOperations(
 }
 
 /** Returns a function that runs at most `count` actions at a time, first come, first served. */
-function createSlots(count: number): (action: () => Promise<void>) => Promise<void> {
+function createSlots(count: number): (action: () => Promise<unknown>) => Promise<void> {
   const waiting: (() => void)[] = [];
   let free = count;
   return async (action) => {

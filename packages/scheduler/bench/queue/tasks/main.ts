@@ -1,5 +1,6 @@
 import { drainWatched, seedIncident, timeViews } from "./dashboard.ts";
 import { enqueueInBulk, produceOnSignal } from "./enqueue.ts";
+import { fanOut } from "./fan-out.ts";
 import { seedExpired, seedObstacle } from "./obstacles.ts";
 import { timeQueries } from "./queries.ts";
 import { serve } from "./serve.ts";
@@ -25,6 +26,8 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
       return drainWatched(rest.target, task.jobs);
     case "work":
       return work({ ...rest, task });
+    case "fan-out":
+      return fanOut({ ...rest, task });
     case "serve":
       return serve({ ...rest, task });
     case "steady":

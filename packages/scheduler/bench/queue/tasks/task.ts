@@ -11,6 +11,11 @@ export interface Work extends Load {
   readonly cutoffSeconds?: number | undefined;
 }
 
+export interface FanOut extends Load {
+  readonly concurrency: number;
+  readonly hasParent: boolean;
+}
+
 export interface Transactions {
   readonly statement: "enqueue" | "minimal" | "insert";
   readonly commits: number;
@@ -24,6 +29,7 @@ export type Task =
   | { readonly kind: "incident" | "watched" | "expired"; readonly jobs: number }
   | { readonly kind: "views"; readonly redact: readonly string[] }
   | ({ readonly kind: "work" } & Work)
+  | ({ readonly kind: "fan-out" } & FanOut)
   | ({ readonly kind: "serve" } & Serve)
   | ({ readonly kind: "steady" | "steady-serve" } & Steady)
   | ({ readonly kind: "transactions" } & Transactions);

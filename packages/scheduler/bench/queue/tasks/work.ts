@@ -43,7 +43,7 @@ async function prepare(queue: Queue, assignment: Assignment<Work>): Promise<() =
 }
 
 /** Returns when the first successful check began, so that its own duration does not count. */
-async function drainedAt(queue: Queue, count: number): Promise<number> {
+export async function drainedAt(queue: Queue, count: number): Promise<number> {
   for (;;) {
     const checkedAt = performance.now();
     if (await queue.isDrained(count)) return checkedAt;
@@ -51,7 +51,7 @@ async function drainedAt(queue: Queue, count: number): Promise<number> {
   }
 }
 
-function abortOnStall(tally: Tally, jobs: number): void {
+export function abortOnStall(tally: Tally, jobs: number): void {
   let previous = 0;
   setInterval(() => {
     if (tally.count() === previous) {

@@ -27,8 +27,8 @@ import {
 } from "../queue-directory.ts";
 import type { Store } from "../store.ts";
 import { groupOf, pickOperations, sameKeyAheadIn } from "./claim.ts";
-import { edgeKey } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
+import { addEdge, isHeld } from "./waits.ts";
 
 /** Flow control in memory, and the claims that it governs. */
 export interface MemoryFlow extends Pick<Store, "insertJobs"> {
@@ -44,19 +44,20 @@ interface FlowTables {
 }
 
 export function memoryFlow(
-  { jobs, edges }: Tables,
+  all: Tables,
   now: () => Instant,
   notify: (topic: Topic) => void,
   save: Store["saveJobs"],
 ): MemoryFlow {
+  const { jobs } = all;
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
   const { handlers, pauses, starts } = tables;
   const workers = new Map<string, WorkerRecord>();
   const tx: FlowTransaction = {
     async addEdges(added) {
-      for (const { hasSucceeded: _, ...edge } of added) edges.set(edgeKey(edge), { ...edge });
+      for (const { hasSucceeded: _, ...edge } of added) addEdge(all, edge);
     },
-    save,
+    save: (writes) => save(writes.filter(({ before, next }) => next || !isHeld(all, before))),
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
     ofSharedQueue: () => claimOperations(tables, now),

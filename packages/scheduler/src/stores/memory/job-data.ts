@@ -7,18 +7,8 @@ import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
 /** Steps, reports and dependencies in memory. */
-export function memoryJobData(
-  { jobs, data, edges }: Tables,
-  saveJobs: Store["saveJobs"],
-): JobDataStore {
-  const write = (job: JobRecord, entry: JobDataEntry, mayHaveSucceeded: boolean): boolean => {
-    const stored = jobs.get(keyText(job));
-    const expected = job.version + Number(mayHaveSucceeded && stored?.status === "succeeded");
-    if (stored?.version !== expected || stored.createdAt !== job.createdAt) return false;
-    const entries = data.get(keyText(job)) ?? new Map();
-    data.set(keyText(job), entries.set(`${entry.kind} ${entry.name}`, entry));
-    return true;
-  };
+export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobDataStore {
+  const { jobs, data, edges, notices } = tables;
   const states = (): readonly EdgeState[] =>
     Array.from(edges.values(), (edge) => {
       const status = edge.finalStatus ?? jobs.get(keyText({ ...edge, id: edge.afterId }))?.status;
@@ -27,7 +17,8 @@ export function memoryJobData(
   return {
     read: async (job, kind) =>
       [...(data.get(keyText(job))?.values() ?? [])].filter(
-        (entry) => entry.kind === (kind ?? entry.kind),
+        (entry) =>
+          entry.kind === (kind ?? entry.kind) && !/^(outcome|message|dependent)$/.test(entry.kind),
       ),
     values: async (keys) =>
       keys.flatMap(({ namespace, id }) =>
@@ -35,8 +26,8 @@ export function memoryJobData(
           .filter(({ kind }) => kind === "step" || kind === "progress")
           .map(({ value }) => ({ namespace, id, value })),
       ),
-    writeStep: async (job, entry) => write(job, entry, false),
-    writeReport: async (job, entry) => void write(job, entry, true),
+    writeStep: async (job, entry) => writeEntry(tables, job, entry),
+    writeReport: async (job, entry) => void writeEntry(tables, job, entry, true),
     saveWithin: async (_, change) => (await saveJobs([change])).length > 0,
     unfinished: async (keys) =>
       keys.filter((key) => /^(pending|running)$/.test(jobs.get(keyText(key))?.status ?? "")),
@@ -55,18 +46,32 @@ export function memoryJobData(
       const settled = states().filter(({ status }) =>
         /^(succeeded|cancelled|expired)$/.test(status),
       );
-      return edges.size === 0 ? undefined : { settled: settled.slice(0, limit), hasMore: false };
+      if (edges.size + notices.size === 0) return undefined;
+      return { settled: settled.slice(0, limit), hasMore: false, hasNotices: notices.size > 0 };
     },
     async forget(settled) {
-      const open = states().filter(({ status }) => status !== "succeeded");
-      const [openEdges, waiting] = [new Set(open.map(edgeKey)), new Set(open.map(keyText))];
       for (const edge of settled) {
         const job = jobs.get(keyText(edge));
-        const isPartial = !openEdges.has(edgeKey(edge)) && waiting.has(keyText(edge));
-        if (job === undefined || !isBlocked(job) || isPartial) edges.delete(edgeKey(edge));
+        const isSpent = job?.createdAt === edge.createdAt && job?.version === edge.version;
+        if (job === undefined || !isBlocked(job) || isSpent) edges.delete(edgeKey(edge));
       }
     },
   };
+}
+
+/** False if the Job has changed. */
+export function writeEntry(
+  { jobs, data }: Tables,
+  job: JobRecord,
+  entry: JobDataEntry,
+  mayHaveSucceeded = false,
+): boolean {
+  const stored = jobs.get(keyText(job));
+  const expected = job.version + Number(mayHaveSucceeded && stored?.status === "succeeded");
+  if (stored?.version !== expected || stored.createdAt !== job.createdAt) return false;
+  const entries = data.get(keyText(job)) ?? new Map();
+  data.set(keyText(job), entries.set(`${entry.kind} ${entry.name}`, entry));
+  return true;
 }
 
 export const edgeKey = (edge: Edge): string => `${keyText(edge)}\n${edge.afterId}`;

@@ -26,6 +26,7 @@ import { memoryJobData, removeJobData } from "./job-data.ts";
 import { listMethods, memoryManage } from "./lists.ts";
 import { memoryMonitor } from "./monitor.ts";
 import type { Tables } from "./tables.ts";
+import { memoryWaits, noticeWrite } from "./waits.ts";
 
 /** An in-memory store for tests. It ignores a caller's transaction. */
 export function memoryStore(now: () => Instant): Store {
@@ -33,6 +34,8 @@ export function memoryStore(now: () => Instant): Store {
     jobs: new Map(),
     data: new Map(),
     edges: new Map(),
+    watched: new Set(),
+    notices: new Set(),
     schedules: new Map(),
     ledger: new Map(),
     evidence: new Map(),
@@ -50,6 +53,7 @@ export function memoryStore(now: () => Instant): Store {
     onNews: listen,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
+    waits: memoryWaits(tables, () => notify("jobs")),
     ...assignmentMethods(tables, now, notify),
     ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
@@ -146,6 +150,7 @@ function writeJob(tables: Tables, { before, next, final, followUp }: JobWrite): 
   if (!isUnchanged(before, jobs.get(key))) return false;
   if (before.status === "failed" && next?.status === "pending" && isKeyTaken(jobs, next))
     return false;
+  noticeWrite(tables, before, next);
   if (followUp !== undefined) jobs.set(keyText(followUp), followUp);
   if (next !== undefined) jobs.set(key, next);
   else {

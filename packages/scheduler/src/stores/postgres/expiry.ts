@@ -1,8 +1,10 @@
 import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
+import { isHeld } from "../sql/job-data-statements.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { outcomeHoldOf } from "../sql/postgres-dialect.ts";
+import { HOLD_MS } from "../waits.ts";
 import { sqlStateOf } from "./errors.ts";
 
 const START = Number.MIN_SAFE_INTEGER;
@@ -63,6 +65,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
     due as materialized (
       select ctid, status, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
         ${IS_CLAIMED} as is_claimed,
+        ${isHeld(jobs, data)} as is_held,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
@@ -72,7 +75,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       limit $3
       for update skip locked),
     parsed as materialized (
-      select ctid, created_at, ended_at, wake_at, is_claimed,
+      select ctid, created_at, ended_at, wake_at, is_claimed, is_held,
         case when strpos(spec, '"ttlSecondsAfter') > 0 then 1000 * coalesce(
           ${json("spec")} ->> case status
             when 'succeeded' then 'ttlSecondsAfterSucceeded'
@@ -85,9 +88,11 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       where start < ${PAGE_BYTES}),
     page as materialized (
       select *, case when not is_claimed
-        then coalesce(ended_at, (job ->> 'completedAt')::bigint) + coalesce(ttl_ms, keep_ms) end
+        then greatest(finished_at + coalesce(ttl_ms, keep_ms), case when is_held
+          then $1 + least(greatest($1 - finished_at, ${HOLD_MS.min}), ${HOLD_MS.max}) end) end
           as expires_at
-      from parsed),
+      from (select *, coalesce(ended_at, (job ->> 'completedAt')::bigint) as finished_at
+        from parsed) dated),
     postponed as (
       update ${jobs} j set wake_at = page.expires_at, version = version + 1
       from page

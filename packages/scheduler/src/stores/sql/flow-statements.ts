@@ -84,7 +84,9 @@ export function flowStatements(dialect: SqlDialect) {
         run = i."run",
         due_at = i."dueAt",
         wake_at = i."wakeAt",
-        lane = case when ${job}.worker is null or ${job}.priority <> i."priority" then 'delayed'
+        history = i."history",
+        lane = case when ${job}.lane = 'fifo' and i."lane" is null then 'fifo'
+          when ${job}.worker is null or ${job}.priority <> i."priority" then 'delayed'
           else ${job}.lane end,
         group_key = i."groupKey",
         priority = i."priority"

@@ -181,7 +181,14 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       if (!hasStoredEdges) await send(ofJobs.data.addEdges, edgeRows(edges));
     },
     load: (keys) => loadJobs(send, ofJobs, keys),
-    async save(writes) {
+    async save(all) {
+      // A Job that is held keeps its id.
+      const expired = all.flatMap(({ before, next }) => (next ? [] : before));
+      const rows = [keyRows(expired)];
+      const held = expired.length > 0 ? await select<JobKey>(send, ofJobs.data.held, rows) : [];
+      const kept = new Set(held.map(keyText));
+      const writes = all.filter(({ before }) => !kept.has(keyText(before)));
+      if (writes.length === 0) return [];
       const reopened = writes.flatMap(({ next }) => next ?? []);
       if (transaction !== undefined && reopened.length === 0) {
         return removeWithin({ database, driver, sql: ofJobs, transaction }, writes);

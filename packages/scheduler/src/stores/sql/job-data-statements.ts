@@ -1,10 +1,41 @@
+import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
+import type { JobDataEntry } from "../job-data.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
-export const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
+const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
+export const SPENT_EDGE: Columns = [
+  ...EDGE,
+  ["createdAt", "created_at", "bigint"],
+  ["version", "version", "bigint"],
+];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
+
+/** The parameters of `writeStep` and `writeReport`. */
+export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEntry): unknown[] => [
+  job.namespace,
+  job.id,
+  job.createdAt,
+  job.version,
+  kind,
+  name,
+  value,
+  at,
+];
+
+/** The condition of `WaitStore.held` for the Job `j`. Scalar subqueries keep it to index seeks. */
+export function isHeld(jobs: string, data: string): string {
+  const holds = "h.status in ('pending', 'running', 'failed')";
+  return `((j.parent_id is not null and (select ${holds} from ${jobs} h
+      where h.namespace = j.namespace and h.id = j.parent_id)
+    or (select true from ${data} d
+      where d.namespace = j.namespace and d.id = j.id and d.created_at = 0 and d.kind = 'dependent'
+        and (select ${holds} and h.created_at = d.at from ${jobs} h
+          where h.namespace = d.namespace and h.id = d.name)
+      order by d.name limit 1)) is true)`;
+}
 
 const EXAMINED_EDGES = 2_000;
 
@@ -24,6 +55,7 @@ export function jobDataStatements(dialect: SqlDialect) {
     /** $4 is a kind, or '' for all. */
     read: `select kind, name, value, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
+        and kind not in ('outcome', 'message', 'dependent')
       order by ${seq}`,
 
     values: `select d.namespace, d.id, d.value
@@ -39,6 +71,10 @@ export function jobDataStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
       where j.status not in ('succeeded', 'failed', 'cancelled')`,
+
+    held: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
+      where (select ${isHeld(jobs, data)} from ${jobs} j
+        where j.namespace = i."namespace" and j.id = i."id")`,
 
     /** A success is recorded at once, because that Job may expire before this commits. */
     addEdges: `insert into ${edges} (namespace, id, after_id, state)
@@ -56,7 +92,7 @@ export function jobDataStatements(dialect: SqlDialect) {
       join ${edges} e on e.namespace = i."namespace" and e.id = i."id"
       left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
 
-    /** $2 is the limit. A cancelled Job keeps its edges, so more than that are examined. */
+    /** $2 is the limit. A cancelled Job may keep its edges, so more than that are examined. */
     dependents: `select waiting.* from ${forEachRow(
       JOB_KEY,
       `select e.namespace, e.id, e.after_id as "afterId"
@@ -68,7 +104,9 @@ export function jobDataStatements(dialect: SqlDialect) {
         limit $2`,
     )} waiting`,
 
-    anyEdge: `select min(namespace) as namespace from ${edges}`,
+    anyEdge: `select min(namespace) as namespace,
+        (select min(token) from ${table("notices")}) as notice
+      from ${edges}`,
 
     /** The Jobs that new edges name, with null for the status of a missing one. $1 is the limit. */
     newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status
@@ -111,6 +149,8 @@ export function jobDataStatements(dialect: SqlDialect) {
       where state <> 'watched' and state = 'succeeded'
         and (select true from ${edges} o
           where o.namespace = e.namespace and o.id = e.id and o.state || '' in ('new', 'watched')
+            and (select status <> 'failed' from ${jobs} j
+              where j.namespace = o.namespace and j.id = o.after_id)
           order by o.after_id limit 1)
       limit $1)`,
 
@@ -120,8 +160,10 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /** A Job that is still blocked may be a later one with the same id, which needs its edges. */
     forget: `delete from ${edges} where (namespace, id, after_id) in (
-      select i."namespace", i."id", i."afterId" from ${rows(EDGE)} i
-      where (select status = 'pending' and due_at is null from ${jobs} j
+      select i."namespace", i."id", i."afterId" from ${rows(SPENT_EDGE)} i
+      where (select status = 'pending' and due_at is null
+          and (j.created_at = i."createdAt" and j.version = i."version") is not true
+        from ${jobs} j
         where j.namespace = i."namespace" and j.id = i."id") is not true)`,
 
     removeData: `delete from ${data} where (namespace, id) in (

@@ -1,11 +1,11 @@
 import { groupBy } from "../../model/collections.ts";
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import type { JobKey } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
-import { notificationsOf } from "../notifications.ts";
+import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { EDGE } from "./job-data-statements.ts";
+import { entryValues, SPENT_EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
@@ -20,12 +20,6 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
   const { run } = database;
   const ofJobs = jobStatements(database);
   const sql = ofJobs.data;
-  const write = (
-    text: string,
-    job: JobRecord,
-    { kind, name, value, at }: JobDataEntry,
-  ): ReturnType<Run> =>
-    run(text, [job.namespace, job.id, job.createdAt, job.version, kind, name, value, at]);
   const byKeys = <T>(text: string, keys: readonly JobKey[]) =>
     select<T>(run, text, [keyRows(keys)]);
   const hasEdges = async () => (await run(sql.anyEdge, []))[0]?.namespace !== null;
@@ -33,8 +27,8 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     read: ({ namespace, id, createdAt }, kind) =>
       select<JobDataEntry>(run, sql.read, [namespace, id, createdAt, kind ?? ""]),
     values: (keys) => byKeys(sql.values, keys),
-    writeStep: async (job, entry) => (await write(sql.writeStep, job, entry)).length > 0,
-    writeReport: async (job, entry) => void (await write(sql.writeReport, job, entry)),
+    writeStep: async (job, entry) => (await run(sql.writeStep, entryValues(job, entry))).length > 0,
+    writeReport: async (job, entry) => void (await run(sql.writeReport, entryValues(job, entry))),
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
@@ -45,6 +39,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       for (const topic of notificationsOf([change])) {
         await database.notify(topic, own, [change.before.work]);
       }
+      if (mayAddNotice(change)) await database.notify("jobs", own, [HAS_NOTICES]);
       return true;
     },
     unfinished: (keys) => byKeys(sql.unfinished, keys),
@@ -52,7 +47,10 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     dependents: async (jobs, limit) =>
       (await hasEdges()) ? select<Edge>(run, sql.dependents, [keyRows(jobs), limit]) : [],
     async settle(limit) {
-      if (!(await hasEdges())) return undefined;
+      const [{ namespace, notice } = {}] = await run(sql.anyEdge, []);
+      const hasNotices = notice !== null;
+      if (namespace === null)
+        return hasNotices ? { settled: [], hasMore: false, hasNotices } : undefined;
       return database.transact(async (send) => {
         if ((await driver.tryLock?.(send, DEPENDENCY_LOCK)) === false)
           return { settled: [], hasMore: true };
@@ -80,9 +78,9 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
         // Otherwise each success would make the caller read all edges of its Job.
         await send(sql.forgetPartial, [EDGES]);
         const settled = await select<Edge>(send, sql.settled, [limit]);
-        return { settled, hasMore: marked.length > 0 || ended.length === limit };
+        return { settled, hasMore: marked.length > 0 || ended.length === limit, hasNotices };
       });
     },
-    forget: async (items) => void (await run(sql.forget, [{ columns: EDGE, items }])),
+    forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),
   };
 }

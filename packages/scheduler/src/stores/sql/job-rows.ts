@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isSorted } from "../../model/flow-keys.ts";
+import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Row, Rows } from "../database.ts";
@@ -148,6 +149,8 @@ export const JOB_INSERT: Columns = [
   ["priority", "priority", "int"],
   ["uniqueKey", "unique_key", "text"],
   ["debounceKey", "debounce_key", "text"],
+  ["parentId", "parent_id", "text"],
+  ["parentCall", "parent_call", "text"],
 ];
 
 /** The identity of a Job, and every column that can change. */
@@ -178,6 +181,9 @@ export function insertOf(job: JobRecord): Row {
   row.spec = job.spec;
   row.scheduleUid = job.scheduleUid;
   row.run = job.run;
+  const parent = parentOf(job);
+  row.parentId = parent?.id;
+  row.parentCall = parent?.call;
   if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
   return Object.assign(row, job.flow);
 }

@@ -6,7 +6,7 @@ import { claimMethods } from "../claims.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
-import { notificationsOf, worksOf } from "../notifications.ts";
+import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
@@ -38,6 +38,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
         worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
       );
     }
+    if (writes.some(mayAddNotice)) void database.notify("jobs", undefined, [HAS_NOTICES]);
   };
   const exchange: Exchange = async (request) => {
     const result = await driver.exchange(request);

@@ -16,12 +16,14 @@ export function sqlManage(database: SqlDatabase): ManageStore {
     async tally(conditions) {
       const query = { ...conditions, limit: SEARCHED_JOBS };
       const source = await sourceOf(database, query);
-      const [jobs, values] = selectInOrder(source, query, { columns: "status", offset: 0 });
+      const [jobs, values] = query.parent
+        ? selectChildren(source, query, "status")
+        : selectInOrder(source, query, { columns: "status", offset: 0 });
       const text = `select status, count(*) as count from (${jobs}) j
         group by status
         ${INDEX_ORDER}`;
       const rows = await select<StatusCount>(run, text, values);
-      const isFull = sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
+      const isFull = !query.parent && sumOf(rows, ({ count }) => count) === SEARCHED_JOBS;
       const [next] = isFull ? await run(...endOfSearch(source, query)) : [];
       const counts = Object.fromEntries(rows.map(({ status, count }) => [status, count]));
       return { counts, next: next as JobPosition | undefined };
@@ -81,10 +83,12 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
 }
 
 async function sourceOf(
-  { listing, bytewise, strpos, run, table }: SqlDatabase,
+  { listing, bytewise, strpos, run, table, indexedBy }: SqlDatabase,
   query: JobScan,
 ): Promise<Source> {
-  const jobs = (await listing.findSource?.(run, query)) ?? table("jobs");
+  const jobs = query.parent
+    ? `${table("jobs")} ${indexedBy("jobs_children")}`
+    : ((await listing.findSource?.(run, query)) ?? table("jobs"));
   return { listing, bytewise, strpos, jobs };
 }
 
@@ -114,7 +118,9 @@ function selectInOrder(source: Source, query: JobScan, { columns, offset, end }:
   const { order } = query;
   const { text, values } = conditionsOf(source, query, end);
   const limit = `cast($${values.length + 1} as int)`;
-  const jobs = source.listing.jobs(source.jobs, query, text, `(${limit} + ${offset})`);
+  const jobs = query.parent
+    ? `(${selectChildren(source, query, "*", end)[0]}) j`
+    : source.listing.jobs(source.jobs, query, text, `(${limit} + ${offset})`);
   const statement = `select ${columns}
     from ${jobs}
     order by created_at ${order}, id ${source.bytewise} ${order}, namespace ${order}
@@ -123,14 +129,31 @@ function selectInOrder(source: Source, query: JobScan, { columns, offset, end }:
   return [statement, [...values, query.limit]];
 }
 
+/** Reads all that match. The order and the limit keep planners on the index `jobs_children`. */
+function selectChildren(
+  source: Source,
+  query: JobScan,
+  columns: string,
+  end?: JobPosition,
+): Statement {
+  const { text, values } = conditionsOf(source, query, end);
+  const statement = `select ${columns} from ${source.jobs}
+    ${text}
+    order by status, parent_call limit 1000000000`;
+  return [statement, values];
+}
+
 function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefined) {
-  const { after, order, hint } = query;
+  const { after, order, hint, parent } = query;
   const [later, earlier] = order === "asc" ? [">", "<"] : ["<", ">"];
   const [oldest, newest] = order === "asc" ? [after, end] : [end, after];
   const position = `(created_at + 0, id ${source.bytewise}, namespace)`;
   const text = `(id || spec || coalesce(history, '')) ${source.bytewise}`;
-  return where(indexPredicate(source, query), [
+  return where(parent ? "true" : indexPredicate(source, query), [
     ["namespace = ?", query.namespace],
+    ["parent_id = ?", parent?.id],
+    ["parent_call = ?", parent?.call],
+    [`${source.strpos}(parent_call, ?) = 1`, parent?.callPrefix],
     ["work = ?", query.work],
     ["status = ?", query.status],
     ["group_key = ?", query.groupKey],

@@ -10,6 +10,7 @@ import { sqlManage } from "./manage.ts";
 import { sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
+import { sqlWaits } from "./waits.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
 export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
@@ -51,6 +52,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     writers: database.writers,
     ...jobs,
     flow,
+    waits: sqlWaits(database),
     jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
     ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),

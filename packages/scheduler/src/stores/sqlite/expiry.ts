@@ -4,7 +4,9 @@ import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
 import { keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
+import { isHeld } from "../sql/job-data-statements.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import { HOLD_MS } from "../waits.ts";
 
 /** Statements block the event loop, so a page is made of small batches and ends after this time. */
 const PAGE_MS = 10;
@@ -47,14 +49,19 @@ export function deleteIfExpired(
   now: Instant,
 ): void {
   const pairs = JSON.stringify(keys.map(({ namespace, id }) => [namespace, id]));
-  const expired = send(LIST_EXPIRED, [now, pairs, ...keptValues(kept)]);
+  const due = send(LIST_EXPIRED, [now, pairs, ...keptValues(kept)]);
+  const held = due.filter((row) => (row.expires_at as number) > now);
+  for (const row of held) send(POSTPONE, [row.expires_at, row.rowid]);
+  const expired = due.filter((row) => (row.expires_at as number) <= now);
   if (expired.length > 0) for (const text of DELETE) send(text, [rowids(expired)]);
 }
+
+const ENDED_AT = "coalesce(ended_at, json_extract(history, '$.job.completedAt'))";
 
 /** `expiryOf` in model/writes.ts, or null. $3 to $5 are the `keptValues`. */
 const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
-    then coalesce(ended_at, json_extract(history, '$.job.completedAt'))
+    then ${ENDED_AT}
       + coalesce(
         1000 * json_extract(spec, case status
           when 'succeeded' then '$.ttlSecondsAfterSucceeded'
@@ -62,14 +69,19 @@ const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
         1000 * json_extract(spec, '$.ttlSecondsAfterFinished'),
         case status when 'succeeded' then $3 when 'failed' then $4 else $5 end) end`;
 
+/** The same, but at least `heldUntil` for a Job that is held. $1 is now. */
+const KEPT_UNTIL = `case when ${isHeld("mesh_jobs", "mesh_job_data")}
+    then max(${EXPIRES_AT}, $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max}))
+    else ${EXPIRES_AT} end`;
+
 /** $1 is now, $2 a JSON array of namespaces with ids. */
-const LIST_EXPIRED = `select j.rowid as rowid
+const LIST_EXPIRED = `select j.rowid as rowid, ${KEPT_UNTIL} as expires_at
   from json_each($2) pair cross join mesh_jobs j
     on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
   where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
 
 /** $1 is now, $2 the limit. */
-const LIST_DUE = `select rowid as rowid, ${EXPIRES_AT} as expires_at
+const LIST_DUE = `select rowid as rowid, ${KEPT_UNTIL} as expires_at
   from mesh_jobs j indexed by mesh_jobs_wake
   where wake_at <= $1 and ${IS_FINISHED}
   order by wake_at

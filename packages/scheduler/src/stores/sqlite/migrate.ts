@@ -20,7 +20,9 @@ import {
   countsAndRequeued,
   START_COUNTING,
 } from "./migrations/013-counts-and-requeued.ts";
+import { NOTICE_TRIGGERS, waits } from "./migrations/014-waits.ts";
 import { execEach, query, type SqliteDatabase } from "./statement.ts";
+import { hasTables } from "./transaction.ts";
 
 /** Append only: a released migration never changes. */
 const MIGRATIONS: readonly Migration[] = [
@@ -40,6 +42,7 @@ const MIGRATIONS: readonly Migration[] = [
 ];
 
 const STEPS_TABLE = "mesh_steps";
+const CREATE = /^create (\w+) (?:if not exists )?/;
 const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
 
 /**
@@ -50,7 +53,9 @@ export function migrationSql(): string {
   const statements = [
     createStepsTable(STEPS_TABLE),
     ...targetOf("the database").upgradeFrom(0),
+    ...waits.statements,
     ...KEY_TRIGGERS,
+    ...NOTICE_TRIGGERS,
   ];
   return `${statements.join(";\n")};\n`;
 }
@@ -61,7 +66,7 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   try {
     makeTables(database, file);
     restoreCounts(database);
-    execEach(database, KEY_TRIGGERS);
+    execEach(database, [...KEY_TRIGGERS, ...NOTICE_TRIGGERS]);
     finish();
     database.exec("commit");
   } catch (error) {
@@ -76,12 +81,12 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
 
 /** Throws unless the tables are those of this release. It writes nothing. */
 export function checkMigrated(database: SqliteDatabase, file: string): void {
-  const hasSteps = query(database, `select 1 from pragma_table_info('${STEPS_TABLE}')`).length > 0;
+  const hasSteps = hasTable(database, STEPS_TABLE);
   const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];
   const step = Number(last?.step ?? 0);
   const { latestStep, newer } = targetOf(file);
   if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
-  if (step === latestStep) return;
+  if (step === latestStep && hasTable(database, "mesh_notices")) return;
   throw notMigrated(file, step === 0 ? "has no Mesh tables" : "is from an older release");
 }
 
@@ -110,12 +115,33 @@ export function makeTables(database: SqliteDatabase, file: string): void {
     database.exec(text);
     return [];
   });
+  addWaits(database);
   restoreIndexes(database, file);
 }
 
+/** Applies what is missing of the migration without a step, in the database that has the Jobs. */
+function addWaits(database: SqliteDatabase): void {
+  const columns = query(database, "select name from pragma_table_info('mesh_jobs')");
+  const hasColumns = columns.some(({ name }) => name === "has_waits");
+  if (hasColumns && hasTable(database, "mesh_notices")) return;
+  const home = query(database, "pragma database_list").find(({ name }) =>
+    hasTables(database, String(name)),
+  );
+  const schema = `"${String(home?.name).replaceAll('"', '""')}"`;
+  for (const statement of [...waits.statements, ...NOTICE_TRIGGERS]) {
+    if (hasColumns && statement.startsWith("alter")) continue;
+    database.exec(
+      statement.replace(CREATE, (_, kind) => `create ${kind} if not exists ${schema}.`),
+    );
+  }
+}
+
+const hasTable = (database: SqliteDatabase, name: string): boolean =>
+  query(database, `select 1 from pragma_table_info('${name}')`).length > 0;
+
 /** Creates the indexes that were dropped: statements name them, and keys need the unique ones. */
 function restoreIndexes(database: SqliteDatabase, file: string): void {
-  const indexes = indexesOf(MIGRATIONS);
+  const indexes = indexesOf([...MIGRATIONS, waits]);
   // On a caller's connection the tables may be in an attached database.
   const lists = [...new Set(indexes.map(({ table }) => table))].map(
     (table) => `select name from pragma_index_list('${table}')`,

@@ -131,7 +131,7 @@ export function atomically<T>(own: SqliteDatabase, work: () => T): T {
 }
 
 /** SQLite resolves a table name to the first attached database that has it. */
-function hasTables(own: SqliteDatabase, database: string): boolean {
+export function hasTables(own: SqliteDatabase, database: string): boolean {
   const schema = `"${database.replaceAll('"', '""')}".sqlite_master`;
   return query(own, `select 1 from ${schema} where name = 'mesh_jobs'`).length > 0;
 }

@@ -1,6 +1,8 @@
+import { copyFileSync } from "node:fs";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { lockSqlite, migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { fixture } from "../../contracts/released-store.ts";
 import { connectionTo, linkTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });
@@ -50,6 +52,34 @@ it("a transaction may be the first call, or reach the file by a link or attachme
   other.prepare("attach ? as jobs").run(file);
   await enqueue("attached", other);
   for (const id of ["first", "linked", "attached"]) expect(await scheduler.job(id)).toBeDefined();
+});
+
+it("a first call upgrades an attached file of 2726143, and leaves the main one alone", async () => {
+  const file = newFile();
+  copyFileSync(fixture("sqlite.db", "2726143"), file);
+  const { enqueue, scheduler } = schedulerOn(sqliteStore(file));
+  const own = connectionTo(":memory:");
+  own.prepare('attach ? as "my jobs"').run(file);
+  own.exec("begin immediate");
+  await enqueue("first", own);
+  own.exec("commit");
+  expect(own.prepare("select name from main.sqlite_master").all()).toEqual([]);
+  expect(await scheduler.send("first", "go", 1)).toEqual({ isNew: true });
+});
+
+it.each([
+  ["only mesh_notices", "="],
+  ["the tables that 2726143 knows", "<>"],
+])("a store opens after a helper has dropped %s", async (_, operator) => {
+  const file = newFile();
+  const own = connectionTo(file);
+  own.exec(migrationSql());
+  const list = `select type, name from sqlite_master
+    where type in ('table', 'view') and name like 'mesh%' and name ${operator} 'mesh_notices'`;
+  for (const { type, name } of own.prepare(list).all()) own.exec(`drop ${type} ${name}`);
+  const { enqueue, scheduler } = schedulerOn(sqliteStore(file));
+  await enqueue("a");
+  expect(await scheduler.send("a", "go", 1)).toEqual({ isNew: true });
 });
 
 it("a caller's connection returns plain rows, whatever its defaults are", async () => {

@@ -113,6 +113,22 @@ describe.each([
   });
 });
 
+it("send is refused in a synchronous callback, as cancel is", async () => {
+  const file = newFile();
+  const scheduler = createScheduler({ store: sqliteStore(file) });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.enqueue({ work: "mail", id: "a" });
+  const transaction = connectionTo(file);
+  transaction.exec("begin");
+  const calls = [
+    scheduler.send("a", "go", 1, { transaction }),
+    scheduler.cancel("a", { transaction }),
+  ];
+  transaction.exec("commit");
+  expect(await Promise.allSettled(calls)).toMatchObject([{ reason: ENDED }, { reason: ENDED }]);
+  expect(transaction.prepare("select * from mesh_job_data").all()).toEqual([]);
+});
+
 it.each([{}, { unique: "k" }])("a synchronous callback takes an expired id: %j", async (fields) => {
   const { scheduler, own, between } = await setUp();
   const job = { work: "mail", id: "a", ttlSecondsAfterFinished: 0, ...fields };

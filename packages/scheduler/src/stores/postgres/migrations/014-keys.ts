@@ -1,5 +1,5 @@
 import { dropPreviousRelease } from "./004-queue.ts";
-import { dropTriggers, FUNCTIONS, routines } from "./routines.ts";
+import { dropTriggers } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** The SQLSTATE of a migration that a running worker prevents. */
@@ -43,8 +43,6 @@ export const keys = (schema: string): PostgresMigration => ({
     // Only the marker: a type, because an operator may drop an index.
     `create type ${schema}.has_keys as ()`,
   ],
-  functions: FUNCTIONS,
-  routines: routines(schema),
 });
 
 /** A process only estimates the server's clock. */

@@ -13,6 +13,7 @@ import { turns } from "./011-turns.ts";
 import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
 import { keys } from "./014-keys.ts";
+import { waits } from "./015-waits.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { PREVIOUS_INDEXES } from "./previous-release.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
@@ -49,6 +50,7 @@ const MIGRATIONS = [
   sharedQueues,
   requeued,
   keys,
+  waits,
 ];
 
 /** The migrations of the scheduler's tables in `schema`. */

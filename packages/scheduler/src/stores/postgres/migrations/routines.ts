@@ -24,7 +24,7 @@ const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
 const CALLED = read("limits", "picks", "turns", "claim", "operations");
-const TRIGGERS = read("wake-triggers", "maintenance-triggers");
+const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers");
 
 const declaredIn = (text: string): readonly string[] =>
   Array.from(
@@ -135,7 +135,7 @@ const grantToWriters = (schema: string): string => `declare
         where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
       loop
         execute 'grant select, insert, update, delete
-          on ${schema}.turns, ${schema}.key_locks to ' || writer;
+          on ${schema}.turns, ${schema}.key_locks, ${schema}.notices to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
           ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;

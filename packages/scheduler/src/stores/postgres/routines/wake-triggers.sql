@@ -35,8 +35,12 @@ declare
   changed record;
 begin
   :check_trigger_schema;
-  select bool_or(group_key <> '') as has_groups, bool_or(debounce_key is not null) as has_keys
-  into changed from new_jobs where lease_expires_at is null and reserved_until is null;
+  select bool_or(is_free and group_key <> '') as has_groups,
+    bool_or(is_free and debounce_key is not null) as has_keys,
+    bool_or(parent_id is not null or has_waits) as has_waits,
+    bool_or(is_awaited and status = 'failed') as has_failures
+  into changed
+  from (select *, lease_expires_at is null and reserved_until is null as is_free from new_jobs) j;
   if changed.has_groups then
     insert into mesh.turns (work, group_key)
     select coalesce((select queue from mesh.handlers where work = j.work), j.work), group_key
@@ -49,6 +53,28 @@ begin
   if changed.has_keys then
     perform mesh.wake_behind(work, group_key, debounce_key) from old_jobs
     where debounce_key is not null;
+  end if;
+  -- The rest adds notices: see notice-triggers.sql.
+  if changed.has_waits then
+    insert into mesh.notices (namespace, id, cause)
+    select distinct namespace, parent_id, 'changed' from new_jobs
+    where parent_id is not null and status not in ('pending', 'running')
+    union all
+    select namespace, id, case status when 'pending' then 'changed' else 'ended' end
+    from (select namespace, id, status, due_at from new_jobs
+      where has_waits and (status not in ('pending', 'running') or due_at > created_at)
+      except
+      select namespace, id, status, due_at from old_jobs where has_waits) parents;
+  end if;
+  if changed.has_failures then
+    insert into mesh.notices (namespace, id, cause, after_id)
+    select failed.namespace, dependent.id, 'dependency', failed.id
+    from (select namespace, id from new_jobs where is_awaited and status = 'failed'
+      except
+      select namespace, id from old_jobs where status = 'failed') failed,
+    lateral (select id from mesh.dependencies
+      where namespace = failed.namespace and after_id = failed.id and state = 'watched'
+      offset 0) dependent;
   end if;
   return null;
 end $$;

@@ -1,0 +1,101 @@
+import { isDeepStrictEqual } from "node:util";
+import type { SendOptions } from "../src/index.ts";
+import { groupBy } from "../src/model/collections.ts";
+import { type Law, pairs, wasCalled } from "./facts.ts";
+import { type Call, type Journal, runIdOf } from "./journal.ts";
+import { type Input, LONG_WAIT_SECONDS } from "./scenario.ts";
+
+// The guarantees about children and messages.
+
+export const WAIT_LAWS: Readonly<Record<string, Law>> = {
+  "wake-ups": wakeUps,
+  orphans,
+  children,
+  messages,
+};
+
+const isUnfinished = ({ status }: { readonly status: string }): boolean =>
+  status === "pending" || status === "running";
+
+/** At rest, a Job waits only for unfinished children, or for a message that was not sent. */
+function* wakeUps(journal: Journal): Iterable<string> {
+  const { end, attempts } = journal;
+  for (const { namespace, id, input, wait } of end?.jobs ?? []) {
+    if (wait?.reason !== "snoozed") continue;
+    const own = attempts.filter(({ runId }) => runId === runIdOf(namespace, id));
+    const last = own.at(-1);
+    if (last === undefined) continue;
+    const since = own.find(({ job }) => job === last.job)?.from ?? 0;
+    const isOpen = (input as Input).waits?.some((one, i) => {
+      if (last.found?.[i] !== undefined) return false;
+      if ("message" in one) {
+        const sent = sentTo(journal, last.runId, one.message).filter(({ from }) => from > since);
+        const isRead = ({ args }: Call) => last.found?.includes(args[2]);
+        return one.timeoutSeconds === LONG_WAIT_SECONDS && sent.every(isRead);
+      }
+      const all = end?.jobs.filter((job) => (job.input as Input)?.call === `${last.job} ${i}`);
+      const hasFailed = all?.some(({ status }) => status === "failed" || status === "cancelled");
+      return all?.some(isUnfinished) && !(hasFailed && one.onFailure === "Fail");
+    });
+    if (!isOpen) yield `${id} was not woken: ${wait.message}`;
+  }
+}
+
+/** At rest, an unfinished child has an unfinished parent, unless an operator has retried it. */
+function* orphans(journal: Journal): Iterable<string> {
+  if (wasCalled(journal, "retryMany")) return;
+  const jobs = journal.end?.jobs.filter(isUnfinished) ?? [];
+  for (const { id, parent } of jobs) {
+    if (parent && !jobs.some((job) => job.id === parent)) yield `${id} outlived ${parent}`;
+  }
+}
+
+/** A child is created once, and its parent gets its true outcome, whatever its TTL. */
+function* children(journal: Journal): Iterable<string> {
+  const own = journal.attempts.filter(({ call }) => call !== undefined);
+  const mayBeGone = wasCalled(journal, "delete", "deleteMany");
+  for (const [first, next] of pairs(own, ({ call, tag }) => `${call} ${tag}`)) {
+    if (first.runId !== next.runId) yield `${first.runId} was created again as ${next.runId}`;
+  }
+  for (const { runId, job, tag, to, found = [] } of journal.attempts) {
+    for (const [i, outcomes] of found.entries()) {
+      for (const [index, outcome] of (Array.isArray(outcomes) ? outcomes : []).entries()) {
+        const hasReturned = own
+          .filter((one) => one.call === `${job} ${i}` && one.tag === `${tag}/${i}.${index}`)
+          .some((one) => one.outcome === "returned" && one.to <= to);
+        const isFalse = isUnfinished(outcome) || (outcome.status === "succeeded" && !hasReturned);
+        const isLost = outcome.error === "it was deleted" && !mayBeGone;
+        if (isFalse || isLost) yield `${runId} got the outcome ${JSON.stringify(outcome)}`;
+      }
+    }
+  }
+}
+
+/** A wait has one outcome in all attempts. A message is read once, by the Job that it is for. */
+function* messages(journal: Journal): Iterable<string> {
+  for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
+    const first: unknown[] = [];
+    for (const { runId, found = [] } of own) {
+      for (const [i, value] of found.entries()) {
+        if (value === undefined) continue;
+        first[i] ??= value;
+        if (!isDeepStrictEqual(first[i], value)) yield `wait ${i} of ${runId} had two outcomes`;
+        if (typeof value !== "number") continue;
+        if (first.indexOf(value) !== i) yield `${runId} read message ${value} twice`;
+        const call = journal.calls[value] as Call;
+        const isDropped = call.transaction === "rollback" || isNew(call) === false;
+        if (isDropped || receiverOf(call) !== runId) yield `${runId} must not get message ${value}`;
+      }
+    }
+  }
+}
+
+const isNew = ({ result }: Call) => (result as { isNew: boolean } | undefined)?.isNew;
+
+const receiverOf = ({ args }: Call): string =>
+  runIdOf((args[3] as SendOptions).namespace ?? "default", args[0] as string);
+
+const sentTo = ({ calls }: Journal, runId: string, name: string): readonly Call[] =>
+  calls
+    .filter((call) => call.method === "send" && isNew(call))
+    .filter((call) => receiverOf(call) === runId && call.args[1] === name);

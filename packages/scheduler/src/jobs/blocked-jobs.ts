@@ -1,0 +1,88 @@
+import { currentTask, decideDependencies } from "@mesh/jobs";
+import { groupBy } from "../model/collections.ts";
+import { factsOf, readJob } from "../model/job-state.ts";
+import { isBlocked } from "../model/phase.ts";
+import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import type { Edge, EdgeState, SpentEdge } from "../stores/job-data.ts";
+import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+import { unblock } from "./blocked-runs.ts";
+import { endOf, type PendingEvent, sendEvents } from "./transitions.ts";
+
+// Applies `decideDependencies` to Jobs with `after`.
+
+type Decision = ReturnType<typeof decideDependencies>;
+
+/** The outcome that lists the dependencies which had not succeeded when one failed the Job. */
+const UNMET = "dependencies";
+
+/** What is known of a waiting Job's dependencies. Those that have no row any more are met. */
+export async function decideForJob(store: Store, job: JobRecord): Promise<Decision> {
+  return decide(job, await partsOf(store).jobData.dependencies([job]));
+}
+
+const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
+  decideDependencies(
+    edges.map(({ afterId: id, status }) => ({ id, status })),
+    factsOf(job).onDependencyFailure,
+  );
+
+/**
+ * Unblocks, fails or cancels those of the Jobs whose wait is over. Edges are deleted last, so it is
+ * safe to repeat after a crash. Returns the keys of the Jobs that changed meanwhile.
+ */
+export async function decideBlocked(
+  runtime: Runtime,
+  jobs: readonly JobRecord[],
+  settled: readonly Edge[] = [],
+): Promise<ReadonlySet<string>> {
+  const { store } = runtime;
+  const { jobData } = partsOf(store);
+  const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after);
+  const edges = groupBy(blocked.length > 0 ? await jobData.dependencies(blocked) : [], keyText);
+  const at = store.now();
+  const unblocks: JobWrite[] = [];
+  const endings: PendingEvent[] = [];
+  const spent: SpentEdge[] = settled.filter((edge) => !edges.has(keyText(edge)));
+  for (const record of blocked) {
+    const own = edges.get(keyText(record)) ?? [];
+    const decision = decide(record, own);
+    if (decision.action === "wait") {
+      const { createdAt, version } = record;
+      spent.push(...own.filter(isFinal).map((edge) => ({ ...edge, createdAt, version })));
+    } else if (decision.action === "start") {
+      unblocks.push(unblock(record, at));
+      spent.push(...own);
+    } else if (decision.action === "cancel") {
+      const event = { type: "cancelRequested", at, message: decision.message } as const;
+      endings.push({ record, state: readJob(record), event });
+    } else {
+      const unmet = own.filter(({ status }) => status !== "succeeded");
+      const value = JSON.stringify(unmet.map(({ afterId }) => afterId));
+      await jobData.writeStep(record, { kind: "outcome", name: UNMET, value, at });
+      const { message } = decision;
+      endings.push(endOf({ record }, { status: "failed", isPermanent: true, message }, at));
+    }
+  }
+  const sent = await sendEvents(runtime, endings, { skipsConflicts: true });
+  const conflicts = new Set(unblocks.map(({ before }) => keyText(before)));
+  if (conflicts.size > 0)
+    for (const key of await store.saveJobs(unblocks)) conflicts.delete(keyText(key));
+  for (const [i, { record }] of endings.entries()) if (!sent[i]) conflicts.add(keyText(record));
+  if (spent.length > 0) await jobData.forget(spent.filter((edge) => !conflicts.has(keyText(edge))));
+  return conflicts;
+}
+
+/** A failed dependency can still be retried. */
+const isFinal = ({ status }: EdgeState): boolean =>
+  status === "succeeded" || status === "cancelled" || status === "expired";
+
+/** The edges that a failed Job needs again for a retry: none, unless a dependency has failed it. */
+export async function unmetDependencies(store: Store, record: JobRecord): Promise<readonly Edge[]> {
+  if (factsOf(record).onDependencyFailure !== "Fail") return [];
+  const state = readJob(record);
+  if (state.job.reason !== "failurePolicy" || currentTask(state).nodeId !== undefined) return [];
+  const ids: string[] = JSON.parse((await partsOf(store).waits.outcome(record, UNMET)) ?? "[]");
+  return ids.map((afterId) => ({ namespace: record.namespace, id: record.id, afterId }));
+}

@@ -1,0 +1,106 @@
+import { quote } from "@mesh/input";
+import { rangeError, typeError } from "../model/errors.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import { factsOf, flowOf } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
+import {
+  checkNoOwner,
+  type EnqueuedJob,
+  possibleOwner,
+  recordOfJob,
+  recordsOfJobs,
+} from "./enqueue.ts";
+
+const MAX_CHILDREN = 10_000;
+/** The most generations below a Job without a parent. */
+const MAX_DEPTH = 32;
+
+const UNSUPPORTED = {
+  after: "call children again after the Jobs that it needs",
+  debounce: "a later request would replace it, so use enqueue",
+} as const;
+
+/** The id of a child that was given none. */
+export const childIdOf = (call: string, index: number): string =>
+  `${call.slice(call.indexOf(":") + 1)}.${index}`;
+
+/** The records of the children of one call. Throws for the first that is invalid, by its index. */
+export async function childRecords(
+  runtime: Runtime,
+  parent: JobRecord,
+  { call, trace }: { readonly call: string; readonly trace: string | undefined },
+  jobs: readonly EnqueuedJob[],
+): Promise<readonly JobRecord[]> {
+  const { definitions, store } = runtime;
+  const depth = (factsOf(parent).parent?.depth ?? 0) + 1;
+  checkSize(jobs, depth);
+  await definitions?.refresh([...new Set(jobs.map((job) => job?.work))]);
+  const recordOf = (job: EnqueuedJob, index: number): JobRecord => {
+    for (const field of ["after", "debounce"] as const) {
+      if (job?.[field] === undefined) continue;
+      throw typeError("invalidArgument", `a child cannot have ${field}: ${UNSUPPORTED[field]}`);
+    }
+    const id = childIdOf(call, index);
+    const child = { id, trace, parent: { id: parent.id, call, index, depth } };
+    return recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
+  };
+  const records = recordsOfJobs(jobs, recordOf, "children");
+  for (const [index, record] of records.entries()) {
+    const checking = definitions?.checkInput(jobs[index] as EnqueuedJob, index);
+    if (checking) await checking;
+    if (possibleOwner(record.id)) await checkNoOwner(store, record, undefined);
+  }
+  await checkOrder(runtime, parent, records);
+  return records;
+}
+
+function checkSize(jobs: readonly EnqueuedJob[], depth: number): void {
+  if (!Array.isArray(jobs)) {
+    throw typeError("invalidArgument", `it takes an array of Jobs, found ${quote(jobs)}`);
+  }
+  if (jobs.length > MAX_CHILDREN) {
+    const limit = `it takes at most ${MAX_CHILDREN} Jobs, found ${jobs.length}`;
+    throw rangeError("limitExceeded", `${limit}: make several calls, or give children children`);
+  }
+  if (jobs.length > 0 && depth > MAX_DEPTH) {
+    const limit = `a tree of Jobs has a depth of at most ${MAX_DEPTH} levels`;
+    throw rangeError("limitExceeded", `${limit}: use enqueue for a Job that need not be awaited`);
+  }
+}
+
+/** A waiting Job stays the first of its ordered group, so a descendant there could never start. */
+async function checkOrder(
+  { store }: Runtime,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+): Promise<void> {
+  if (!children.some(({ flow }) => flow?.groupKey)) return;
+  const { find } = queueDirectory(await partsOf(store).flow.handlers());
+  const placeOf = (job: JobRecord): string => `${find(job.work).name}\n${flowOf(job).groupKey}`;
+  let ancestor: JobRecord | undefined = parent;
+  for (let depth = 0; ancestor !== undefined && depth < MAX_DEPTH; depth += 1) {
+    const { ordered } = JSON.parse(find(ancestor.work).limits ?? "{}");
+    const isOrdered = ordered && flowOf(ancestor).groupKey !== NO_GROUP;
+    const index = isOrdered ? children.map(placeOf).indexOf(placeOf(ancestor)) : -1;
+    if (index >= 0) {
+      const cause = `it would be behind its waiting parent or ancestor ${ancestor.id}`;
+      const fix = "give it another group or queue";
+      throw rangeError("conflict", `jobs[${index}]: ${cause} in an ordered group: ${fix}`);
+    }
+    const id: string | undefined = factsOf(ancestor).parent?.id;
+    [ancestor] =
+      id === undefined ? [] : await store.loadJobs([{ namespace: parent.namespace, id }]);
+  }
+}
+
+/** The error for a child whose id or unique key another Job has. */
+export function takenError(child: JobRecord): Error {
+  const { unique, uid, parent } = factsOf(child);
+  const what = [uid && `id ${quote(child.id)}`, unique && `unique key ${quote(unique)}`];
+  const cause = `its ${what.filter(Boolean).join(" or ")} is in use`;
+  const fix = "a child must be a new Job, so it cannot share that with its parent or any other";
+  return rangeError("conflict", `jobs[${parent?.index}]: ${cause}: ${fix}`);
+}

@@ -1,0 +1,101 @@
+import { type ChildrenFacts, decideChildren, isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { jobEvent } from "../model/events.ts";
+import { factsOf } from "../model/job-state.ts";
+import { isBlocked } from "../model/phase.ts";
+import {
+  byKeyText,
+  type JobKey,
+  type JobRecord,
+  type JobWrite,
+  keyText,
+} from "../model/records.ts";
+import { callPrefixOf, waitsOf, wakeUp } from "../model/waits.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/optional.ts";
+import { decideBlocked } from "./blocked-jobs.ts";
+import { readJobs } from "./maintenance.ts";
+import { sendEvents } from "./transitions.ts";
+
+// A notice only says where to look. The pass reads the notices, then the current facts, and deletes
+// those notices last. So it can be repeated, and a change that it misses has a notice of its own.
+
+const PAGE = 500;
+
+/** Wakes Jobs whose wait is over, and cancels orphaned children. True if it should run again. */
+export async function followNotices(runtime: Runtime): Promise<boolean> {
+  const { store } = runtime;
+  const { waits } = partsOf(store);
+  const notices = await waits.notices(PAGE);
+  if (notices.length === 0) return false;
+  const jobs = byKeyText(await store.loadJobs([...byKeyText(notices).values()]));
+  const now = store.now();
+  const wakeUps: JobWrite[] = [];
+  for (const job of jobs.values()) {
+    if (await isWaitOver(runtime, job, now)) wakeUps.push(wakeUp(job, now));
+  }
+  /** The Jobs whose notices are still needed. */
+  const open = new Set(wakeUps.map(({ before }) => keyText(before)));
+  if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
+  for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
+    if (await cancelChildren(runtime, parent, jobs.get(key))) open.add(key);
+  }
+  const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
+  const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
+  for (const key of await decideBlocked(runtime, dependents)) open.add(key);
+  // Only one process deletes a notice, so only one reports it.
+  for (const notice of await waits.dismiss(notices.filter((one) => !open.has(keyText(one))))) {
+    const job = jobs.get(keyText(notice));
+    if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
+  }
+  return notices.length === PAGE || wakeUps.length + dependents.length + open.size > 0;
+}
+
+function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string): void {
+  const { uid, after, onDependencyFailure = "Wait" } = factsOf(job);
+  if (!after || !isBlocked(job) || onDependencyFailure !== "Wait") return;
+  const reason = `its dependency ${afterId} failed`;
+  const message = `${job.id} is blocked, because ${reason}: retry ${afterId}, or cancel ${job.id}`;
+  const event = jobEvent("job.blocked", job, { at: store.now(), message });
+  emit({ ...event, reason, ...(uid && { uid }) });
+}
+
+/** One of several waits is enough, because the handler may have more to do after it. */
+async function isWaitOver({ store }: Runtime, job: JobRecord, now: number): Promise<boolean> {
+  const { waits } = partsOf(store);
+  const all = waitsOf(job, now);
+  for (const name of new Set(all.flatMap((wait) => (wait.kind === "message" ? wait.name : [])))) {
+    if (await waits.oldestUnread(job, name)) return true;
+  }
+  const calls = all.filter((wait) => wait.kind === "children");
+  if (calls.length === 0) return false;
+  const facts = await waits.progress(
+    job,
+    calls.map(({ call }) => call),
+  );
+  return calls.some(
+    ({ call, onFailure }) => decideChildren(facts.get(call) as ChildrenFacts, onFailure) !== "wait",
+  );
+}
+
+/** Cancels a page of the children of a Job that has ended. True if there may be more. */
+async function cancelChildren(
+  runtime: Runtime,
+  parent: JobKey,
+  current: JobRecord | undefined,
+): Promise<boolean> {
+  const { store } = runtime;
+  const children = await partsOf(store).waits.unfinished(parent, sparedCalls(current), PAGE);
+  if (children.length === 0) return false;
+  // A retry may have reopened the parent, and then these children, since it was read.
+  if (sparedCalls((await store.loadJobs([parent]))[0]) !== sparedCalls(current)) return true;
+  const message = `its parent ${parent.id} has ended`;
+  const event = { type: "cancelRequested", at: store.now(), message } as const;
+  const read = await readJobs(runtime, children, (job) => ({ ...job, version: job.version + 1 }));
+  const events = read.map((child) => ({ ...child, event }));
+  await sendEvents(runtime, events, { skipsConflicts: true });
+  return events.length > 0;
+}
+
+/** The prefix of the calls that are still awaited, after a retry or by a new Job with this id. */
+const sparedCalls = (job: JobRecord | undefined): string =>
+  job === undefined || isTerminalJob(job.status as JobStatus) ? ":" : callPrefixOf(job);

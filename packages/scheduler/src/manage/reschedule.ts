@@ -1,0 +1,79 @@
+import type { Instant } from "@mesh/input";
+import { deadlineOf } from "@mesh/jobs";
+import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/deadlines";
+import { loadUnreserved } from "../jobs/transitions.ts";
+import { rangeError, typeError, unknownJob } from "../model/errors.ts";
+import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
+import type { JobKey, JobRecord } from "../model/records.ts";
+import { waitsOf } from "../model/waits.ts";
+import { historyText } from "../model/writes.ts";
+import { partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
+import { oneStart, type StartOptions, startAtOf } from "../validation/durations.ts";
+import { check } from "../validation/input.ts";
+import { MAX_ROUNDS } from "./rewrite.ts";
+
+/** Changes the start or the priority of a waiting Job. Returns false for any other Job. */
+export async function reschedule(
+  store: Store,
+  key: JobKey,
+  change: StartOptions & { readonly priority?: number | undefined },
+): Promise<boolean> {
+  check(change, oneStart, "reschedule received invalid options");
+  const { priority } = change;
+  const hasTime = change.startAt !== undefined || change.delaySeconds !== undefined;
+  if (!hasTime && priority === undefined) {
+    throw typeError("invalidArgument", "reschedule needs startAt, delaySeconds or priority");
+  }
+  const startAt = startAtOf(change, store.now()) ?? -Infinity;
+  for (let round = 0; round < MAX_ROUNDS; round += 1) {
+    const [before] = await loadUnreserved(store, [key]);
+    if (before === undefined) throw unknownJob(key);
+    const now = store.now();
+    const hasExpired = (before.wakeAt ?? Infinity) <= now;
+    if (hasExpired || !(isQueued(before) || isBlocked(before))) return false;
+    let next = { ...before, version: before.version + 1, flow: flowOf(before) } as JobRecord;
+    if (before.reservedUntil !== undefined) {
+      // Until it expires, a reservation lets its worker start the Job without reading it again.
+      if (before.reservedUntil <= now) await store.saveJobs([{ before, next, isAbandoned: true }]);
+      continue;
+    }
+    if (hasTime) next = withStart(next, Math.max(startAt, now), now);
+    if (priority !== undefined) {
+      next = { ...next, spec: specWith(next, { priority }), flow: { ...flowOf(next), priority } };
+    }
+    const written = await partsOf(store).flow.transact((tx) => tx.replace([next]));
+    if (written.length > 0) return true;
+  }
+  throw rangeError(
+    "conflict",
+    `${key.id} is reserved by a worker, or keeps changing: call reschedule again`,
+  );
+}
+
+function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
+  const [wait] = waitsOf(job, now);
+  if (wait !== undefined) {
+    const why = `it waits for the ${wait.kind} "${wait.name}", so only its priority can change`;
+    throw rangeError("conflict", `${job.id} cannot be given a start time: ${why}`);
+  }
+  const facts = factsOf(job);
+  // A debounce moves the due time and the deadline, but not `startAt`.
+  const previousAt = (facts.debounce && dueAtOf(job)) ?? facts.startAt;
+  const enqueued = { createdAt: job.createdAt, startAt: previousAt };
+  const state = rescheduleJob(readJob(job), enqueued, { at: now, startAt });
+  const next = {
+    ...job,
+    spec: specWith(job, { activeDeadlineSeconds: state.job.spec.activeDeadlineSeconds }),
+    run: awaitsFirstStart(state) ? JSON.stringify({ ...facts, startAt }) : job.run,
+    history: job.history && historyText(state),
+  };
+  if (isBlocked(job)) return next;
+  // A Job that stays due keeps its place in the queue.
+  const dueAt = startAt === now && isDue(job, now) ? dueAtOf(job) : startAt;
+  return { ...next, dueAt, wakeAt: deadlineOf(state.job) };
+}
+
+const specWith = ({ spec }: JobRecord, fields: object): string =>
+  JSON.stringify({ ...JSON.parse(spec), ...fields });

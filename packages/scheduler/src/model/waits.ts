@@ -1,0 +1,67 @@
+import { type Instant, quote } from "@mesh/input";
+import type { JobWaitFor, Snooze } from "@mesh/jobs";
+import { storedState } from "./job-state.ts";
+import { delayOf, dueAtOf } from "./phase.ts";
+import type { JobRecord, JobWrite } from "./records.ts";
+import { promotion } from "./writes.ts";
+
+// A Job that waits for children or a message is snoozed, and is promoted when they are there.
+
+/** The due time of a Job whose wait has no timeout. */
+export const NO_TIMEOUT: Instant = /* @__PURE__ */ Date.UTC(9999, 0);
+
+/** False for `NO_TIMEOUT`, also after a correction of the clock has moved it. */
+export const isRealTime = (at: Instant): boolean => at < Date.UTC(9000, 0);
+
+/** What the Job is waiting for. Empty once it is due. */
+export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
+  if ((dueAtOf(job) ?? now) <= now) return [];
+  const state = storedState(job);
+  return (delayOf(job, state) === "snoozed" && state.job?.snooze?.waits) || [];
+}
+
+/** Ends a wait. The Job gets its first place in the queue back, ahead of those enqueued later. */
+export function wakeUp(job: JobRecord, now: Instant): JobWrite {
+  const next = promotion(job, now)?.next as JobRecord;
+  return { before: job, next: { ...next, dueAt: Math.min(job.createdAt, now) } };
+}
+
+/** The calls of a parent begin with this, unlike those of an earlier Job with its id. */
+export const callPrefixOf = ({ createdAt }: JobRecord): string => `${createdAt.toString(36)}:`;
+
+/** What follows "waiting for". The counts by status are those of the call's children. */
+function describeWaitFor(
+  wait: JobWaitFor,
+  counts?: Readonly<Partial<Record<string, number>>>,
+): string {
+  if (wait.kind === "message") {
+    const end = isRealTime(wait.until) ? ` until ${new Date(wait.until).toISOString()}` : "";
+    return `the message ${quote(wait.name)}${end}`;
+  }
+  const all = wait.count === 1 ? "1 child" : `${wait.count} children`;
+  if (counts === undefined) return all;
+  const { pending = 0, running = 0, failed, cancelled } = counts;
+  const ended = [failed && `${failed} failed`, cancelled && `${cancelled} cancelled`];
+  return [`${pending + running} of ${all}`, ...ended].filter(Boolean).join(", ");
+}
+
+export const MAX_DESCRIBED_WAITS = 5;
+
+/** `counts` are in the order of the waits. */
+export function describeWaits(
+  waits: readonly JobWaitFor[],
+  counts: readonly Parameters<typeof describeWaitFor>[1][] = [],
+): string {
+  const texts = waits
+    .slice(0, MAX_DESCRIBED_WAITS)
+    .map((one, i) => describeWaitFor(one, counts[i]));
+  if (waits.length > texts.length) texts.push(`${waits.length - texts.length} more`);
+  return `waiting for ${texts.join(", and for ")}`;
+}
+
+/** What follows "is" for a Job that has just snoozed. */
+export function describeSnooze(snooze: Snooze | undefined, until: Instant): string {
+  if (snooze?.waits?.length) return describeWaits(snooze.waits);
+  const reason = snooze?.reason ? ` (${snooze.reason})` : "";
+  return `snoozed until ${new Date(until).toISOString()}${reason}`;
+}

@@ -1,0 +1,148 @@
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { sumOf } from "../../model/collections.ts";
+import { parentOf } from "../../model/job-state.ts";
+import { dueAtOf } from "../../model/phase.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import type { Edge, JobDataEntry } from "../job-data.ts";
+import { entryNameOf, MAX_UNREAD, type Notice, type WaitStore } from "../waits.ts";
+import { edgeKey, writeEntry } from "./job-data.ts";
+import type { Tables } from "./tables.ts";
+
+const hasEnded = (job: JobRecord | undefined): boolean =>
+  job === undefined || isTerminalJob(job.status as JobStatus);
+
+/** Children, messages and notices in memory. */
+export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
+  const { jobs, data, watched, notices } = tables;
+  const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
+    data.get(keyText(job))?.get(`${kind} ${name}`);
+  const unreadOf = (job: JobKey): readonly JobDataEntry[] =>
+    [...(data.get(keyText(job))?.values() ?? [])].filter(
+      ({ kind, value }) => kind === "message" && value !== "",
+    );
+  const childrenOf = ({ namespace, id }: JobKey, has: (call: string) => boolean): JobRecord[] =>
+    [...jobs.values()].filter((job) => {
+      const parent = parentOf(job);
+      return job.namespace === namespace && parent?.id === id && has(parent.call);
+    });
+  return {
+    held: async (keys) => keys.filter((key) => isHeld(tables, key)),
+    watch: async (job) => void watched.add(keyText(job)),
+    async addChildren(parent, step, children) {
+      if (entryOf(parent, step.kind, step.name)?.value === step.value) return true;
+      const taken = firstTaken([...jobs.values()], children);
+      if (taken !== undefined) return taken;
+      if (!writeEntry(tables, parent, step)) return false;
+      watched.add(keyText(parent));
+      for (const child of children) jobs.set(keyText(child), child);
+      notify();
+      return true;
+    },
+    progress: async (parent, calls) =>
+      new Map(
+        calls.map((call) => {
+          const all = childrenOf(parent, (own) => own === call);
+          const hasFailed = all.some((child) => hasEnded(child) && child.status !== "succeeded");
+          return [call, { hasUnfinished: !all.every(hasEnded), hasFailed }];
+        }),
+      ),
+    async children(parent, call) {
+      const rows = childrenOf(parent, (own) => own === call);
+      return { rows, bytes: sumOf(rows, ({ result }) => result?.length ?? 0) };
+    },
+    unfinished: async (parent, exceptPrefix, limit) =>
+      childrenOf(parent, (call) => !call.startsWith(exceptPrefix))
+        .filter((child) => !hasEnded(child))
+        .slice(0, limit),
+    outcome: async (parent, call) => entryOf(parent, "outcome", call)?.value,
+    async send(key, message) {
+      const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
+      if (job === undefined) return "unknown";
+      if (entryOf(job, "message", name)) return "repeated";
+      if (hasEnded(job)) return "finished";
+      if (unreadOf(job).length >= MAX_UNREAD) return "full";
+      writeEntry(tables, job, { kind: "message", name, value: message.value, at: job.createdAt });
+      addNotice(tables, job, "changed");
+      notify();
+      return "sent";
+    },
+    async oldestUnread(job, name) {
+      const prefix = entryNameOf({ name, key: "" });
+      const entry = unreadOf(job).find((one) => one.name.startsWith(prefix));
+      return entry && { name, key: entry.name.slice(prefix.length), value: entry.value };
+    },
+    markRead: async (job, step, message) =>
+      writeEntry(tables, job, step) &&
+      writeEntry(tables, job, {
+        kind: "message",
+        name: entryNameOf(message),
+        value: "",
+        at: step.at,
+      }),
+    notices: async (limit) => [...notices].slice(0, limit),
+    dismiss: async (found) => found.filter((notice) => notices.delete(notice)),
+  };
+}
+
+function firstTaken(
+  existing: readonly JobRecord[],
+  added: readonly JobRecord[],
+): JobRecord | undefined {
+  const namesOf = (job: JobRecord): readonly string[] =>
+    job.flow?.uniqueKey && !hasEnded(job)
+      ? [keyText(job), `${job.work}\n${job.flow.uniqueKey}`]
+      : [keyText(job)];
+  const used = new Set(existing.flatMap(namesOf));
+  return added.find((job) => namesOf(job).some((name) => used.size === used.add(name).size));
+}
+
+/** See `WaitStore.held`. */
+export function isHeld({ jobs, data }: Tables, key: JobKey): boolean {
+  const holder = (id: string): JobRecord | undefined => {
+    const found = jobs.get(keyText({ namespace: key.namespace, id }));
+    return !hasEnded(found) || found?.status === "failed" ? found : undefined;
+  };
+  const job = jobs.get(keyText(key));
+  const parent = job && parentOf(job);
+  if (parent && holder(parent.id)) return true;
+  return [...(data.get(keyText(key))?.values() ?? [])].some(
+    ({ kind, name, at }) => kind === "dependent" && holder(name)?.createdAt === at,
+  );
+}
+
+/** Stores an edge, with what the triggers of the SQL stores add for it. */
+export function addEdge(tables: Tables, edge: Edge): void {
+  tables.edges.set(edgeKey(edge), edge);
+  const at = tables.jobs.get(keyText(edge))?.createdAt;
+  const dependency = tables.jobs.get(keyText({ ...edge, id: edge.afterId }));
+  if (dependency === undefined || at === undefined) return;
+  writeEntry(tables, dependency, { kind: "dependent", name: edge.id, value: "", at });
+  if (dependency.status === "failed") addNotice(tables, edge, "dependency");
+}
+
+/** Adds the notices of a write, as the triggers of the SQL stores do. */
+export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord | undefined): void {
+  const { namespace, id } = before;
+  const ends = !hasEnded(before) && hasEnded(next);
+  const parent = parentOf(before);
+  if (ends && parent) addNotice(tables, { namespace, id: parent.id }, "changed");
+  if (tables.watched.has(keyText(before))) {
+    if (ends) addNotice(tables, before, "ended");
+    if (next === undefined) tables.watched.delete(keyText(before));
+    else if ((dueAtOf(next) ?? -Infinity) > next.createdAt) addNotice(tables, before, "changed");
+  }
+  if (!ends || next?.status !== "failed") return;
+  for (const edge of tables.edges.values()) {
+    if (edge.namespace === namespace && edge.afterId === id && !edge.finalStatus)
+      addNotice(tables, edge, "dependency");
+  }
+}
+
+/** A notice in memory is known by its identity, and needs no token. */
+function addNotice(
+  { notices }: Tables,
+  { namespace, id, afterId }: JobKey & Partial<Edge>,
+  cause: Notice["cause"],
+): void {
+  notices.add({ namespace, id, cause, afterId, token: "" });
+}

@@ -1,0 +1,62 @@
+-- The triggers that ask for a look at a Job whose wait may be over: see docs/internals/waits.md.
+-- They only append, so no writer waits for a parent, and they also fire for release 2726143.
+-- An update of jobs adds its notices in wake_for_update, which saves each Job a trigger.
+
+-- A Job has got a message.
+create or replace function mesh.notice_message() returns trigger language plpgsql as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.notices (namespace, id, cause) values (new.namespace, new.id, 'changed');
+  return null;
+end $$;
+
+create trigger notice_after_message after insert on mesh.job_data
+for each row when (new.kind = 'message') execute function mesh.notice_message();
+
+-- An unfinished child or parent was deleted.
+create or replace function mesh.notice_deletion() returns trigger language plpgsql as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.notices (namespace, id, cause)
+  select old.namespace, old.parent_id, 'changed' where old.parent_id is not null
+  union all
+  select old.namespace, old.id, 'ended' where old.has_waits;
+  return null;
+end $$;
+
+create trigger notice_after_delete after delete on mesh.jobs
+for each row when ((old.parent_id is not null or old.has_waits)
+  and old.status in ('pending', 'running'))
+execute function mesh.notice_deletion();
+
+-- A dependency may have failed before its edge was watched. The caller has locked that Job.
+create or replace function mesh.notice_failure() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.notices (namespace, id, cause, after_id)
+  select new.namespace, new.id, 'dependency', new.after_id
+  where 'failed' = (
+    select status from mesh.jobs where namespace = new.namespace and id = new.after_id);
+  return null;
+end $$;
+
+create trigger notice_after_watch after update on mesh.dependencies
+for each row when (old.state = 'new' and new.state = 'watched')
+execute function mesh.notice_failure();
+
+-- An edge is deleted once it is settled, but retention must know a Job's dependents for longer.
+create or replace function mesh.record_dependent() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  insert into mesh.job_data (namespace, id, created_at, kind, name, value, at)
+  select namespace, new.after_id, 0, 'dependent', id, '', created_at from mesh.jobs
+  where namespace = new.namespace and id = new.id
+    and exists (select from mesh.jobs where namespace = new.namespace and id = new.after_id)
+  on conflict (namespace, id, created_at, kind, name) do update set at = excluded.at;
+  return null;
+end $$;
+
+create trigger record_after_edge after insert on mesh.dependencies
+for each row execute function mesh.record_dependent();

@@ -1,0 +1,73 @@
+import type { Migration } from "../../sql/migrate.ts";
+
+/**
+ * Adds children, and the notices that wake a waiting Job. Release 2726143 keeps working after it,
+ * but would refuse a step that it does not know, so the table `mesh_notices` is its only record.
+ */
+export const waits: Migration = {
+  statements: [
+    "alter table mesh_jobs add column parent_id text",
+    "alter table mesh_jobs add column parent_call text",
+    "alter table mesh_jobs add column has_waits int not null default 0",
+    `create index mesh_jobs_children on mesh_jobs (parent_id, namespace, status, parent_call)
+      where parent_id is not null`,
+    `create table mesh_notices (
+      namespace text not null,
+      id text not null,
+      cause text not null,
+      after_id text,
+      token text not null primary key default (hex(randomblob(12))))`,
+    `insert into mesh_job_data (namespace, id, created_at, kind, name, value, at)
+      select e.namespace, e.after_id, 0, 'dependent', e.id, '', j.created_at
+      from mesh_dependencies e
+      join mesh_jobs j on j.namespace = e.namespace and j.id = e.id
+      join mesh_jobs a on a.namespace = e.namespace and a.id = e.after_id
+      where true
+      on conflict do nothing`,
+  ],
+};
+
+const NOTICE = "insert into mesh_notices (namespace, id, cause)";
+const FAILURE = "insert into mesh_notices (namespace, id, cause, after_id)";
+const WAS_UNFINISHED = "(old.status = 'pending' or old.status = 'running')";
+
+/** Each statement writes one Job, so a child replaces the notice of its sibling. */
+const NOTICE_END = `
+  delete from mesh_notices
+    where rowid = (select max(rowid) from mesh_notices)
+      and namespace = old.namespace and id = old.parent_id and cause = 'changed';
+  ${NOTICE} select old.namespace, old.parent_id, 'changed' where old.parent_id is not null;
+  ${NOTICE} select old.namespace, old.id, 'ended' where old.has_waits;`;
+
+/** They have the effect of `notice-triggers.sql` and `wake_for_update` on PostgreSQL. */
+export const NOTICE_TRIGGERS: readonly string[] = [
+  `create trigger if not exists mesh_notice_end after update of ended_at on mesh_jobs
+    when (old.parent_id is not null or old.has_waits or old.is_awaited)
+      and ${WAS_UNFINISHED} and new.status <> 'pending' and new.status <> 'running'
+    begin ${NOTICE_END}
+      ${FAILURE} select namespace, id, 'dependency', after_id from mesh_dependencies
+        where new.status = 'failed' and namespace = old.namespace and after_id = old.id
+          and state = 'watched';
+    end`,
+  `create trigger if not exists mesh_notice_wait after update of history on mesh_jobs
+    when new.has_waits and new.due_at > new.created_at
+    begin ${NOTICE} values (new.namespace, new.id, 'changed'); end`,
+  `create trigger if not exists mesh_notice_delete after delete on mesh_jobs
+    when (old.parent_id is not null or old.has_waits) and ${WAS_UNFINISHED}
+    begin ${NOTICE_END} end`,
+  `create trigger if not exists mesh_notice_failure after update of state on mesh_dependencies
+    when old.state = 'new' and new.state = 'watched' and 'failed' = (
+      select status from mesh_jobs where namespace = new.namespace and id = new.after_id)
+    begin ${FAILURE} values (new.namespace, new.id, 'dependency', new.after_id); end`,
+  `create trigger if not exists mesh_record_dependent after insert on mesh_dependencies
+    when exists (select 1 from mesh_jobs where namespace = new.namespace and id = new.after_id)
+    begin
+      insert into mesh_job_data (namespace, id, created_at, kind, name, value, at)
+      select namespace, new.after_id, 0, 'dependent', id, '', created_at from mesh_jobs
+      where namespace = new.namespace and id = new.id
+      on conflict (namespace, id, created_at, kind, name) do update set at = excluded.at;
+    end`,
+  `create trigger if not exists mesh_notice_message after insert on mesh_job_data
+    when new.kind = 'message'
+    begin ${NOTICE} values (new.namespace, new.id, 'changed'); end`,
+];

@@ -1,0 +1,353 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import {
+  ChildFailedError,
+  createScheduler,
+  type JobHandlers,
+  type SchedulerEvent,
+  type WorkDefinition,
+} from "../../src/index.ts";
+import { START, WAIT } from "../support/exchange.ts";
+import type { StoreAt } from "./flow.ts";
+
+/** Children and messages, on a worker with one slot. */
+export function waitsContract(name: string, storeAt: StoreAt): void {
+  describe(`children on ${name}`, () => children(storeAt));
+  describe(`children that do not succeed on ${name}`, () => failures(storeAt));
+  describe(`a call of children that is refused on ${name}`, () => refusals(storeAt));
+  describe(`messages on ${name}`, () => messages(storeAt));
+}
+
+const DAY = { timeoutSeconds: 86_400 };
+const part = (input: unknown, fields: object = {}) => ({ work: "part", input, ...fields });
+
+/** The Job `p` of this handler. A `part` returns its input, unless that is among the `broken`. */
+async function worldOf(
+  storeAt: StoreAt,
+  handler: WorkDefinition["handler"],
+  { job = {}, limits = {} } = {},
+) {
+  const clock = { now: START };
+  const [calls, events]: [unknown[], SchedulerEvent[]] = [[], []];
+  const broken = new Set<unknown>(["bad"]);
+  const work: JobHandlers = {
+    parent: {
+      ...limits,
+      handler(context) {
+        calls.push(context.runId);
+        return handler(context);
+      },
+    },
+    part: {
+      handler({ input }) {
+        calls.push(input);
+        if (broken.has(input)) throw Object.assign(new Error("no font"), { code: "FONT" });
+        return typeof input === "number" ? "x".repeat(input) : input;
+      },
+    },
+  };
+  const store = storeAt(() => clock.now);
+  const scheduler = createScheduler({ store, work, onEvent: (event) => void events.push(event) });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.enqueue({ work: "parent", id: "p", ...job });
+  /** Runs what is due so many seconds later, and returns the parent. */
+  const run = async (seconds = 0) => {
+    clock.now += seconds * 1000;
+    await scheduler.runDue({ concurrency: 1 });
+    return scheduler.job("p");
+  };
+  const statusOf = async (id: string) => (await scheduler.job(id))?.status;
+  return { scheduler, store, calls, events, broken, run, statusOf };
+}
+
+function children(storeAt: StoreAt): void {
+  it("wake their parent once, with the results in order, and use no attempt", async () => {
+    const { run, calls, scheduler } = await worldOf(storeAt, async ({ children, attempt }) => {
+      const parts = await children("parts", [part("a", { delaySeconds: 60 }), part("b")]);
+      return [attempt, ...parts.map(({ result }) => result)];
+    });
+    expect(await run()).toMatchObject({ status: "pending" });
+    expect((await scheduler.runDue()).nextDueAt).toEqual(new Date(START + 60_000));
+    expect(await run(60)).toMatchObject({ status: "succeeded", result: [1, "a", "b"] });
+    expect(calls).toEqual(["p", "b", "a", "p"]);
+  });
+
+  it("are done at once if there are none", async () => {
+    const { run, calls } = await worldOf(storeAt, ({ children }) => children("none", []));
+    expect([(await run())?.result, calls]).toEqual([[], ["p"]]);
+  });
+
+  it("form a tree that one slot finishes under a limit of one", async () => {
+    const handler: WorkDefinition["handler"] = async ({ input = 3, children }) => {
+      const half = { work: "parent", input: Number(input) - 1 };
+      const halves = await children("halves", input === 0 ? [] : [half, half]);
+      return halves.reduce((sum, { result }) => sum + Number(result), 1);
+    };
+    const { run } = await worldOf(storeAt, handler, { limits: { concurrency: { global: 1 } } });
+    expect((await run())?.result).toBe(15);
+  });
+
+  it("are created once, whatever list a later attempt passes", async () => {
+    const left = [part("a")];
+    const handler: WorkDefinition["handler"] = async ({ children, attempt }) => {
+      const parts = await children("parts", left.splice(0));
+      if (attempt === 1) throw new Error("the merge failed");
+      return parts[0]?.result;
+    };
+    const { run, calls } = await worldOf(storeAt, handler, { job: { backoffLimit: 1 } });
+    expect([(await run())?.result, calls]).toEqual(["a", ["p", "a", "p", "p"]]);
+  });
+
+  it("wake a parent whose wait is stored after their end", async () => {
+    const world = await worldOf(storeAt, ({ children }) =>
+      children("parts", [part("a", { id: "a" })]).finally(async () => {
+        await expect.poll(() => world.statusOf("a"), WAIT).toBe("succeeded");
+        await expect.poll(() => world.store.waits?.notices(1), WAIT).toEqual([]);
+      }),
+    );
+    await world.scheduler.runDue({ concurrency: 2 });
+    expect(await world.statusOf("p")).toBe("succeeded");
+  });
+
+  it("put their woken parent before one that has not started", async () => {
+    const { run, calls, scheduler } = await worldOf(storeAt, ({ children }) =>
+      children("parts", [part("a", { delaySeconds: 60 })]),
+    );
+    await run();
+    await scheduler.pauseWork("parent");
+    await scheduler.enqueue({ work: "parent", id: "later" });
+    await run(60);
+    await scheduler.resumeWork("parent");
+    await run();
+    expect(calls).toEqual(["p", "a", "p", "later"]);
+  });
+
+  it("can be awaited in parallel, inside a step, and never", async () => {
+    const { run, calls } = await worldOf(storeAt, async ({ children, step }) => {
+      const nested = (name: string) => step(name, () => children(name, [part(name)]));
+      await Promise.all([nested("a"), nested("b"), children("c", [part("c")])]);
+      void children("d", [part("d")]);
+    });
+    expect((await run())?.status).toBe("succeeded");
+    expect(calls.filter((call) => call !== "p").sort()).toEqual(["a", "b", "c", "d"]);
+  });
+
+  it.each(["Forbid", "Replace"] as const)("keep a run active for %s", async (policy) => {
+    const { run, scheduler } = await worldOf(storeAt, ({ children, scheduledAt }) =>
+      children("parts", scheduledAt ? [part("a", { delaySeconds: 9_000 })] : []),
+    );
+    const fields = { concurrencyPolicy: policy, jobTemplate: { work: "parent" } };
+    await scheduler.apply({ name: "hourly", schedule: "0 * * * *", ...fields });
+    await run(3_600);
+    await run(3_600);
+    const { items: jobs } = await scheduler.jobs({ work: "part" });
+    const expected = { Forbid: ["pending"], Replace: ["pending", "cancelled"] };
+    expect(jobs.map(({ status }) => status)).toEqual(expected[policy]);
+  });
+}
+
+function failures(storeAt: StoreAt): void {
+  const parts = [part("a"), part("bad", { id: "b" }), part("c", { id: "c", delaySeconds: 60 })];
+
+  it("fail their parent without a retry; retry then runs only those", async () => {
+    const { run, calls, broken, scheduler, statusOf } = await worldOf(
+      storeAt,
+      async ({ children }) => (await children("parts", parts)).map(({ result }) => result),
+      { job: { backoffLimit: 5 } },
+    );
+    expect((await run())?.message).toContain("the child b (jobs[1]) failed: Error: no font");
+    expect([await statusOf("p"), await statusOf("c")]).toEqual(["failed", "cancelled"]);
+    broken.clear();
+    await scheduler.retry("p");
+    expect((await run(60))?.result).toEqual(["a", "bad", "c"]);
+    expect(calls).toEqual(["p", "a", "bad", "p", "p", "bad", "c", "p"]);
+  });
+
+  it("count as succeeded after their own retry, and are created again if deleted", async () => {
+    const { run, calls, broken, scheduler, store } = await worldOf(storeAt, ({ children }) =>
+      children("parts", parts),
+    );
+    await run();
+    broken.clear();
+    await scheduler.retry("b");
+    const cancelled = await store.loadJobs([{ namespace: "default", id: "c" }]);
+    await store.saveJobs(cancelled.map((before) => ({ before })));
+    expect((await run())?.status).toBe("failed");
+    await scheduler.retry("p");
+    await run();
+    expect((await run(60))?.status).toBe("succeeded");
+    expect(calls.slice(4)).toEqual(["bad", "p", "c", "p"]);
+  });
+
+  it("each have an outcome with Continue, however they have ended", async () => {
+    const idle = (id: string, fields = {}) => ({ work: id, id, ...fields });
+    const all = [
+      part("bad"),
+      idle("cancelled"),
+      idle("deleted"),
+      idle("late", { activeDeadlineSeconds: 10 }),
+      idle("crashed", { countsLost: true }),
+    ];
+    const { run, scheduler, store } = await worldOf(storeAt, ({ children }) =>
+      children("parts", all, { onFailure: "Continue" }),
+    );
+    await run();
+    await scheduler.cancel("cancelled");
+    await store.claimJobs({ works: ["crashed"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    expect((await run(60))?.status).toBe("pending");
+    const last = await store.loadJobs([{ namespace: "default", id: "deleted" }]);
+    await store.saveJobs(last.map((before) => ({ before })));
+    expect((await run())?.result).toMatchObject([
+      { status: "failed", error: { message: "no font", code: "FONT" } },
+      { id: "cancelled", status: "cancelled" },
+      { id: "deleted", status: "cancelled", error: { message: "it was deleted" } },
+      { id: "late", status: "failed", error: { message: expect.stringContaining("deadline") } },
+      { id: "crashed", status: "failed" },
+    ]);
+  });
+
+  it.each(["a", "bad"])("run a step in a catch block only if one has failed: %s", async (input) => {
+    const refunds: unknown[] = [];
+    const { run } = await worldOf(storeAt, async ({ children, step }) => {
+      try {
+        await children("parts", [part(input, { id: "child" })]);
+      } catch (error) {
+        await step("refund", () =>
+          refunds.push(error instanceof ChildFailedError && error.childId),
+        );
+      }
+    });
+    expect([(await run())?.status, refunds]).toEqual(["succeeded", input === "a" ? [] : ["child"]]);
+  });
+
+  it.each(["cancel", "deadline"])("are cancelled to any depth by a parent's %s", async (end) => {
+    const below = [{ work: "parent", id: "middle" }, part("c", { id: "c", delaySeconds: 600 })];
+    const { run, scheduler, statusOf } = await worldOf(
+      storeAt,
+      ({ children, runId }) =>
+        children("parts", runId === "p" ? below.slice(0, 1) : below.slice(1)),
+      { job: { activeDeadlineSeconds: 30, ttlSecondsAfterFinished: 0 } },
+    );
+    await run();
+    if (end === "cancel") await scheduler.cancel("p");
+    await run(end === "cancel" ? 0 : 30);
+    expect([await statusOf("middle"), await statusOf("c")]).toEqual(["cancelled", "cancelled"]);
+  });
+}
+
+function refusals(storeAt: StoreAt): void {
+  it.each([
+    [part("b", { backoffLimit: -1 }), /jobs\[1\].*backoffLimit/s],
+    [part("b", { id: "p" }), /jobs\[1\]: its id "p" is in use/],
+    [part("b", { id: "a" }), /jobs\[1\]: its id "a" is in use/],
+    [part("b", { after: ["p"] }), /jobs\[1\]: a child cannot have after/],
+    [{ work: "parent", unique: "key" }, /jobs\[1\]: its unique key "key" is in use/],
+    [{ work: "parent", group: "g" }, /jobs\[1\]: .* p in an ordered group/],
+  ])("creates nothing, and names the index: %j", async (child, message) => {
+    const { run, calls, statusOf } = await worldOf(
+      storeAt,
+      ({ children }) => children("parts", [part("a", { id: "a" }), child]),
+      { job: { unique: "key", group: "g", backoffLimit: 3 }, limits: { ordered: true } },
+    );
+    expect((await run())?.message).toMatch(message);
+    expect([await statusOf("p"), await statusOf("a"), calls]).toEqual(["failed", undefined, ["p"]]);
+  });
+
+  it.each([
+    ["at most 10000 Jobs, found 10001", Array(10_001).fill(part("a"))],
+    ["at most 32 levels", [{ work: "parent" }]],
+    ["17 MiB, at most 16 MiB", Array(68).fill(part(250_000))],
+  ])("states the limit: %s", async (limit, jobs) => {
+    const { run, events } = await worldOf(storeAt, ({ children }) => children("parts", jobs));
+    expect((await run())?.message).toContain(limit);
+    expect(events.filter(({ type }) => type === "job.retried")).toEqual([]);
+  });
+}
+
+function messages(storeAt: StoreAt): void {
+  it.each(["before", "during", "after"])("arrive when sent %s the call", async (when) => {
+    const send = async (at: string) => at === when && world.scheduler.send("p", "approval", "yes");
+    const world = await worldOf(storeAt, ({ receive }) =>
+      receive("approval", DAY).catch(async () => {
+        await send("during");
+        await world.store.waits?.dismiss(await world.store.waits.notices(9));
+      }),
+    );
+    await send("before");
+    await world.run();
+    await send("after");
+    expect(await world.run()).toMatchObject({ status: "succeeded", result: "yes" });
+    expect(world.calls).toHaveLength(when === "before" ? 1 : 2);
+  });
+
+  it("time out from the first call, and keep that outcome", async () => {
+    const { run, scheduler, calls } = await worldOf(storeAt, async ({ receive }) => [
+      (await receive("approval", { timeoutSeconds: 60 })) ?? "timeout",
+      await receive("end", DAY),
+    ]);
+    await run();
+    await scheduler.promote("p");
+    await run(59);
+    await run(1);
+    await scheduler.send("p", "approval", "late");
+    await run();
+    expect(calls).toHaveLength(3);
+    await scheduler.send("p", "end", undefined);
+    expect((await run())?.result).toEqual(["timeout", null]);
+  });
+
+  it("are each read once, oldest first, and a repeated key is dropped", async () => {
+    const { run, scheduler } = await worldOf(storeAt, ({ receive }) =>
+      Promise.all(["1", "2", "3"].map((key) => receive("vote", { ...DAY, key }))),
+    );
+    const send = async (key: string) =>
+      (await scheduler.send("p", "vote", key, { idempotencyKey: key })).isNew;
+    expect([await send("z"), await send("z"), await send("a")]).toEqual([true, false, true]);
+    await run();
+    expect([await send("z"), await send("m")]).toEqual([false, true]);
+    expect([(await run())?.result, await send("m")]).toEqual([["z", "a", "m"], false]);
+  });
+
+  it("let the steps beside their wait run first", async () => {
+    const { run, calls } = await worldOf(storeAt, async ({ receive, step }) => {
+      const approval = receive("approval", DAY);
+      await step("draft", () => calls.push("draft"));
+      const ask = async () => {
+        for (const name of ["link", "mail"]) await step(name, () => calls.push(name));
+      };
+      await Promise.all([approval, ask()]);
+    });
+    expect([(await run())?.status, calls]).toEqual(["pending", ["p", "draft", "link", "mail"]]);
+  });
+
+  it("leave no wait open that has lost a race", async () => {
+    const { run, scheduler } = await worldOf(storeAt, async ({ receive, step }) => {
+      const answer = await Promise.race([receive("approve", DAY), receive("reject", DAY)]);
+      return step("record", () => answer);
+    });
+    await run();
+    await scheduler.send("p", "reject", "no");
+    expect(await run()).toMatchObject({ status: "succeeded", result: "no" });
+  });
+
+  it("are refused if too large, too many, or for a Job that is unknown or finished", async () => {
+    const { run, scheduler } = await worldOf(storeAt, () => {});
+    const codeOf = (id: string, value: unknown) =>
+      scheduler.send(id, "note", value).catch(({ code }) => code);
+    expect(await codeOf("nobody", 1)).toBe("notFound");
+    expect(await codeOf("p", "x".repeat(70_000))).toBe("limitExceeded");
+    expect(await codeOf("p", new Map())).toBe("invalidArgument");
+    await Promise.all(Array.from({ length: 1_000 }, (_, i) => scheduler.send("p", "note", i)));
+    expect(await codeOf("p", 1)).toBe("limitExceeded");
+    await run();
+    expect(await codeOf("p", 1)).toBe("conflict");
+  });
+
+  it("do not count as snoozes", async () => {
+    const { run, calls } = await worldOf(storeAt, async ({ receive, snooze, snoozes }) => {
+      await receive("approval", { timeoutSeconds: 1 });
+      return snoozes < 2 ? snooze({ seconds: 0, reason: "not ready" }) : snoozes;
+    });
+    await run();
+    expect([(await run(1))?.result, calls.length]).toEqual([2, 4]);
+  });
+}
