@@ -28,7 +28,7 @@ export function InjectScheduler(): PropertyDecorator & ParameterDecorator {
   return Inject(SCHEDULER);
 }
 
-/** Makes a method the handler of the Jobs with this `work` name. It receives the `JobContext`. */
+/** Makes a method the handler of the Jobs with this `work` name. It gets a `HandlerContext`. */
 export function Work(name: string, options: WorkOptions = {}): MethodDecorator {
   if (typeof name !== "string" || typeof options !== "object" || "handler" in Object(options)) {
     throw new TypeError('@Work takes a name, and options without a handler: write @Work("mail")');

@@ -1,4 +1,5 @@
-import type { FailedJob, JobContext, Scheduler } from "@mesh/scheduler";
+import type { FailedJob, HandlerContext, JobContext, Scheduler } from "@mesh/scheduler";
+import { defineWork } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
 import { type DynamicModule, Inject, Injectable, type Provider } from "@nestjs/common";
 import { NestFactory, REQUEST } from "@nestjs/core";
@@ -76,6 +77,32 @@ it("calls @OnFailed on its provider, and refuses one without a handler", async (
   await scheduler.enqueue({ work: "mail" });
   await poll().toEqual([1, 2, "alert: failed"]);
   await expect(boot([Alerts])).rejects.toThrow("Alerts.report has no handler");
+});
+
+it("runs children by name and by definition, and receives a message", async () => {
+  const double = defineWork({ handler: ({ input }: JobContext<number>) => input * 2 });
+  class Imports {
+    @OnFailed("double")
+    report() {}
+
+    @Work("part")
+    part({ input }: JobContext) {
+      return input;
+    }
+
+    @Work("import")
+    async run({ children, receive }: HandlerContext) {
+      const [named, defined] = await children("parts", [
+        { work: "part", input: "a" },
+        { work: double, input: 2 },
+      ]);
+      return [named.result, defined.result, await receive("approval", { timeoutSeconds: 600 })];
+    }
+  }
+  const { scheduler } = await boot([Imports], [mesh({ work: { double } })]);
+  const { id } = await scheduler.enqueue({ work: "import" });
+  await scheduler.send(id, "approval", "yes");
+  expect((await scheduler.waitFor(id)).result).toEqual(["a", 4, "yes"]);
 });
 
 it("syncs a schedule with a dialect and the name of a method", async () => {

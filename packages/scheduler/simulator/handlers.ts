@@ -3,7 +3,7 @@ import type {
   EndedAttempt,
   FailedAttempt,
   FailedJob,
-  JobContext,
+  HandlerContext,
   Middleware,
   SchedulerOptions,
 } from "../src/index.ts";
@@ -27,7 +27,7 @@ export interface Host {
 
 /** The handlers of a release, and the options that a test scheduler takes too. */
 export function serviceOf({ work, queues, middleware, zones, keepDays }: Release, host: Host) {
-  const handler = (context: JobContext<Input>): Promise<unknown> => attempt(context, host);
+  const handler = (context: HandlerContext<Input>): Promise<unknown> => attempt(context, host);
   /** The first call for each failure throws. */
   const report = ({ namespace, id, idempotencyKey: key }: FailedJob): void => {
     const { hookCalls } = host.journal;
@@ -79,7 +79,7 @@ const wrapErrors: Middleware = (_, next) =>
     throw new Error("the handler failed", { cause });
   });
 
-async function attempt(context: JobContext<Input>, host: Host): Promise<unknown> {
+async function attempt(context: HandlerContext<Input>, host: Host): Promise<unknown> {
   const { journal, now } = host;
   const { work, runId, idempotencyKey: job, input, signal } = context;
   const { length } = journal.attempts.filter((one) => one.job === job && !one.isWaiting);
@@ -122,7 +122,7 @@ async function attempt(context: JobContext<Input>, host: Host): Promise<unknown>
 
 async function awaitAll(
   waits: readonly Wait[],
-  { children, receive }: JobContext<Input>,
+  { children, receive }: HandlerContext<Input>,
   entry: Attempt,
 ): Promise<void> {
   const found: unknown[] = [];
@@ -149,7 +149,7 @@ async function awaitAll(
 
 async function behave(
   behaviour: Behaviour,
-  context: JobContext<Input>,
+  context: HandlerContext<Input>,
   { process, now, begin }: Host,
   entry: Attempt,
 ): Promise<unknown> {
@@ -213,7 +213,7 @@ function workFor(ms: number, signal: AbortSignal, process: Host["process"]): Pro
 
 function endAs(
   { end }: Behaviour,
-  { snooze, step }: JobContext<Input>,
+  { snooze, step }: HandlerContext<Input>,
   { library }: Host["process"],
 ) {
   switch (end) {

@@ -1,6 +1,6 @@
 import type {
   EnqueuedJob,
-  JobContext,
+  HandlerContext,
   Scheduler,
   SchedulerOptions,
   StopOptions,
@@ -54,7 +54,7 @@ export interface Input {
 
 /** The behaviour that makes a handler call each function of its context but `enqueue*`. */
 export const CONTEXT_CALLS: Readonly<
-  Record<Exclude<FunctionsOf<JobContext>, "enqueue" | "enqueueMany">, Behaviour | Wait>
+  Record<Exclude<FunctionsOf<HandlerContext>, "enqueue" | "enqueueMany">, Behaviour | Wait>
 > = {
   step: { step: "before" },
   progress: { reports: true },

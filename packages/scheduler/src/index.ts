@@ -12,14 +12,13 @@ export type {
   PromoteCalls,
   RescheduleCalls,
   RescheduleOptions,
-  TypedJobView,
 } from "./api/jobs.ts";
 export type { QueueCalls } from "./api/queues.ts";
 export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
 export type { MessageCalls, SendOptions } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
-export type { FinishedJob, JobId, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
 export { RetryAfterError } from "./handlers/retry-after.ts";
 export { toExpress } from "./http/handler.ts";
 export type { Authorize, Permission } from "./http/routes.ts";
@@ -27,8 +26,8 @@ export type { JobsFilter } from "./inspect/filter.ts";
 export type { JobCounts, JobsPage, JobsQuery } from "./inspect/list.ts";
 export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/views.ts";
 export type { JobWait } from "./inspect/why-job.ts";
-export type { EnqueuedJob, JobView } from "./jobs/enqueue.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
+export type { EnqueuedJob, JobId, JobView, TypedJobView, When } from "./model/enqueued-job.ts";
 export type { CallError, CallErrorCode, StoreErrorCode } from "./model/errors.ts";
 export {
   ChildFailedError,
@@ -39,8 +38,6 @@ export {
 } from "./model/errors.ts";
 export type { SchedulerEvent } from "./model/events.ts";
 export type {
-  ChildOutcome,
-  ChildrenOptions,
   CompleteOptions,
   EndedAttempt,
   FailedAttempt,
@@ -48,16 +45,24 @@ export type {
   Handler,
   InputSchema,
   JobContext,
-  JobHandlers,
+  JobDefaults,
   Middleware,
-  ReceiveOptions,
   RegisterOptions,
   Snoozed,
   StepOptions,
   SucceededAttempt,
   WorkContext,
+  WorkDefinition,
 } from "./model/handler.ts";
-export { defineWork, type JobDefaults, type WorkDefinition } from "./model/handler.ts";
+export type {
+  ChildOutcome,
+  ChildrenOptions,
+  EnqueueOptions,
+  HandlerContext,
+  JobHandlers,
+  ReceiveOptions,
+} from "./model/handler-context.ts";
+export { defineWork } from "./model/handler-context.ts";
 export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
 export type { QueueView } from "./monitor/queues.ts";
@@ -68,4 +73,3 @@ export { createScheduler, type Scheduler } from "./service/scheduler.ts";
 export type { CronJobFor, StrictScheduler } from "./service/strict.ts";
 export type { Trouble } from "./stores/listing.ts";
 export type { Store } from "./stores/store.ts";
-export type { When } from "./validation/input.ts";

@@ -1,29 +1,23 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob } from "@mesh/jobs";
 import { jobKey } from "./api/arguments.ts";
-import { type FlowCalls, flowCalls, type QueuePauses } from "./api/flow.ts";
-import type {
-  BatchCalls,
-  DeleteCalls,
-  JobCalls,
-  ManageCalls,
-  PromoteCalls,
-  RescheduleCalls,
-} from "./api/jobs.ts";
+import { acceptingDefinitions } from "./api/by-definition.ts";
+import type { SchedulerCalls } from "./api/calls.ts";
+import { flowCalls, type QueuePauses } from "./api/flow.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
-import { type QueueCalls, queueCalls } from "./api/queues.ts";
-import type { RegisterCalls } from "./api/register.ts";
-import { type ScheduleCalls, scheduleCalls } from "./api/schedules.ts";
-import { type MessageCalls, sender } from "./api/send.ts";
-import { type SyncCalls, syncCalls } from "./api/sync.ts";
-import type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
+import { queueCalls } from "./api/queues.ts";
+import { scheduleCalls } from "./api/schedules.ts";
+import { sender } from "./api/send.ts";
+import { syncCalls } from "./api/sync.ts";
+import type { FinishedJob, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, handlerWarning, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { catchUpWithDefinitions } from "./jobs/late-defaults.ts";
+import type { When } from "./model/enqueued-job.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
-import type { JobHandlers } from "./model/handler.ts";
+import type { JobHandlers } from "./model/handler-context.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { decideDue } from "./schedules/tick.ts";
 import { nextWorkAt } from "./service/next-due.ts";
@@ -34,7 +28,7 @@ import { runtimeOf } from "./service/runtime.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { durationMs } from "./validation/durations.ts";
 import { checkNames } from "./validation/input.ts";
-import { clockStartOf, instantOf, type When } from "./validation/instants.ts";
+import { clockStartOf, instantOf } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
 
 export { memoryStore } from "./stores/memory/store.ts";
@@ -43,20 +37,7 @@ export { memoryStore } from "./stores/memory/store.ts";
 const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
 
 /** A scheduler with a virtual clock. */
-export interface TestScheduler<W extends JobHandlers>
-  extends ScheduleCalls,
-    SyncCalls,
-    JobCalls<W>,
-    ManageCalls,
-    DeleteCalls,
-    PromoteCalls,
-    RescheduleCalls,
-    MessageCalls,
-    BatchCalls<W>,
-    FlowCalls<W>,
-    QueueCalls,
-    RegisterCalls<W>,
-    WaitCalls {
+export interface TestScheduler<W extends JobHandlers> extends SchedulerCalls<W> {
   readonly now: Date;
   /** All emitted events, oldest first. */
   readonly events: readonly SchedulerEvent[];
@@ -111,7 +92,7 @@ export function createTestScheduler<W extends JobHandlers>(
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
   const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
-  const runtime = runtimeOf(
+  const base = runtimeOf(
     {
       ...options,
       store,
@@ -122,6 +103,7 @@ export function createTestScheduler<W extends JobHandlers>(
     },
     definitions,
   );
+  const runtime: Runtime = { ...base, calls: () => scheduler };
   const { handlers } = definitions;
   const worker = {
     id: "test",
@@ -149,12 +131,14 @@ export function createTestScheduler<W extends JobHandlers>(
   };
   const checkCaller = handlerWarning();
   const scheduler: TestScheduler<W> = {
-    ...scheduleCalls(ready, works),
-    ...manageCalls(ready),
-    ...syncCalls(ready),
-    ...flowCalls<W>(ready),
-    ...queueCalls(ready),
-    ...jobCalls<W>(ready, () => undefined),
+    ...acceptingDefinitions(definitions, {
+      ...scheduleCalls(ready, works),
+      ...manageCalls(ready),
+      ...syncCalls(ready),
+      ...flowCalls<W>(ready),
+      ...queueCalls(ready),
+      ...jobCalls<W>(ready, () => undefined),
+    }),
     send: (id, name, value, settings) => sender(ready)([id, name, value], settings),
     events,
     register(work, settings) {

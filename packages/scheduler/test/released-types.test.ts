@@ -81,6 +81,37 @@ it("a stub of enqueue can return a plain JobView", () => {
   expectTypeOf<Stub>().toExtend<Scheduler<{ mail: typeof mail }>["enqueue"]>();
 });
 
+it("an inline stub gets names, and so do the parameters of a call", () => {
+  const names: (string | undefined)[] = [];
+  const view = {
+    id: "a",
+    namespace: "default",
+    work: "mail",
+    status: "pending",
+    isNew: true,
+  } as const;
+  const stub: Pick<Scheduler, "enqueue" | "apply"> = {
+    async enqueue(job) {
+      const whole: EnqueuedJob = job;
+      names.push(job.work, whole.work);
+      return view;
+    },
+    apply: (cronJob) => Promise.reject(names.push(cronJob.jobTemplate.work)),
+  };
+  expectTypeOf<Parameters<typeof stub.enqueue>[0]["work"]>().toEqualTypeOf<string>();
+  expectTypeOf<Parameters<typeof stub.apply>[0]["jobTemplate"]["work"]>().toEqualTypeOf<string>();
+});
+
+it("a wrapper can forward its arguments", () => {
+  const real = createScheduler({ store, work: { mail, ping() {} } });
+  const wrapper: typeof real = {
+    ...real,
+    enqueue: (job, options) => real.enqueue(job, options),
+    apply: (cronJob) => real.apply({ ...cronJob, name: cronJob.jobTemplate.work }),
+  };
+  expectTypeOf(wrapper).toExtend<Scheduler>();
+});
+
 it("stop is a signal listener", () => {
   expectTypeOf<Scheduler["stop"]>().toExtend<NodeJS.SignalsListener>();
 });

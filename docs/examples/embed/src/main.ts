@@ -1,4 +1,4 @@
-import { createScheduler, defineWork, type JobContext, toExpress } from "@mesh/scheduler";
+import { createScheduler, defineWork, type HandlerContext, toExpress } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import express from "express";
 import pg from "pg";
@@ -17,7 +17,7 @@ const scheduler = createScheduler({
       concurrency: { perGroup: 1 },
       rateLimit: { starts: 5, perSeconds: 1 },
       defaults: { backoffLimit: 3 },
-      async handler({ input }: JobContext<{ tenant: string }>) {
+      async handler({ input }: HandlerContext<{ tenant: string }>) {
         await db.query(
           `INSERT INTO reports VALUES ($1, now())
            ON CONFLICT (tenant) DO UPDATE SET built_at = now()`,

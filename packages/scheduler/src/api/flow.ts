@@ -1,15 +1,17 @@
 import { FOREVER } from "@mesh/views";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
+import type { When } from "../model/enqueued-job.ts";
 import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import type { JobHandlers } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
 import { partsOf } from "../stores/optional.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
-import { optionalInstantOf, type When } from "../validation/instants.ts";
+import { optionalInstantOf } from "../validation/instants.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
+import type { ByDefinition, Unchecked } from "./by-definition.ts";
 
 /** A group of a queue, in its namespace; without `group`, the queue in all namespaces. */
 export interface WorkScope extends InNamespace {
@@ -40,9 +42,15 @@ export interface WorkerView {
 /** The scheduler's methods for flow control. */
 export interface FlowCalls<W extends JobHandlers> {
   /** Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. */
-  pauseWork(name: keyof W & string, options?: PauseOptions): Promise<void>;
+  pauseWork<D = never, Any extends keyof W & string = Unchecked>(
+    name: (keyof W & string) | ByDefinition<D, Any>,
+    options?: PauseOptions,
+  ): Promise<void>;
   /** Ends the pause of exactly this handler's queue, or of this group in it. */
-  resumeWork(name: keyof W & string, options?: WorkScope): Promise<void>;
+  resumeWork<D = never, Any extends keyof W & string = Unchecked>(
+    name: (keyof W & string) | ByDefinition<D, Any>,
+    options?: WorkScope,
+  ): Promise<void>;
   /** Why a Job has not started; `undefined` if it is running or has finished. */
   whyJob(jobId: string, options?: InNamespace): Promise<JobWait | undefined>;
   /** Lists the live workers, the oldest first. */

@@ -2,7 +2,6 @@ import { checkFilter } from "../inspect/filter.ts";
 import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
-import type { EnqueuedJob, JobView } from "../jobs/enqueue.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
@@ -18,53 +17,38 @@ import { writeWithin } from "../manage/in-transaction.ts";
 import { reschedule } from "../manage/reschedule.ts";
 import { retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
+import type {
+  EnqueuedJob,
+  InputMember,
+  InputOf,
+  JobView,
+  ResultOf,
+  TypedJobView,
+  When,
+} from "../model/enqueued-job.ts";
 import { rangeError, unknownJob } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
-import type { Handler, InputSchema, JobHandlers, Snoozed } from "../model/handler.ts";
+import type { Handler } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
-import type { Stored } from "../model/values.ts";
 import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
-import type { When } from "../validation/instants.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
-import type { JobId } from "./wait-for.ts";
+import type {
+  ByDefinition,
+  FilterByDefinition,
+  InputOfDefinition,
+  JobsByDefinition,
+  Unchecked,
+} from "./by-definition.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
 export type Handlers = Readonly<Record<string, Handler<any>>>;
-
-/**
- * What a handler or a definition takes as its input. `Required` also makes the compiler compare
- * schedulers by their methods instead of by `W`, so that each is assignable to `Scheduler`.
- */
-export type InputOf<H> = H extends (context: infer C) => unknown
-  ? C extends { readonly input: infer I }
-    ? I
-    : unknown
-  : Required<H> extends { readonly input: infer Schema }
-    ? NonNullable<Schema> extends InputSchema<infer Given, unknown>
-      ? Given
-      : never
-    : H extends { readonly handler: infer F }
-      ? InputOf<F>
-      : never;
-
-/** What is stored of a handler's return value. */
-type ResultOf<H> = H extends { readonly handler: (context: never) => infer R }
-  ? Stored<Exclude<Awaited<R>, Snoozed>>
-  : unknown;
-
-/** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
-export interface TypedJobView<Result> extends JobView {
-  readonly id: JobId<Result>;
-}
-
-/** `input` must be there where the handler reads one. */
-export type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
 
 /** A Job for one of the handlers `W`, with the input that this handler takes. */
 export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof W & string> = {
@@ -77,10 +61,13 @@ export interface JobCalls<W extends JobHandlers> {
    * Enqueues a Job. With a `transaction`, the Job exists only if that transaction commits. If a
    * Job with the same `id` is still retained, returns that Job and changes nothing.
    */
-  enqueue<K extends keyof W & string>(
-    job: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>,
+  enqueue<K extends keyof W & string, D = never, Any extends K = Unchecked>(
+    job: Omit<EnqueuedJob, "input" | "work"> & {
+      readonly work: K | ByDefinition<D, Any>;
+    } & InputMember<InputOf<W[K]>> &
+      InputOfDefinition<D>,
     options?: InNamespace & { readonly transaction?: unknown },
-  ): Promise<TypedJobView<ResultOf<W[K]>>>;
+  ): Promise<TypedJobView<ResultOf<[ByDefinition<D, Any>] extends [never] ? W[K] : D>>>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
   job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job, if a given `transaction` commits. Returns false if it had already finished. */
@@ -96,8 +83,12 @@ export interface BatchCalls<W extends JobHandlers> {
    * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
    * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
    */
-  enqueueMany<K extends keyof W & string>(
-    jobs: readonly JobFor<W, K>[],
+  enqueueMany<
+    K extends keyof W & string,
+    Jobs = never,
+    Any extends readonly JobFor<W, K>[] = Unchecked,
+  >(
+    jobs: readonly JobFor<W, K>[] | JobsByDefinition<Jobs, Any, JobFor<W>>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<readonly JobView[]>;
 }
@@ -183,7 +174,9 @@ export function jobCalls<W extends JobHandlers>(
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
 export interface ManageCalls {
   /** Returns a page of the matching Jobs, the newest first. */
-  jobs(query?: JobsQuery): Promise<JobsPage>;
+  jobs<D = never, Any extends string = Unchecked>(
+    query?: JobsQuery | FilterByDefinition<JobsQuery, D, Any>,
+  ): Promise<JobsPage>;
   /** Returns exact counts by handler and status, of all namespaces unless one is given. */
   counts(options?: InNamespace): Promise<JobCounts>;
   /**
@@ -193,9 +186,13 @@ export interface ManageCalls {
    */
   retry(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
-  retryMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+  retryMany<D = never, Any extends string = Unchecked>(
+    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
+  ): Promise<{ readonly count: number }>;
   /** Cancels the matching pending and running Jobs, in batches. */
-  cancelMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+  cancelMany<D = never, Any extends string = Unchecked>(
+    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
+  ): Promise<{ readonly count: number }>;
 }
 
 /** The scheduler's methods for deleting finished Jobs before their retention ends. */
@@ -206,7 +203,9 @@ export interface DeleteCalls {
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<boolean>;
   /** Deletes the matching finished Jobs in batches, except failed ones that others wait for. */
-  deleteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+  deleteMany<D = never, Any extends string = Unchecked>(
+    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
+  ): Promise<{ readonly count: number }>;
 }
 
 /** The scheduler's methods for starting Jobs early. Limits and pauses still hold. */
@@ -214,7 +213,9 @@ export interface PromoteCalls {
   /** Makes a delayed, snoozed or backing-off Job due now. Returns false for any other Job. */
   promote(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Promotes the matching Jobs, in batches. */
-  promoteMany(filter: BulkFilter): Promise<{ readonly count: number }>;
+  promoteMany<D = never, Any extends string = Unchecked>(
+    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
+  ): Promise<{ readonly count: number }>;
 }
 
 /** The options of `reschedule`: a time, a priority, or both. What is omitted does not change. */

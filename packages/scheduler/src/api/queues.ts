@@ -8,6 +8,7 @@ import type { HandlerRecord } from "../stores/flow.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
 import { NO_LIMITS, queueDirectory } from "../stores/queue-directory.ts";
 import { check, checkNames, workName } from "../validation/input.ts";
+import type { ByDefinition, Unchecked } from "./by-definition.ts";
 
 /** The scheduler's methods for queues. A handler without `queue` is a queue of its own. */
 export interface QueueCalls {
@@ -17,7 +18,10 @@ export interface QueueCalls {
    * Replaces the limits of a queue in all processes, also across deploys, until `null` resets them
    * to those of the code. An ordered queue stays ordered unless `ordered` is false.
    */
-  setLimits(queue: string, limits: FlowLimits | null): Promise<void>;
+  setLimits<D = never, Any extends string = Unchecked>(
+    queue: string | ByDefinition<D, Any>,
+    limits: FlowLimits | null,
+  ): Promise<void>;
 }
 
 export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {

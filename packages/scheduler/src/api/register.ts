@@ -1,4 +1,5 @@
-import type { JobHandlers, RegisterOptions } from "../model/handler.ts";
+import type { RegisterOptions } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import type { FlowCalls } from "./flow.ts";
 import type { BatchCalls, JobCalls } from "./jobs.ts";
 import type { WaitCalls } from "./wait-for.ts";

@@ -2,6 +2,7 @@ import type { Interval } from "@mesh/concurrency";
 import { type Diagnostic, type Instant, nearestName, problem, quote } from "@mesh/input";
 import { type RunView, runView, type ScheduleView, scheduleView } from "../inspect/views.ts";
 import { explainWhy } from "../inspect/why-schedule.ts";
+import type { When } from "../model/enqueued-job.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
@@ -20,7 +21,7 @@ import { backfill, rerunJob, trigger, withoutRun } from "../schedules/manual-run
 import { ignoreEnded } from "../stores/database.ts";
 import type { RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
-import { checkOrder, instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
+import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
 import type { InNamespace, ScheduleScope } from "./arguments.ts";
 import {
   checkCallOptions,
@@ -29,6 +30,7 @@ import {
   jobKey,
   scheduleKey,
 } from "./arguments.ts";
+import type { ScheduleByDefinition, Unchecked } from "./by-definition.ts";
 /** Filters for `runs`. */
 export interface RunsQuery extends ScheduleScope {
   readonly schedule?: string | undefined;
@@ -56,8 +58,8 @@ export interface ScheduleCalls {
    * Creates or updates a schedule, idempotently. With a `transaction`, the change takes effect
    * when that transaction commits.
    */
-  apply(
-    cronJob: CronJobInput,
+  apply<D = never, Any extends string = Unchecked>(
+    cronJob: CronJobInput | ScheduleByDefinition<D, Any>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<Applied>;
   /** Explains the outcome of an occurrence; without `at`, what the schedule would do now. */

@@ -14,6 +14,7 @@ import {
 import { checkPart, partsOf } from "../stores/optional.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
+import type { SchedulesByDefinition, Unchecked } from "./by-definition.ts";
 import { unknownHandler } from "./schedules.ts";
 
 /** The options of `sync`. */
@@ -39,7 +40,10 @@ export interface SyncCalls {
    * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
    * A schedule that an earlier `sync` removed is restored with its history and checkpoint.
    */
-  sync(schedules: readonly CronJobInput[], options: SyncOptions): Promise<Synced>;
+  sync<List = never, Any extends readonly CronJobInput[] = Unchecked>(
+    schedules: readonly CronJobInput[] | SchedulesByDefinition<List, Any, CronJobInput>,
+    options: SyncOptions,
+  ): Promise<Synced>;
 }
 
 export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {

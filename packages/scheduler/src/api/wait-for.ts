@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { groupBy } from "../model/collections.ts";
+import type { JobId } from "../model/enqueued-job.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { isInHandler } from "../model/handler-frame.ts";
 import { type JobKey, keyText } from "../model/records.ts";
@@ -11,11 +12,6 @@ import { type Loop, startLoop } from "../runtime/loop.ts";
 import { checkPart, partsOf } from "../stores/optional.ts";
 import { durationMs } from "../validation/durations.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
-
-declare const RESULT: unique symbol;
-
-/** The id of a Job. To the compiler it also carries the type of the result, for `waitFor`. */
-export type JobId<Result = unknown> = string & { readonly [RESULT]?: Result };
 
 /** The options of `waitFor`. */
 export interface WaitOptions extends InNamespace {

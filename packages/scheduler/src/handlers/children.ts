@@ -1,10 +1,10 @@
 import { mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren, explainJobReason } from "@mesh/jobs";
 import { childIdOf, childRecords, takenError } from "../jobs/child-records.ts";
-import type { EnqueuedJob } from "../jobs/enqueue.ts";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
-import type { ChildOutcome, ChildrenOptions } from "../model/handler.ts";
+import type { ChildOutcome, ChildrenOptions } from "../model/handler-context.ts";
 import { readJob, requestedDeadlineOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { errorFrom } from "../model/stored-error.ts";
@@ -33,7 +33,10 @@ interface Created {
   readonly budget: number;
 }
 
-type StoredChild = Omit<ChildOutcome, "error"> & { readonly error?: string | undefined };
+interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
+  readonly result: unknown;
+  readonly error?: string | undefined;
+}
 
 /** A failure holds until the parent is retried, and the list of all outcomes for good. */
 interface Decided {
@@ -179,7 +182,8 @@ function outcomeOf(child: ChildRow): StoredChild {
   const { id, status } = child as StoredChild;
   const { value: result, error } = decodeOutcome(child.result);
   if (!hasFailed(child)) {
-    return { id, status, result, error: error && `its result was not stored: ${error}` };
+    if (error === undefined) return { id, status, result };
+    return { id, status: "failed", result, error: `its result was not stored: ${error}` };
   }
   const { job, tasks } = storedState(child);
   const reason = job?.reason ? explainJobReason(job.reason) : "it was cancelled";
@@ -189,9 +193,8 @@ function outcomeOf(child: ChildRow): StoredChild {
 
 /** The message is enumerable, so that it survives when a handler returns the outcomes. */
 function withError({ id, status, result, error }: StoredChild): ChildOutcome {
-  if (error === undefined) return { id, status, result, error };
-  const copy = Object.defineProperty(errorFrom(error), "message", { enumerable: true });
-  return { id, status, result, error: copy };
+  const copy = error && Object.defineProperty(errorFrom(error), "message", { enumerable: true });
+  return { id, status, result, error: copy } as ChildOutcome;
 }
 
 function failureOf(given: Call, failed: NonNullable<Decided["failed"]>): Error {

@@ -1,12 +1,15 @@
 import { createHash } from "node:crypto";
-import { type Instant, mapOf } from "@mesh/input";
+import { type Instant, isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
+import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
+import type { HandlerCalls } from "../runtime/context.ts";
 import { checkPart } from "../stores/optional.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
@@ -51,7 +54,7 @@ const IS_LAST_ATTEMPT: PropertyDescriptor = {
   },
 };
 
-type Functions = Omit<Tools, "finish">;
+type Functions = Pick<HandlerContext, (typeof FUNCTIONS)[number]>;
 
 function functionsOf(source: AttemptSource): Functions {
   const tools = (): Tools => {
@@ -62,6 +65,8 @@ function functionsOf(source: AttemptSource): Functions {
     step: (name, run, options) => tools().step(name, run, options),
     children: (name, jobs, options) => tools().children(name, jobs, options),
     receive: (name, options) => tools().receive(name, options),
+    enqueue: (job, options) => enqueueFrom(source, "enqueue", job, options),
+    enqueueMany: (jobs, options) => enqueueFrom(source, "enqueueMany", jobs, options),
     progress: (value) => tools().progress(value),
     log: (text) => tools().log(text),
     snooze: (options) => tools().snooze(options),
@@ -69,7 +74,30 @@ function functionsOf(source: AttemptSource): Functions {
   };
 }
 
-const FUNCTIONS = ["step", "children", "receive", "progress", "log", "snooze", "complete"] as const;
+/** It awaits nothing before the scheduler's call, because a synchronous transaction would be over. */
+function enqueueFrom<Result>(
+  { runtime, attempt, tools }: AttemptSource,
+  call: keyof HandlerCalls,
+  jobs: unknown,
+  options: EnqueueOptions = {},
+): Promise<Result> {
+  if (tools?.isSuspended()) return Promise.reject(SNOOZE);
+  const namespace = options?.namespace ?? attempt.record.namespace;
+  const own = isPlainMap(options) ? { ...options, namespace } : options;
+  return runtime.calls?.()[call](jobs as never, own) as Promise<Result>;
+}
+
+const FUNCTIONS = [
+  "step",
+  "children",
+  "receive",
+  "enqueue",
+  "enqueueMany",
+  "progress",
+  "log",
+  "snooze",
+  "complete",
+] as const;
 
 const INHERITED: object = /* @__PURE__ */ inheritedFunctions();
 
@@ -100,13 +128,14 @@ export const attemptNumber = (record: JobRecord): number =>
  * The argument of a handler. A definition's has its functions as own properties, which survive
  * `{ ...context }`. A plain function's inherits them, because released programs clone the rest.
  */
-export function contextOf(source: AttemptSource, ownsFunctions: boolean): JobContext {
+export function contextOf(source: AttemptSource, ownsFunctions: boolean): HandlerContext {
   const { record } = source.attempt;
   const { scheduledAt, standsFor } = factsOf(record);
-  const context: { -readonly [K in keyof JobContext]: JobContext[K] } = ownsFunctions
+  const context: { -readonly [K in keyof HandlerContext]: HandlerContext[K] } = ownsFunctions
     ? functionsOf(source)
     : Object.create(INHERITED);
   context.input = decodeInput(source.spec).input;
+  context.id = record.id;
   context.runId = runIdOf(record);
   context.namespace = record.namespace;
   context.work = record.work;
@@ -144,7 +173,9 @@ function idempotencyKeyOf(record: JobRecord): string {
 }
 
 /** The functions of a handler's context, which are built when it first calls one. */
-export interface Tools extends Pick<JobContext, (typeof FUNCTIONS)[number]> {
+export interface Tools extends Omit<Functions, keyof HandlerCalls> {
+  /** Whether a wait has ended the attempt, so that a `catch` around it must change nothing. */
+  isSuspended(): boolean;
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(
     ending: AttemptEnding,
@@ -177,9 +208,13 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   const receive = receiverOf(handle, steps);
   return {
     step: steps.step as Tools["step"],
-    children: (name, jobs, options) =>
-      waits.run(name, () => checkChildren(steps, { handle, name, jobs }, options)),
-    receive: (name, options) => waits.run(name, () => receive(name, options)) as never,
+    children(name, jobs, options) {
+      const call = { handle, name, jobs: jobs as readonly EnqueuedJob[] };
+      return waits.run(name, () => checkChildren(steps, call, options)) as never;
+    },
+    receive: (name, options) =>
+      waits.run(name, () => receive(name, options), options?.key) as never,
+    isSuspended: steps.isSuspended,
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
@@ -214,7 +249,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
-      const unmet = mayWait ? waits.unmet : [];
+      const unmet = mayWait ? waits.unmet() : [];
       const until = earliest([snoozeUntil, ...unmet.map((one) => one.until)]);
       const snooze = { ...requested, waits: unmet.flatMap(({ wait }) => wait ?? []) };
       // As a failure, it can never count as a late success.

@@ -2,13 +2,8 @@ import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/deadlines";
 import { groupBy } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
-import type {
-  Handler,
-  InputSchema,
-  JobDefaults,
-  JobHandlers,
-  Middleware,
-} from "../model/handler.ts";
+import type { Handler, InputSchema, JobDefaults, Middleware } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
@@ -112,6 +107,12 @@ export function definitionsOf(
       const given = Object.hasOwn(own.work, name) ? own.work[name] : undefined;
       return typeof given === "object" ? given : undefined;
     },
+    nameOf: (given) => nameIn(own.work, given, "work"),
+    withName(fields, where = "") {
+      const given = (fields as { readonly work?: unknown } | undefined)?.work;
+      if (typeof given !== "object") return fields;
+      return { ...fields, work: nameIn(own.work, given, `${where}work`) };
+    },
     checkInput(job, index) {
       const refusal = (message: string): Error =>
         typeError("invalidArgument", index === undefined ? message : `jobs[${index}]: ${message}`);
@@ -197,6 +198,21 @@ export function definitionsOf(
       }
     },
   };
+}
+
+/** A copy with other options, as in `{ ...definition, queue }`, is found by its handler. */
+function nameIn(work: JobHandlers, given: unknown, field: string): unknown {
+  const { handler } = Object(given);
+  if (typeof handler !== "function") return given;
+  const copies = Object.keys(work).filter((name) => Object(work[name]).handler === handler);
+  const same = copies.filter((name) => work[name] === given);
+  const names = same.length > 0 ? same : copies;
+  if (names.length === 1) return names[0];
+  const problem =
+    names.length === 0
+      ? "this scheduler does not have that definition: add it to the option work, or pass its name"
+      : `that definition has the names ${names.join(" and ")}: pass one of them`;
+  throw typeError("invalidArgument", `${field}: ${problem}`);
 }
 
 /** The shared queues that are not named after a handler. */

@@ -1,12 +1,7 @@
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { isPermanentError, PermanentError } from "../model/errors.ts";
-import type {
-  AnyHandler,
-  Handler,
-  JobContext,
-  Middleware,
-  WorkDefinition,
-} from "../model/handler.ts";
+import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
+import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";

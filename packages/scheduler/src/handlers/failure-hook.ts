@@ -1,6 +1,7 @@
 import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
-import type { AnyHandler, JobContext, JobHandlers, WorkDefinition } from "../model/handler.ts";
+import type { JobContext, WorkDefinition } from "../model/handler.ts";
+import type { AnyHandler, JobHandlers } from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";

@@ -1,5 +1,5 @@
 import { mapOf, quote } from "@mesh/input";
-import type { ReceiveOptions } from "../model/handler.ts";
+import type { ReceiveOptions } from "../model/handler-context.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
 import { turns } from "../runtime/turns.ts";

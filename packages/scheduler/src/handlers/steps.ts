@@ -166,7 +166,7 @@ function withOptions(runStep: PlainStep, handle: AttemptHandle, host: StepHost):
 }
 
 /** A readable name that only these parts have. It is stored, so its derivation must not change. */
-export function storedName(kind: "key" | "due", ...parts: readonly string[]): string {
+export function storedName(kind: "key" | "due" | "race", ...parts: readonly string[]): string {
   const label = parts
     .join(" ")
     .slice(0, LABEL_LENGTH)

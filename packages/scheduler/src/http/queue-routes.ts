@@ -14,7 +14,7 @@ import {
   readTotals,
 } from "../inspect/list-page.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
-import type { JobHandlers } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
 import { formatPrometheus, readGauges } from "../monitor/gauges.ts";

@@ -1,6 +1,7 @@
 import type { Check, Instant } from "@mesh/input";
 import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
+import type { When } from "../model/enqueued-job.ts";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
@@ -9,7 +10,7 @@ import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobPosition, type JobScan, matchesParent } from "../stores/listing.ts";
 import { anyValue, check, namespaceName, namespaceOf, satisfying } from "../validation/input.ts";
-import { checkOrder, optionalInstantOf, type When } from "../validation/instants.ts";
+import { checkOrder, optionalInstantOf } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 
 /** Selects the Jobs that match every given field. */

@@ -244,9 +244,11 @@ export async function jobReports(store: Store, record: JobRecord): Promise<JobRe
   const entries = await partsOf(store).jobData.read(record);
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
-  // `receive` stores its timeout as a step, which would look like a received message.
+  // The timeout of `receive` and the winner of a race are steps, which would look like messages.
   const steps = entries
-    .filter(({ kind, name }) => kind === "step" && !name.includes(" (message) (due "))
+    .filter(
+      ({ kind, name }) => kind === "step" && !/ \((message\) \(due|race) [\w-]{16}\)$/.test(name),
+    )
     .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),

@@ -1,4 +1,5 @@
 import { quote } from "@mesh/input";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
@@ -6,13 +7,7 @@ import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import {
-  checkNoOwner,
-  type EnqueuedJob,
-  possibleOwner,
-  recordOfJob,
-  recordsOfJobs,
-} from "./enqueue.ts";
+import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
 
 const MAX_CHILDREN = 10_000;
 /** The most generations below a Job without a parent. */
@@ -32,11 +27,12 @@ export async function childRecords(
   runtime: Runtime,
   parent: JobRecord,
   { call, trace }: { readonly call: string; readonly trace: string | undefined },
-  jobs: readonly EnqueuedJob[],
+  given: readonly EnqueuedJob[],
 ): Promise<readonly JobRecord[]> {
   const { definitions, store } = runtime;
   const depth = (factsOf(parent).parent?.depth ?? 0) + 1;
-  checkSize(jobs, depth);
+  checkSize(given, depth);
+  const jobs = given.map((job, index) => definitions?.withName(job, `jobs[${index}].`) ?? job);
   await definitions?.refresh([...new Set(jobs.map((job) => job?.work))]);
   const recordOf = (job: EnqueuedJob, index: number): JobRecord => {
     for (const field of ["after", "debounce"] as const) {

@@ -1,10 +1,11 @@
-import { type Debounce, debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
+import { debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
-import { createJob, type DependencyFailurePolicy, type JobPolicy } from "@mesh/jobs";
+import { createJob } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { encodeInput } from "../model/input.ts";
-import { newRecord, type RunFacts, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -17,45 +18,6 @@ import {
   withShortestDeadline,
 } from "../validation/durations.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
-import type { When } from "../validation/instants.ts";
-
-/** The argument of `enqueue`. */
-export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
-  /** The name of a handler. */
-  readonly work: string;
-  /** Plain data and `Date`s for the handler, at most 256 KiB as JSON. */
-  readonly input?: unknown;
-  /** Deduplicates the Job for as long as it is retained. Generated if omitted. */
-  readonly id?: string | undefined;
-  /** The earliest start time. */
-  readonly startAt?: When | undefined;
-  /** The same as a delay from now, by the database's clock. A negative one means now. */
-  readonly delaySeconds?: number | undefined;
-  /** Whether an attempt lost with its worker counts against `backoffLimit`. */
-  readonly countsLost?: boolean | undefined;
-  /** Higher starts first, among the due Jobs of its queue and group. 0 by default. */
-  readonly priority?: number | undefined;
-  /** Typically a tenant. The groups of a queue take turns, and can have limits. */
-  readonly group?: string | undefined;
-  /** While a Job of this handler with this key is waiting or running, that Job is returned. */
-  readonly unique?: string | undefined;
-  /** Replaces the waiting Job of this handler with the same key, and postpones it. */
-  readonly debounce?: Debounce | undefined;
-  /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
-  readonly after?: readonly string[] | undefined;
-  /** If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. */
-  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
-}
-
-/** The result of `enqueue`. */
-export interface JobView {
-  readonly id: string;
-  readonly namespace: string;
-  readonly work: string;
-  readonly status: WorkState["job"]["status"];
-  /** False if a Job with this id or key already existed. */
-  readonly isNew: boolean;
-}
 
 /** The record of a Job that is to be enqueued; throws for one that cannot be. */
 export function recordOfJob(

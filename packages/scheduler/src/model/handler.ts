@@ -25,7 +25,7 @@ export interface WorkContext<Input = unknown> {
   readonly missed?: { readonly since: Date; readonly count: number } | undefined;
 }
 
-/** The context that the scheduler passes to a handler. */
+/** The context without the calls that create and await other Jobs: see `HandlerContext`. */
 export interface JobContext<Input = unknown> extends WorkContext<Input> {
   /** A UUID that all attempts of this Job share and no other Job has, even if its id is reused. */
   readonly idempotencyKey: string;
@@ -46,16 +46,6 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
     run: () => T,
     options?: StepOptions,
   ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
-  /** How often the Job has returned `snooze`, since its creation or its last `retry`. */
-  readonly snoozes: number;
-  /** Creates Jobs once, waits for them without holding a slot, and returns their outcomes. */
-  readonly children: (
-    name: string,
-    jobs: readonly { readonly work: string; readonly [field: string]: unknown }[],
-    options?: ChildrenOptions,
-  ) => Promise<readonly ChildOutcome[]>;
-  /** Returns the oldest unread value of `send` with this name, or `undefined` after the timeout. */
-  readonly receive: <T = unknown>(name: string, options: ReceiveOptions) => Promise<T | undefined>;
   /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
   readonly progress: (value: unknown) => void;
   /** Appends a line to the Job's log. */
@@ -70,29 +60,6 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
    * rejects if the attempt no longer has the Job: then roll back.
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
-}
-
-/** The options of `children`. */
-export interface ChildrenOptions {
-  /** `Fail`, the default, rejects at the first failure. `Continue` returns every outcome. */
-  readonly onFailure?: "Fail" | "Continue" | undefined;
-}
-
-/** How a child has ended. */
-export interface ChildOutcome {
-  readonly id: string;
-  readonly status: "succeeded" | "failed" | "cancelled";
-  readonly result: unknown;
-  /** A copy of its last error, or why it has no result. */
-  readonly error: Error | undefined;
-}
-
-/** The options of `receive`. */
-export interface ReceiveOptions {
-  /** Counts from when the call was first reached. */
-  readonly timeoutSeconds: number;
-  /** Tells calls of one name apart, as in a loop. A repeated key gets the first result. */
-  readonly key?: string | undefined;
 }
 
 /** The options of `step`. */
@@ -192,28 +159,6 @@ export interface FailedJob<Input = unknown> {
   readonly idempotencyKey: string;
   readonly signal: AbortSignal;
 }
-
-/** Returns its argument, with the types of the input and the result inferred. */
-export function defineWork<Input = unknown, Result = unknown, Given = Input>(
-  definition: WorkDefinition<Input, Result, Given>,
-): WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>> {
-  return definition;
-}
-
-// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
-type AnyDefinition = WorkDefinition<any, unknown, unknown>;
-
-/** A handler as a function or a definition. */
-export type AnyHandler = AnyDefinition["handler"] | AnyDefinition;
-
-/**
- * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a
- * constructor of `any`. This accepts that constructor, and no class.
- */
-type InlineMock = new () => Snoozed;
-
-/** Handlers by name, as functions or definitions. */
-export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
 
 /** The options of `register`. */
 export interface RegisterOptions {

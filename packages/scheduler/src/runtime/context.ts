@@ -4,10 +4,10 @@ import type {
   Around,
   Handler,
   JobDefaults,
-  JobHandlers,
   RegisterOptions,
   WorkDefinition,
 } from "../model/handler.ts";
+import type { EnqueueOptions, JobHandlers } from "../model/handler-context.ts";
 import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
@@ -25,6 +25,8 @@ export interface Runtime {
   readonly zones?: ZoneSource | undefined;
   /** Absent in a control plane, whose Jobs have no handlers. */
   readonly definitions?: Definitions | undefined;
+  /** The scheduler's calls that handlers get in their context. */
+  readonly calls?: (() => HandlerCalls) | undefined;
   readonly retention: Retention;
   readonly keep: KeptRecords;
   readonly emit: (event: SchedulerEvent) => void;
@@ -40,6 +42,11 @@ export interface Runtime {
   /** Present where OpenTelemetry is installed. */
   readonly telemetry?: Telemetry | undefined;
 }
+
+export type HandlerCalls = Record<
+  "enqueue" | "enqueueMany",
+  (jobs: never, options: EnqueueOptions) => Promise<unknown>
+>;
 
 /** Traces and metrics through OpenTelemetry. They cost next to nothing while no SDK is set up. */
 export interface Telemetry {
@@ -82,6 +89,10 @@ export interface Definitions {
   register(work: JobHandlers, options?: RegisterOptions): void;
   /** The definition of a handler of this process. A plain function has none. */
   definitionOf(work: string): WorkDefinition | undefined;
+  /** The name of a definition, or anything else unchanged. Throws for an unknown definition. */
+  nameOf(work: unknown): unknown;
+  /** The Job, template or filter with a name as its `work`. An error begins with `where`. */
+  withName<T>(fields: T, where?: string): T;
   /** Reads the stored handlers, unless these works are given and known well enough. */
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */

@@ -16,6 +16,7 @@ import {
 import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
+import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
 import { encodeInput } from "../model/input.ts";
@@ -41,7 +42,7 @@ import {
 import type { Runtime } from "../runtime/context.ts";
 import { storablePolicy } from "../validation/durations.ts";
 import { checkCronJob, checkSize } from "../validation/input.ts";
-import { instantOf, optionalInstantOf, type When } from "../validation/instants.ts";
+import { instantOf, optionalInstantOf } from "../validation/instants.ts";
 
 /** A schedule and what each of its runs does: the fields of a CronJob manifest. */
 export interface CronJob extends ScheduleSpec {

@@ -4,7 +4,8 @@ import { type Check, listOf, mapOf, numberFrom, wholeNumber } from "@mesh/input"
 import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { JobHandlers, Middleware } from "../model/handler.ts";
+import type { Middleware } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import type { Store } from "../stores/store.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { callable, handlers, hasCall } from "../validation/handlers.ts";

@@ -1,6 +1,6 @@
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
-import type { JobHandlers } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import { waitAtMost } from "../runtime/clock.ts";

@@ -1,23 +1,16 @@
-import { type FlowCalls, flowCalls, type QueuePauses } from "../api/flow.ts";
-import type {
-  BatchCalls,
-  DeleteCalls,
-  Handlers,
-  JobCalls,
-  ManageCalls,
-  PromoteCalls,
-  RescheduleCalls,
-} from "../api/jobs.ts";
+import { acceptingDefinitions } from "../api/by-definition.ts";
+import type { SchedulerCalls } from "../api/calls.ts";
+import { flowCalls, type QueuePauses } from "../api/flow.ts";
+import type { Handlers } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
-import { type QueueCalls, queueCalls } from "../api/queues.ts";
-import type { RegisterCalls } from "../api/register.ts";
-import { type ScheduleCalls, scheduleCalls } from "../api/schedules.ts";
-import { type MessageCalls, sender } from "../api/send.ts";
-import { type SyncCalls, syncCalls } from "../api/sync.ts";
-import { jobWaiter, type WaitCalls } from "../api/wait-for.ts";
+import { queueCalls } from "../api/queues.ts";
+import { scheduleCalls } from "../api/schedules.ts";
+import { sender } from "../api/send.ts";
+import { syncCalls } from "../api/sync.ts";
+import { jobWaiter } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import { createCanceller } from "../manage/canceller.ts";
-import type { JobHandlers } from "../model/handler.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
 import { turns } from "../runtime/turns.ts";
@@ -38,20 +31,7 @@ import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./run-due.t
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
 
 /** Schedules and Jobs over one database. */
-export interface Scheduler<W extends JobHandlers = Handlers>
-  extends ScheduleCalls,
-    SyncCalls,
-    JobCalls<W>,
-    ManageCalls,
-    DeleteCalls,
-    PromoteCalls,
-    RescheduleCalls,
-    MessageCalls,
-    BatchCalls<W>,
-    FlowCalls<W>,
-    QueueCalls,
-    RegisterCalls<W>,
-    WaitCalls {
+export interface Scheduler<W extends JobHandlers = Handlers> extends SchedulerCalls<W> {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: {
     readonly concurrency?: number | undefined;
@@ -97,7 +77,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   /** Serializes `start` and `stop`. */
   const inTurn = turns();
 
-  const runtime = withRecorder(runtimeOf(options, definitions));
+  const runtime = withRecorder({ ...runtimeOf(options, definitions), calls: () => scheduler });
   const { open, openNow, abandonOpening, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
   const works = (): readonly string[] => [...handlers.keys()];
@@ -124,7 +104,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   };
   const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
   const scheduler: Scheduler<W> = {
-    ...calls,
+    ...acceptingDefinitions(definitions, calls),
     send: (id, name, value, settings) => send([id, name, value], settings),
     handler,
     register(work, settings) {

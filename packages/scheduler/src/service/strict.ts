@@ -1,5 +1,11 @@
-import type { InputMember, InputOf } from "../api/jobs.ts";
-import type { JobHandlers } from "../model/handler.ts";
+import type {
+  FilterByDefinition,
+  ScheduleByDefinition,
+  SchedulesByDefinition,
+  Unchecked,
+} from "../api/by-definition.ts";
+import type { InputMember, InputOf } from "../model/enqueued-job.ts";
+import type { JobHandlers } from "../model/handler-context.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import type { CronJobInput } from "../schedules/edit.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -29,14 +35,19 @@ type FilterFor<W, M extends FilterCall> = Argument<M, 0> & {
  * Annotate the result of `createScheduler` with it.
  */
 export type StrictScheduler<W extends JobHandlers> = Omit<Scheduler<W>, Call> & {
-  apply(cronJob: CronJobFor<W>, options?: Argument<"apply", 1>): ReturnType<Scheduler["apply"]>;
-  sync(
-    schedules: readonly CronJobFor<W>[],
+  apply<D = never, Any extends string = Unchecked>(
+    cronJob: CronJobFor<W> | ScheduleByDefinition<D, Any>,
+    options?: Argument<"apply", 1>,
+  ): ReturnType<Scheduler["apply"]>;
+  sync<List = never, Any extends readonly CronJobFor<W>[] = Unchecked>(
+    schedules: readonly CronJobFor<W>[] | SchedulesByDefinition<List, Any, CronJobFor<W>>,
     options: Argument<"sync", 1>,
   ): ReturnType<Scheduler["sync"]>;
-  jobs(query?: FilterFor<W, "jobs">): ReturnType<Scheduler["jobs"]>;
+  jobs<D = never, Any extends string = Unchecked>(
+    query?: FilterFor<W, "jobs"> | FilterByDefinition<Argument<"jobs", 0>, D, Any>,
+  ): ReturnType<Scheduler["jobs"]>;
 } & {
-  readonly [M in Exclude<FilterCall, "jobs">]: (
-    filter: FilterFor<W, M>,
+  readonly [M in Exclude<FilterCall, "jobs">]: <D = never, Any extends string = Unchecked>(
+    filter: FilterFor<W, M> | FilterByDefinition<Argument<M, 0>, D, Any>,
   ) => ReturnType<Scheduler[M]>;
 };

@@ -1,6 +1,7 @@
 import { type Check, type Instant, isPlainMap, problem, quote } from "@mesh/input";
 import type { JobPolicy } from "@mesh/jobs";
-import { optionalInstantOf, type When } from "./instants.ts";
+import type { When } from "../model/enqueued-job.ts";
+import { optionalInstantOf } from "./instants.ts";
 
 // Callers compute durations from dates, so they can be negative and have any fraction. They are
 // normalized here, because the pure packages, the stores and earlier releases accept neither.

@@ -19,7 +19,7 @@ import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
 import { duration, oneStart } from "./durations.ts";
 
-export type { When } from "./instants.ts";
+export type { When } from "../model/enqueued-job.ts";
 
 // What callers pass is checked at once, so that nothing wrong waits in the database.
 

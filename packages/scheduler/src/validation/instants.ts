@@ -1,8 +1,6 @@
 import { type Instant, isInstant, parseInstant, quote } from "@mesh/input";
+import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
-
-/** A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`. */
-export type When = Date | Instant | string;
 
 /** Epoch seconds of the years 2001 to 2286. As milliseconds they would all be in early 1970. */
 const EPOCH_SECONDS = { min: 1e9, max: 1e10 };

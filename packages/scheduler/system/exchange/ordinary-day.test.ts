@@ -2,7 +2,7 @@
 
 import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type EnqueuedJob, type JobContext } from "../../src/index.ts";
+import { createScheduler, type EnqueuedJob, type HandlerContext } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import { START } from "../../test/support/exchange.ts";
 import { gate, started } from "../../test/support/started.ts";
@@ -43,7 +43,7 @@ async function cluster(
     new Set(messages.filter(([kind]) => kind === wanted).map(([, , id]) => id));
   const workers = [];
   for (let i = 0; i < size; i += 1) {
-    const handler = ({ input }: JobContext) => {
+    const handler = ({ input }: HandlerContext) => {
       ranOn.push(i);
       onStart();
       return input === "hold" ? held.opened : undefined;
@@ -79,8 +79,8 @@ const WORKLOADS = {
 };
 
 const WAITING = {
-  parent: ({ children }: JobContext) => children("parts", [{ work: "other" }]),
-  receiver: ({ receive }: JobContext) => receive("approval", { timeoutSeconds: 3_600 }),
+  parent: ({ children }: HandlerContext) => children("parts", [{ work: "other" }]),
+  receiver: ({ receive }: HandlerContext) => receive("approval", { timeoutSeconds: 3_600 }),
 };
 
 describe.each([1, 16])("with %i workers", (size) => {

@@ -1,6 +1,6 @@
 // Release 2726143 knows no parents or messages, but runs, ends and deletes the Jobs around them.
 
-import type { JobContext, JobHandlers, Scheduler } from "@mesh/scheduler";
+import type { HandlerContext, JobContext, JobHandlers, Scheduler } from "@mesh/scheduler";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { START, WAIT } from "../../test/support/exchange.ts";
 import { newFile } from "../../test/support/sqlite.ts";
@@ -22,7 +22,7 @@ function sqlite() {
 }
 
 /** Its input has the fields of each child. */
-async function handler({ input, children, receive }: JobContext) {
+async function handler({ input, children, receive }: HandlerContext) {
   const jobs = (input as object[]).map((fields, i) => ({ work: "part", input: i, ...fields }));
   const parts = await children("parts", jobs, { onFailure: "Continue" });
   const approval = await receive("approval", { timeoutSeconds: 86_400 });
@@ -143,12 +143,14 @@ describe.each([
     expect(ran).toHaveLength(1);
   });
 
-  it("deletes a child at its TTL, which the parent then sees as cancelled", async () => {
+  it("keeps a child beyond its TTL until its parent has ended", async () => {
     const { fresh, old, run, begin } = await setUp();
-    await begin([{}, { ttlSecondsAfterFinished: 1 }]);
+    await begin([{}, { id: "c", ttlSecondsAfterFinished: 1 }]);
     await run(old);
     await run(old, 60);
-    expect(await run(fresh)).toMatchObject({ result: [0, "cancelled", "yes"] });
+    expect(await run(fresh)).toMatchObject({ result: [0, 1, "yes"] });
+    await run(old, 3_600);
+    expect(await old.job("c")).toBeUndefined();
   });
 
   it.each([

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { JobContext, Store } from "../../src/index.ts";
+import type { HandlerContext, Store } from "../../src/index.ts";
 import { started } from "../support/started.ts";
 import { eventually } from "../support/time.ts";
 
@@ -14,14 +14,14 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
   async function setUp() {
     const { store, transaction, send } = await connect();
     const aborts: string[] = [];
-    const slow = ({ signal }: JobContext) =>
+    const slow = ({ signal }: HandlerContext) =>
       new Promise((_, reject) => {
         signal.addEventListener("abort", () => {
           aborts.push(signal.reason.code);
           reject(signal.reason);
         });
       });
-    const approve = ({ receive }: JobContext) => receive("approval", { timeoutSeconds: 3_600 });
+    const approve = ({ receive }: HandlerContext) => receive("approval", { timeoutSeconds: 3_600 });
     // No heartbeat falls into a test, so only a notification can abort the handler.
     const service = await started(
       { slow, approve: { handler: approve } },

@@ -2,12 +2,14 @@ import { setImmediate } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
   createScheduler,
+  type HandlerContext,
   RetryAfterError,
   type SchedulerEvent,
-  type WorkDefinition,
 } from "../../src/index.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
+
+type Handler = (context: HandlerContext) => unknown;
 
 /** The calls that change when a Job runs next. */
 export function timingContract(name: string, storeAt: StoreAt): void {
@@ -25,10 +27,10 @@ const RETRIED = {
 } as const;
 const limited = (seconds: number) => Promise.reject(new RetryAfterError("429", { seconds }));
 
-function worldOf(storeAt: StoreAt, act: WorkDefinition["handler"] = () => setImmediate()) {
+function worldOf(storeAt: StoreAt, act: Handler = () => setImmediate()) {
   let now = START;
   const [calls, events]: [string[], SchedulerEvent[]] = [[], []];
-  const handler: WorkDefinition["handler"] = (context) => {
+  const handler: Handler = (context) => {
     calls.push(context.runId);
     return act(context);
   };

@@ -1,8 +1,10 @@
 import { describe, expect, it } from "vitest";
-import type { JobHandlers, SchedulerEvent, WorkDefinition } from "../../src/index.ts";
+import type { HandlerContext, JobHandlers, SchedulerEvent } from "../../src/index.ts";
 import { waitMsOf } from "../../src/model/job-state.ts";
 import { wakeUp } from "../../src/model/waits.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+
+type Handler = (context: HandlerContext) => unknown;
 
 /** What users see of Jobs that wait. */
 export function waitViewsContract(name: string, make: MakeStore): void {
@@ -10,7 +12,7 @@ export function waitViewsContract(name: string, make: MakeStore): void {
   describe(`views of other waits on ${name}`, () => others(make));
 }
 
-async function worldOf(make: MakeStore, handler: WorkDefinition["handler"]) {
+async function worldOf(make: MakeStore, handler: Handler) {
   const events: SchedulerEvent[] = [];
   const work: JobHandlers = {
     parent: { ordered: true, handler },
@@ -29,8 +31,7 @@ const PARTS = [
   { work: "part", id: "c", delaySeconds: 60 },
   { work: "part", id: "d", delaySeconds: 60, group: "h" },
 ];
-const fanOut: WorkDefinition["handler"] = ({ children }) =>
-  children("parts", PARTS, { onFailure: "Continue" });
+const fanOut: Handler = ({ children }) => children("parts", PARTS, { onFailure: "Continue" });
 
 function parents(make: MakeStore): void {
   it("counts the children, and shows no due time", async () => {

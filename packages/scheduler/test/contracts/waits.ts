@@ -1,10 +1,11 @@
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import {
   ChildFailedError,
   createScheduler,
+  type HandlerContext,
   type JobHandlers,
   type SchedulerEvent,
-  type WorkDefinition,
 } from "../../src/index.ts";
 import { START, WAIT } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
@@ -14,18 +15,17 @@ export function waitsContract(name: string, storeAt: StoreAt): void {
   describe(`children on ${name}`, () => children(storeAt));
   describe(`children that do not succeed on ${name}`, () => failures(storeAt));
   describe(`a call of children that is refused on ${name}`, () => refusals(storeAt));
+  describe(`Jobs that a handler enqueues on ${name}`, () => independent(storeAt));
   describe(`messages on ${name}`, () => messages(storeAt));
 }
+
+type Handler = (context: HandlerContext) => unknown;
 
 const DAY = { timeoutSeconds: 86_400 };
 const part = (input: unknown, fields: object = {}) => ({ work: "part", input, ...fields });
 
 /** The Job `p` of this handler. A `part` returns its input, unless that is among the `broken`. */
-async function worldOf(
-  storeAt: StoreAt,
-  handler: WorkDefinition["handler"],
-  { job = {}, limits = {} } = {},
-) {
+async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, limits = {} } = {}) {
   const clock = { now: START };
   const [calls, events]: [unknown[], SchedulerEvent[]] = [[], []];
   const broken = new Set<unknown>(["bad"]);
@@ -77,7 +77,7 @@ function children(storeAt: StoreAt): void {
   });
 
   it("form a tree that one slot finishes under a limit of one", async () => {
-    const handler: WorkDefinition["handler"] = async ({ input = 3, children }) => {
+    const handler: Handler = async ({ input = 3, children }) => {
       const half = { work: "parent", input: Number(input) - 1 };
       const halves = await children("halves", input === 0 ? [] : [half, half]);
       return halves.reduce((sum, { result }) => sum + Number(result), 1);
@@ -88,7 +88,7 @@ function children(storeAt: StoreAt): void {
 
   it("are created once, whatever list a later attempt passes", async () => {
     const left = [part("a")];
-    const handler: WorkDefinition["handler"] = async ({ children, attempt }) => {
+    const handler: Handler = async ({ children, attempt }) => {
       const parts = await children("parts", left.splice(0));
       if (attempt === 1) throw new Error("the merge failed");
       return parts[0]?.result;
@@ -142,6 +142,30 @@ function children(storeAt: StoreAt): void {
     const { items: jobs } = await scheduler.jobs({ work: "part" });
     const expected = { Forbid: ["pending"], Replace: ["pending", "cancelled"] };
     expect(jobs.map(({ status }) => status)).toEqual(expected[policy]);
+  });
+}
+
+function independent(storeAt: StoreAt): void {
+  it("are in the handler's namespace, and outlive its Job", async () => {
+    const { run, scheduler } = await worldOf(storeAt, async ({ id, enqueue, enqueueMany }) => {
+      if (id === "p") return;
+      await enqueue(part("a", { id: `${id}-a`, delaySeconds: 60 }));
+      await enqueueMany([part("b", { id: `${id}-b` })]);
+      await enqueue(part("c", { id: `${id}-c` }), { namespace: "other" });
+    });
+    await scheduler.enqueue({ work: "parent", id: "q" }, { namespace: "shop" });
+    await run();
+    await run(60);
+    const { items } = await scheduler.jobs({ work: "part", status: "succeeded" });
+    const ids = items.map(({ namespace, id }) => `${namespace}/${id}`);
+    expect(ids.sort()).toEqual(["other/q-c", "shop/q-a", "shop/q-b"]);
+  });
+
+  it("are not enqueued by a catch block around a wait", async () => {
+    const { run, calls } = await worldOf(storeAt, ({ receive, enqueue }) =>
+      receive("approval", DAY).catch(() => enqueue(part("refund"))),
+    );
+    expect([(await run())?.status, calls]).toEqual(["pending", ["p"]]);
   });
 }
 
@@ -217,6 +241,14 @@ function failures(storeAt: StoreAt): void {
       }
     });
     expect([(await run())?.status, refunds]).toEqual(["succeeded", input === "a" ? [] : ["child"]]);
+  });
+
+  it("include one whose result could not be stored", async () => {
+    const { run } = await worldOf(storeAt, ({ children }) =>
+      children("parts", [part(300_000)], { onFailure: "Continue" }),
+    );
+    const error = { message: expect.stringContaining("its result was not stored") };
+    expect((await run())?.result).toMatchObject([{ status: "failed", error }]);
   });
 
   it.each(["cancel", "deadline"])("are cancelled to any depth by a parent's %s", async (end) => {
@@ -327,6 +359,55 @@ function messages(storeAt: StoreAt): void {
     await run();
     await scheduler.send("p", "reject", "no");
     expect(await run()).toMatchObject({ status: "succeeded", result: "no" });
+  });
+
+  it.each([
+    ["directly", (wait: Promise<unknown>) => wait],
+    ["through then", (wait: Promise<unknown>) => wait.then((value) => value).finally(() => {})],
+  ])("do not wait for the loser of a race that is awaited %s", async (_, wrap) => {
+    const { run, scheduler } = await worldOf(storeAt, async ({ receive, children, step }) => {
+      const slow = children("slow", [part("a", { delaySeconds: 600 })]);
+      const answer = await Promise.race([slow, receive("yes", DAY), receive("no", DAY)].map(wrap));
+      // Work outside a step gives a loser the time to end the attempt.
+      await setTimeout(30);
+      return step("record", () => answer);
+    });
+    await run();
+    await scheduler.send("p", "no", "no");
+    expect(await run()).toMatchObject({ status: "succeeded", result: "no" });
+  });
+
+  it.each(["one call", "a call per round"])(
+    "keep each race's winner, with %s to stop",
+    async (how) => {
+      const { run, scheduler } = await worldOf(storeAt, async ({ receive }) => {
+        const shared = how === "one call" ? receive("stop", DAY) : undefined;
+        const items: unknown[] = [];
+        while (items.at(-1) !== "stop") {
+          const options = { ...DAY, key: `${items.length}` };
+          items.push(
+            await Promise.race([shared ?? receive("stop", options), receive("item", options)]),
+          );
+        }
+        return items;
+      });
+      for (const value of [1, 2, "stop"]) {
+        await scheduler.send("p", value === "stop" ? "stop" : "item", value);
+        await run();
+      }
+      expect((await run())?.result).toEqual([1, 2, "stop"]);
+    },
+  );
+
+  it("wait for all of allSettled, although one has come", async () => {
+    const { run, scheduler } = await worldOf(storeAt, async ({ receive }) => {
+      const all = await Promise.allSettled([receive("a", DAY), receive("b", DAY)]);
+      return setTimeout(30, all);
+    });
+    await scheduler.send("p", "a", 1);
+    expect((await run())?.status).toBe("pending");
+    await scheduler.send("p", "b", 2);
+    expect((await run())?.result).toMatchObject([{ value: 1 }, { value: 2 }]);
   });
 
   it("are refused if too large, too many, or for a Job that is unknown or finished", async () => {

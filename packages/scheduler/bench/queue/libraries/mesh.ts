@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type {
   FlowLimits,
-  JobContext,
+  HandlerContext,
   JobHandlers,
   Scheduler,
   SchedulerOptions,
@@ -37,11 +37,11 @@ export const mesh: Library = {
   settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE },
   async open(setup) {
     let succeeded = 0;
-    let parent = async (_: JobContext): Promise<void> => {};
+    let parent = async (_: HandlerContext): Promise<void> => {};
     const scheduler = await openScheduler(setup, {
       work: {
         ...workOf(setup),
-        ...(setup.load.hasParent && { parent: (context: JobContext) => parent(context) }),
+        ...(setup.load.hasParent && { parent: (context: HandlerContext) => parent(context) }),
       },
       onEvent(event) {
         if (event.type === "job.succeeded") succeeded += 1;
@@ -105,7 +105,7 @@ export const meshSqlite: Library = {
 export function workOf({ handlers, load }: Pick<Setup, "handlers" | "load">): JobHandlers {
   const limits = limitsOf(load);
   const work = Object.entries(handlers).map(([name, run]) => {
-    const handler = ({ input, attempt }: JobContext<Job["input"]>): Promise<unknown> =>
+    const handler = ({ input, attempt }: HandlerContext<Job["input"]>): Promise<unknown> =>
       run(input, attempt);
     return [name, limits || load.storesResults ? { handler, ...limits } : handler];
   });

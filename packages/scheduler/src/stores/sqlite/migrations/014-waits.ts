@@ -55,6 +55,15 @@ export const NOTICE_TRIGGERS: readonly string[] = [
   `create trigger if not exists mesh_notice_delete after delete on mesh_jobs
     when (old.parent_id is not null or old.has_waits) and ${WAS_UNFINISHED}
     begin ${NOTICE_END} end`,
+  `create trigger if not exists mesh_keep_child before delete on mesh_jobs
+    when old.parent_id is not null and not ${WAS_UNFINISHED} and (
+      select status in ('pending', 'running') and created_at <= old.created_at from mesh_jobs
+      where namespace = old.namespace and id = old.parent_id)
+    begin
+      update mesh_jobs set wake_at = wake_at + max(wake_at - created_at, 60000)
+      where rowid = old.rowid;
+      select raise(ignore);
+    end`,
   `create trigger if not exists mesh_notice_failure after update of state on mesh_dependencies
     when old.state = 'new' and new.state = 'watched' and 'failed' = (
       select status from mesh_jobs where namespace = new.namespace and id = new.after_id)

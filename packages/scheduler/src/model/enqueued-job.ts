@@ -1,0 +1,111 @@
+import type { Debounce } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import type { DependencyFailurePolicy, JobPolicy } from "@mesh/jobs";
+import type { InputSchema, Snoozed, WorkDefinition } from "./handler.ts";
+import type { WorkState } from "./job-state.ts";
+import type { Stored } from "./values.ts";
+
+// What a caller enqueues and gets back, and how a handler's type determines both.
+
+/** A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`. */
+export type When = Date | Instant | string;
+
+/** The argument of `enqueue`. */
+export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
+  /** The name of a handler. */
+  readonly work: string;
+  /** Plain data and `Date`s for the handler, at most 256 KiB as JSON. */
+  readonly input?: unknown;
+  /** Deduplicates the Job for as long as it is retained. Generated if omitted. */
+  readonly id?: string | undefined;
+  /** The earliest start time. */
+  readonly startAt?: When | undefined;
+  /** The same as a delay from now, by the database's clock. A negative one means now. */
+  readonly delaySeconds?: number | undefined;
+  /** Whether an attempt lost with its worker counts against `backoffLimit`. */
+  readonly countsLost?: boolean | undefined;
+  /** Higher starts first, among the due Jobs of its queue and group. 0 by default. */
+  readonly priority?: number | undefined;
+  /** Typically a tenant. The groups of a queue take turns, and can have limits. */
+  readonly group?: string | undefined;
+  /** While a Job of this handler with this key is waiting or running, that Job is returned. */
+  readonly unique?: string | undefined;
+  /** Replaces the waiting Job of this handler with the same key, and postpones it. */
+  readonly debounce?: Debounce | undefined;
+  /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
+  readonly after?: readonly string[] | undefined;
+  /** If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. */
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
+}
+
+/** The result of `enqueue`. */
+export interface JobView {
+  readonly id: string;
+  readonly namespace: string;
+  readonly work: string;
+  readonly status: WorkState["job"]["status"];
+  /** False if a Job with this id or key already existed. */
+  readonly isNew: boolean;
+}
+
+declare const RESULT: unique symbol;
+
+/** The id of a Job. To the compiler it also carries the type of the result, for `waitFor`. */
+export type JobId<Result = unknown> = string & { readonly [RESULT]?: Result };
+
+/**
+ * What a handler or a definition takes as its input. `Required` also makes the compiler compare
+ * schedulers by their methods instead of by `W`, so that each is assignable to `Scheduler`.
+ */
+export type InputOf<H> = H extends (context: infer C) => unknown
+  ? C extends { readonly input: infer I }
+    ? I
+    : unknown
+  : Required<H> extends { readonly input: infer Schema }
+    ? NonNullable<Schema> extends InputSchema<infer Given, unknown>
+      ? Given
+      : never
+    : H extends { readonly handler: infer F }
+      ? InputOf<F>
+      : never;
+
+/** What is stored of a handler's return value. */
+export type ResultOf<H> = H extends { readonly handler: (context: never) => infer R }
+  ? Stored<Exclude<Awaited<R>, Snoozed>>
+  : unknown;
+
+/** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
+export interface TypedJobView<Result> extends JobView {
+  readonly id: JobId<Result>;
+}
+
+/** `input` must be there where the handler reads one. */
+export type InputMember<I> = undefined extends I ? { readonly input?: I } : { readonly input: I };
+
+// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
+export type AnyDefinition = WorkDefinition<any, unknown, unknown>;
+
+/** A definition of this scheduler, or the name of any handler. */
+export type Work = AnyDefinition | string;
+
+/** `Fields` with this `work`, and the `input` that it takes. */
+export type WithWork<Fields, W> = { readonly work: W } & (W extends string
+  ? Omit<Fields, "work">
+  : Omit<Fields, "work" | "input"> & InputMember<InputOf<W>>);
+
+/** A list or tuple of Jobs, before their inputs are checked. */
+export type AnyJobs = readonly (Omit<EnqueuedJob, "work"> & { readonly work: Work })[] | [];
+
+/** What each of the Jobs must be. `Named` is the type of one whose `work` is a name. */
+export type ValidJobs<Jobs, Named = EnqueuedJob> = {
+  readonly [I in keyof Jobs]: ValidJob<Jobs[I], Named>;
+};
+
+type ValidJob<Job, Named> = Job extends { readonly work: infer W }
+  ? (W extends string ? Named : WithWork<EnqueuedJob, W>) & {
+      readonly [Unknown in Exclude<keyof Job, keyof EnqueuedJob>]: never;
+    }
+  : never;
+
+/** The Jobs if they are valid, and otherwise a type that makes the compiler point at the error. */
+export type CheckedJobs<Jobs> = [Jobs] extends [ValidJobs<Jobs>] ? Jobs : NoInfer<ValidJobs<Jobs>>;

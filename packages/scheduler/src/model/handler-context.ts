@@ -1,0 +1,114 @@
+import type {
+  AnyDefinition,
+  AnyJobs,
+  CheckedJobs,
+  EnqueuedJob,
+  JobView,
+  ResultOf,
+  TypedJobView,
+  WithWork,
+  Work,
+} from "./enqueued-job.ts";
+import type { JobContext, Snoozed, WorkDefinition } from "./handler.ts";
+
+// Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
+// are therefore declared with a `HandlerContext`, and remain callable with a `JobContext`.
+
+/** The context that the scheduler passes to a handler. */
+export interface HandlerContext<Input = unknown> extends JobContext<Input> {
+  /** The id of the Job within its `namespace`, as `send` takes it. */
+  readonly id: string;
+  /** How often the Job has returned `snooze`, since its creation or its last `retry`. */
+  readonly snoozes: number;
+  /** Enqueues an independent Job, by default in this namespace. Only a step prevents repeats. */
+  readonly enqueue: <W extends Work>(
+    job: WithWork<EnqueuedJob, W>,
+    options?: EnqueueOptions,
+  ) => Promise<TypedJobView<ResultOf<W>>>;
+  /** The same for up to 10 000 Jobs, all or none. */
+  readonly enqueueMany: <Jobs extends AnyJobs>(
+    jobs: CheckedJobs<Jobs>,
+    options?: EnqueueOptions,
+  ) => Promise<readonly JobView[]>;
+  /** Creates Jobs once, waits for them without holding a slot, and returns their outcomes. */
+  readonly children: <Jobs extends AnyJobs, Policy extends ChildFailurePolicy = "Fail">(
+    name: string,
+    jobs: CheckedJobs<Jobs>,
+    options?: ChildrenOptions<Policy>,
+  ) => Promise<Outcomes<Jobs, Policy>>;
+  /** Returns the oldest unread value of `send` with this name, or `undefined` after the timeout. */
+  readonly receive: <T = unknown>(name: string, options: ReceiveOptions) => Promise<T | undefined>;
+}
+
+/** The options of `enqueue` and `enqueueMany`. */
+export interface EnqueueOptions {
+  readonly namespace?: string | undefined;
+  /** The Jobs exist only if this transaction commits. */
+  readonly transaction?: unknown;
+}
+
+type ChildFailurePolicy = "Fail" | "Continue";
+
+/** The options of `children`. */
+export interface ChildrenOptions<Policy extends ChildFailurePolicy = ChildFailurePolicy> {
+  /** `Fail`, the default, rejects at the first failure. `Continue` returns every outcome. */
+  readonly onFailure?: Policy | undefined;
+}
+
+/** How a child has ended. One whose result could not be stored counts as failed. */
+export type ChildOutcome<
+  Result = unknown,
+  Policy extends ChildFailurePolicy = ChildFailurePolicy,
+> = { readonly id: string } & (
+  | { readonly status: "succeeded"; readonly result: Result; readonly error: undefined }
+  | (Policy extends "Continue"
+      ? {
+          readonly status: "failed" | "cancelled";
+          readonly result: undefined;
+          readonly error: Error;
+        }
+      : never)
+);
+
+/** A list of a fixed length keeps it, unless it can be empty instead. */
+type Outcomes<Jobs extends AnyJobs, Policy extends ChildFailurePolicy> = [] extends Jobs
+  ? ChildOutcome<ResultOf<Jobs[number]["work"]>, Policy>[]
+  : { -readonly [I in keyof Jobs]: ChildOutcome<ResultOf<Jobs[I]["work"]>, Policy> };
+
+/** The options of `receive`. */
+export interface ReceiveOptions {
+  /** Counts from when the call was first reached. */
+  readonly timeoutSeconds: number;
+  /** Tells calls of one name apart, as in a loop. A repeated key gets the first result. */
+  readonly key?: string | undefined;
+}
+
+/** Returns its argument, with the types of the input and the result inferred. */
+export function defineWork<Input = unknown, Result = unknown, Given = Input>(
+  definition: Omit<WorkDefinition<Input, Result, Given>, "handler"> & {
+    /** Its return value is stored as the Job's result. */
+    readonly handler: (context: HandlerContext<Input>) => Result;
+  },
+): WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>> {
+  return definition as WorkDefinition<Input, Result, Given>;
+}
+
+/** Its body gets the constraint of `Context`, and its caller the default. */
+// biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
+type InlineHandler = <Context extends HandlerContext<any> = any>(
+  context: NoInfer<Context>,
+) => unknown;
+
+/** A handler as a function or a definition. */
+export type AnyHandler =
+  | InlineHandler
+  | (Omit<AnyDefinition, "handler"> & { readonly handler: InlineHandler });
+
+/**
+ * Where a definition is allowed, the compiler infers an inline `vi.fn()` as a function or a
+ * constructor of `any`. This accepts that constructor, and no class.
+ */
+type InlineMock = new () => Snoozed;
+
+/** Handlers by name, as functions or definitions. */
+export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
