@@ -17,7 +17,7 @@ type Callback = ((value: never) => unknown) | null | undefined;
 
 const races = /* @__PURE__ */ new WeakMap<object, unknown[]>();
 
-/** `isRacing` is true for a microtask after the promise, or one chained to it, has joined a race. */
+/** `isRacing` is true for a microtask after the promise, or one chained to it, joins a race. */
 export function waitPromise<T, Member>(
   source: Source<T, Member>,
 ): { readonly promise: Promise<T>; isRacing(): boolean } {

@@ -146,7 +146,7 @@ async function explainWaits(
   dueAt: Instant,
 ): Promise<JobWait> {
   const { manage } = partsOf(store);
-  const counts = [];
+  const counts: Partial<Record<string, number>>[] = [];
   const blockedBy: string[] = [];
   for (const [i, wait] of waits.slice(0, MAX_DESCRIBED_WAITS).entries()) {
     if (wait.kind !== "children") continue;

@@ -22,8 +22,8 @@ import { releaseSuccessors } from "./successors.ts";
 // pending in the store, so one that never starts is charged nothing, even after a crash. Most run
 // and finish under their reservation, with one write for the whole attempt.
 //
-// The store cannot tell which reserved Jobs have started, so a reservation lasts as long as a lease:
-// a shorter one would repeat an attempt that only blocks the event loop. The number of reservations
+// The store cannot tell which reserved Jobs have started, so a reservation lasts a whole lease. A
+// shorter one would repeat an attempt that only blocks the event loop. The number of reservations
 // is bounded instead, and with it the Jobs that wait for a blocked or dead worker.
 
 /** An attempt that runs this long is recorded as running. */
