@@ -13,7 +13,12 @@ import type { CronJobInput } from "../schedules/edit.ts";
 // calls and write stubs for them, so their parameters must keep the types with a name, which a
 // wider type or an overload would change. Instead, each has one more alternative, which only a
 // call with a definition can match. Its type parameter `Any` does that: a stub sees its
-// constraint, which is the type with a name, and a call gets its default, `any`.
+// constraint, which is the type with a name, and a call gets its default, `any`. For example:
+//
+//   pauseWork<D = never, Any extends string = any>(name: string | ByDefinition<D, Any>)
+//
+// To a stub, `name` is `string | (D & Any)`, which is a string. In a call with a definition it is
+// `any`, and in any other call `string`.
 
 // biome-ignore lint/suspicious/noExplicitAny: it satisfies the constraint and accepts a definition
 export type Unchecked = any;

@@ -16,6 +16,8 @@ export interface AttemptHandle {
   /** Its worker keeps `record` current. */
   readonly attempt: { readonly record: JobRecord };
   readonly signal: () => AbortSignal;
+  /** Ends the attempt without waiting for its handler. `runHandler` sets it. */
+  endAsSnoozed?: () => void;
 }
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */

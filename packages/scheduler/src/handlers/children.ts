@@ -1,6 +1,7 @@
 import { mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren, explainJobReason } from "@mesh/jobs";
-import { childIdOf, childRecords, takenError } from "../jobs/child-records.ts";
+import { checkKeysFree, childIdOf, childRecords, takenError } from "../jobs/child-records.ts";
+import { checkNoCycle } from "../jobs/ordered-children.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
@@ -22,7 +23,7 @@ import type { Checked } from "./waits.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
 const MAX_ERROR_LENGTH = 1_000;
-/** When to look again at a cancelled child that must run again, but has not stopped yet. */
+/** When to poll a cancelled child that must run again, but has not stopped yet. */
 const STOPPING_MS = 1_000;
 
 /** The result of the step. */
@@ -38,7 +39,7 @@ interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
   readonly error?: string | undefined;
 }
 
-/** A failure holds until the parent is retried, and the list of all outcomes for good. */
+/** A failure holds until the parent is retried, and the list of all outcomes permanently. */
 interface Decided {
   readonly budget: number;
   readonly failed?: StoredChild & { readonly index: number };
@@ -66,7 +67,7 @@ export async function checkChildren(
   const { store } = handle.runtime;
   const { waits } = partsOf(store);
   const parent = handle.attempt.record;
-  checkStepName(name, options);
+  checkStepName(name, options, "call of children");
   await asPermanent(labelOf(given), () => check(options, optionsShape, "invalid options"));
   const { onFailure = "Fail" } = options;
   const budget = readJob(parent).job.budget?.earlierTasks ?? 0;
@@ -113,6 +114,9 @@ async function create(
   const created = await steps.runPlain(`${given.name} (children)`, prepare, (...entry) =>
     withChildren(given, records ?? [])(...entry),
   );
+  const checkCycles = (): Promise<void> =>
+    checkNoCycle(runtime.store, attempt.record, records ?? []);
+  await asPermanent(labelOf(given), () => duringOutage(given.handle, checkCycles));
   return { ...(created as Created), isNew: records !== undefined };
 }
 
@@ -220,7 +224,9 @@ async function runAgain(given: Call, created: Created, budget: number): Promise<
     child && hasFailed(child) ? { ...child, namespace } : [],
   );
   const at = store.now();
-  const writes = (await duringOutage(handle, () => store.loadJobs(keys))).flatMap((child) => {
+  const failed = await duringOutage(handle, () => store.loadJobs(keys));
+  await asPermanent(labelOf(given), () => duringOutage(handle, () => checkKeysFree(store, failed)));
+  const writes = failed.flatMap((child) => {
     const deadlineSeconds = requestedDeadlineOf(child);
     const event = { type: "retryRequested", at, deadlineSeconds, includesCancelled: true } as const;
     return retryWrite(child, event, retention) ?? [];

@@ -17,7 +17,7 @@ import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
 import { checkChildren } from "./children.ts";
 import { reporterOf } from "./progress.ts";
 import { receiverOf } from "./receive.ts";
-import { stepsOf } from "./steps.ts";
+import { type Steps, stepsOf } from "./steps.ts";
 import { attemptWaits } from "./waits.ts";
 
 /** What an attempt's context is made of. */
@@ -81,7 +81,7 @@ function enqueueFrom<Result>(
   jobs: unknown,
   options: EnqueueOptions = {},
 ): Promise<Result> {
-  if (tools?.isSuspended()) return Promise.reject(SNOOZE);
+  if (tools?.steps.isSuspended()) return tools.steps.refuse();
   const namespace = options?.namespace ?? attempt.record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   return runtime.calls?.()[call](jobs as never, own) as Promise<Result>;
@@ -174,8 +174,7 @@ function idempotencyKeyOf(record: JobRecord): string {
 
 /** The functions of a handler's context, which are built when it first calls one. */
 export interface Tools extends Omit<Functions, keyof HandlerCalls> {
-  /** Whether a wait has ended the attempt, so that a `catch` around it must change nothing. */
-  isSuspended(): boolean;
+  readonly steps: Steps;
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(
     ending: AttemptEnding,
@@ -204,17 +203,21 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       snoozeUntil = Math.min(snoozeUntil ?? at, at);
     },
   });
-  const waits = attemptWaits(steps);
+  const waits = attemptWaits(handle, steps);
   const receive = receiverOf(handle, steps);
   return {
     step: steps.step as Tools["step"],
     children(name, jobs, options) {
       const call = { handle, name, jobs: jobs as readonly EnqueuedJob[] };
-      return waits.run(name, () => checkChildren(steps, call, options)) as never;
+      return waits.run({ kind: "children", name }, () =>
+        checkChildren(steps, call, options),
+      ) as never;
     },
     receive: (name, options) =>
-      waits.run(name, () => receive(name, options), options?.key) as never,
-    isSuspended: steps.isSuspended,
+      waits.run({ kind: "message", name, key: options?.key }, () =>
+        receive(name, options),
+      ) as never,
+    steps,
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
@@ -231,7 +234,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       return SNOOZE as Snoozed;
     },
     async complete(options) {
-      if (steps.isSuspended()) throw SNOOZE;
+      if (steps.isSuspended()) return steps.refuse();
       const [earlier, write] = [completing, completeWithin(handle, options)];
       completing = write.catch(() => earlier);
       await write;
@@ -242,7 +245,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
-      const mayWait = snoozeUntil !== undefined || steps.isSuspended() || waits.hasForgotten();
+      const mayWait = snoozeUntil !== undefined || steps.isSuspended() || waits.hasUnawaited();
       // Another attempt may follow, and must not repeat a step that is still running.
       const lateError = (hasFailed || mayWait) && (await steps.close());
       await reporter.close();

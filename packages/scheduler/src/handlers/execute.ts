@@ -7,6 +7,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { parseInput } from "../validation/schema.ts";
+import { SNOOZE } from "./attempt.ts";
 import { type AttemptSource, contextOf } from "./context.ts";
 import { retryAfterMsOf } from "./retry-after.ts";
 
@@ -30,11 +31,16 @@ export function runHandler(
   const finish = (ending: AttemptEnding): unknown =>
     source.tools === undefined ? onEnd(ending) : source.tools.finish(ending, failureOf).then(onEnd);
   const { remoteClock } = source.runtime.store;
+  let hasEnded = false;
   // A backoff, a snooze and a TTL count from this moment.
-  const end = (ending: AttemptEnding): unknown =>
-    remoteClock?.isStale()
+  const end = (ending: AttemptEnding): unknown => {
+    if (hasEnded) return undefined;
+    hasEnded = true;
+    return remoteClock?.isStale()
       ? Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending))
       : finish(ending);
+  };
+  source.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),

@@ -21,7 +21,7 @@ export function receiverOf(handle: AttemptHandle, steps: Steps): Receive {
   const inTurn = turns();
   const byKey = new Map<string, Promise<Checked<unknown>>>();
   return (name, options = {} as ReceiveOptions) => {
-    checkStepName(name, options);
+    checkStepName(name, options, "call of receive");
     const { key } = options;
     const stored = `${key === undefined ? name : storedName("key", name, key)} (message)`;
     const result =

@@ -5,12 +5,13 @@ import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
 import type { StepOptions } from "../model/handler.ts";
-import { asMeshHandler } from "../model/handler-frame.ts";
+import { asMeshStep, isInStep } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
+import { waitAtMost } from "../runtime/clock.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import { partsOf } from "../stores/optional.ts";
 import { duration, oneStart, startAtOf } from "../validation/durations.ts";
@@ -22,6 +23,8 @@ const MAX_STEP_BYTES = 64 * 1024;
 const RETRY_MS = 500;
 /** A step that hangs must not keep a handler that has given up on it from being retried. */
 const MAX_WAIT_MS = 600_000;
+/** A handler that catches this many snoozes and goes on is in an endless loop. */
+const MAX_CAUGHT_SNOOZES = 200;
 
 /** The characters of a name and key that the stored name repeats, to be read by people. */
 const LABEL_LENGTH = 160;
@@ -48,11 +51,18 @@ export interface Steps {
   readonly runPlain: PlainStep;
   /** Counts `run` as a running step. */
   track<T>(name: string, run: () => Promise<T>): Promise<T>;
-  /** Returns a function that waits until no step runs, except those that may contain this call. */
-  watchOthers(): () => Promise<void>;
+  /** Watches the steps that run beside a wait, which begins now. */
+  watchOthers(): {
+    /** Call this where the wait is awaited: a step that does so cannot finish before it. */
+    noteAwait(): void;
+    /** Resolves when no step runs, except those that may contain the wait. */
+    finished(): Promise<void>;
+  };
   /** Makes all further steps throw the snooze, so that no `catch` around a wait runs one. */
   suspend(): void;
   isSuspended(): boolean;
+  /** What a call returns while suspended. If the handler keeps catching that, its attempt ends. */
+  refuse(): Promise<never>;
   /** Whether one of them has returned a snooze. */
   hasSnoozed(): boolean;
   /**
@@ -73,8 +83,14 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
   let isSuspended = false;
   let lateError: unknown;
   let onIdle: (() => void) | undefined;
+  let refusals = 0;
+  const refuse = (): Promise<never> => {
+    if (++refusals <= MAX_CAUGHT_SNOOZES) return Promise.reject(SNOOZE);
+    handle.endAsSnoozed?.();
+    return new Promise(() => {});
+  };
   const track = async <T>(name: string, run: () => Promise<T>, label?: string): Promise<T> => {
-    if (isSuspended) throw SNOOZE;
+    if (isSuspended) return refuse();
     if (onIdle !== undefined && running.size === 0) {
       throw new Error(`the step ${quote(name)} did not start: its attempt has ended`);
     }
@@ -97,7 +113,7 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
       const label = `${name}\n${options.key}`;
       const enter = (): unknown => {
         entered.add(label);
-        return asMeshHandler(run);
+        return asMeshStep(run);
       };
       return track(name, () => runStep(name, enter, options), label);
     },
@@ -105,7 +121,7 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
     track,
     watchOthers() {
       const enclosing = new Set(entered);
-      return async () => {
+      const finished = async (): Promise<void> => {
         for (;;) {
           // The code that follows a step begins its next one first.
           await setImmediate();
@@ -114,12 +130,20 @@ export function stepsOf(handle: AttemptHandle, host: StepHost): Steps {
           await Promise.allSettled(others.map(([result]) => result));
         }
       };
+      return {
+        noteAwait() {
+          if (entered.size === enclosing.size || !isInStep()) return;
+          for (const label of entered) enclosing.add(label);
+        },
+        finished: () => waitAtMost(finished(), MAX_WAIT_MS),
+      };
     },
     suspend() {
       // The handler may already have ended, with an error of its own.
       isSuspended ||= onIdle === undefined;
     },
     isSuspended: () => isSuspended,
+    refuse,
     hasSnoozed: () => hasSnoozed || isSuspended,
     async close() {
       const idle = new Promise<void>((resolve) => {
@@ -242,11 +266,11 @@ function requestedStart(name: string, options: StepOptions, now: Instant): Insta
 }
 
 /** Checks only what is needed to find a stored step. */
-export function checkStepName(name: unknown, options: unknown): void {
+export function checkStepName(name: unknown, options: unknown, call = "step"): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);
   keyShape(options, "/options", problems);
-  if (problems.length > 0) throw new PermanentError(describeProblems("invalid step", problems));
+  if (problems.length > 0) throw new PermanentError(describeProblems(`invalid ${call}`, problems));
 }
 
 function checkStep(name: unknown, run: unknown, options: unknown): void {

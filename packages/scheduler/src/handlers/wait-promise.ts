@@ -8,6 +8,8 @@ export type Race<Member> = readonly Member[];
 
 interface Source<T, Member> {
   readonly member: Member;
+  /** Called synchronously by the code that awaits the promise or chains to it. */
+  onUse(): void;
   /** Called at most once, when the value is needed. */
   result(): Promise<T>;
   hasLost(race: Race<Member>): Promise<boolean>;
@@ -15,7 +17,10 @@ interface Source<T, Member> {
 
 type Callback = ((value: never) => unknown) | null | undefined;
 
-const races = /* @__PURE__ */ new WeakMap<object, unknown[]>();
+const races = /* @__PURE__ */ new WeakMap<
+  object,
+  { readonly reject: object; readonly members: unknown[] }
+>();
 
 /** `isRacing` is true for a microtask after the promise, or one chained to it, joins a race. */
 export function waitPromise<T, Member>(
@@ -23,9 +28,14 @@ export function waitPromise<T, Member>(
 ): { readonly promise: Promise<T>; isRacing(): boolean } {
   let joined: Race<Member> = [];
   const isRacing = (): boolean => joined.length > 1;
-  const join = async (resolve: object, value: () => Promise<unknown>): Promise<unknown> => {
-    const race = (races.get(resolve) ?? []) as Member[];
-    races.set(resolve, race);
+  const join = async (
+    resolve: object,
+    reject: object,
+    value: () => Promise<unknown>,
+  ): Promise<unknown> => {
+    // `Promise.any` shares only the first of the two.
+    if (races.get(resolve)?.reject !== reject) races.set(resolve, { reject, members: [] });
+    const race = races.get(resolve)?.members as Member[];
     race.push(source.member);
     if (!isRacing()) joined = race;
     await undefined;
@@ -37,19 +47,24 @@ export function waitPromise<T, Member>(
   const promiseOf = (value: () => Promise<unknown>, startsNow: boolean): Promise<unknown> => {
     let start = (): void => {};
     const promise = new Promise((resolve) => {
-      start = () => queueMicrotask(() => isRacing() || resolve(value()));
+      start = () => {
+        source.onUse();
+        queueMicrotask(() => isRacing() || resolve(value()));
+      };
     });
     promise.catch(() => {});
     if (startsNow) start();
     const chain = (add: (first: Promise<unknown>) => Promise<unknown>): Promise<unknown> => {
-      const next = once(() => add(value()));
+      const next = lazily(() => add(value()));
       return promiseOf(next, true);
     };
     const prototype = {
       // biome-ignore lint/suspicious/noThenProperty: it overrides that of a promise
       then(onValue: Callback, onError: Callback): Promise<unknown> {
         const add = (first: Promise<unknown>) => first.then(onValue as never, onError as never);
-        return isBuiltIn(onValue) && isBuiltIn(onError) ? add(join(onValue, value)) : chain(add);
+        return isBuiltIn(onValue) && isBuiltIn(onError)
+          ? add(join(onValue, onError, value))
+          : chain(add);
       },
       // The inherited one would pass built-in functions to `then`.
       finally: (onEnd: () => void): Promise<unknown> => chain((first) => first.finally(onEnd)),
@@ -60,14 +75,14 @@ export function waitPromise<T, Member>(
     };
     return Object.setPrototypeOf(promise, Object.setPrototypeOf(prototype, Promise.prototype));
   };
-  return { promise: promiseOf(once(source.result), false) as Promise<T>, isRacing };
+  return { promise: promiseOf(lazily(source.result), false) as Promise<T>, isRacing };
 }
 
 const isBuiltIn = (callback: Callback): callback is NonNullable<Callback> =>
   callback?.name === "" && String(callback).includes("[native code]");
 
 /** Calls `start` on the first call, and returns the same promise each time. */
-export function once<T>(start: () => Promise<T>): () => Promise<T> {
+export function lazily<T>(start: () => Promise<T>): () => Promise<T> {
   let promise: Promise<T> | undefined;
   return () => {
     promise ??= start();

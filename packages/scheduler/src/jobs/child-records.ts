@@ -1,13 +1,13 @@
 import { quote } from "@mesh/input";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
-import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
-import { queueDirectory } from "../stores/queue-directory.ts";
+import type { Store } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
+import { keyHolders } from "./insert.ts";
+import { checkOrder } from "./ordered-children.ts";
 
 const MAX_CHILDREN = 10_000;
 /** The most generations below a Job without a parent. */
@@ -49,7 +49,7 @@ export async function childRecords(
     if (checking) await checking;
     if (possibleOwner(record.id)) await checkNoOwner(store, record, undefined);
   }
-  await checkOrder(runtime, parent, records);
+  await checkOrder(store, parent, records);
   return records;
 }
 
@@ -67,31 +67,6 @@ function checkSize(jobs: readonly EnqueuedJob[], depth: number): void {
   }
 }
 
-/** A waiting Job stays the first of its ordered group, so a descendant there could never start. */
-async function checkOrder(
-  { store }: Runtime,
-  parent: JobRecord,
-  children: readonly JobRecord[],
-): Promise<void> {
-  if (!children.some(({ flow }) => flow?.groupKey)) return;
-  const { find } = queueDirectory(await partsOf(store).flow.handlers());
-  const placeOf = (job: JobRecord): string => `${find(job.work).name}\n${flowOf(job).groupKey}`;
-  let ancestor: JobRecord | undefined = parent;
-  for (let depth = 0; ancestor !== undefined && depth < MAX_DEPTH; depth += 1) {
-    const { ordered } = JSON.parse(find(ancestor.work).limits ?? "{}");
-    const isOrdered = ordered && flowOf(ancestor).groupKey !== NO_GROUP;
-    const index = isOrdered ? children.map(placeOf).indexOf(placeOf(ancestor)) : -1;
-    if (index >= 0) {
-      const cause = `it would be behind its waiting parent or ancestor ${ancestor.id}`;
-      const fix = "give it another group or queue";
-      throw rangeError("conflict", `jobs[${index}]: ${cause} in an ordered group: ${fix}`);
-    }
-    const id: string | undefined = factsOf(ancestor).parent?.id;
-    [ancestor] =
-      id === undefined ? [] : await store.loadJobs([{ namespace: parent.namespace, id }]);
-  }
-}
-
 /** The error for a child whose id or unique key another Job has. */
 export function takenError(child: JobRecord): Error {
   const { unique, uid, parent } = factsOf(child);
@@ -99,4 +74,20 @@ export function takenError(child: JobRecord): Error {
   const cause = `its ${what.filter(Boolean).join(" or ")} is in use`;
   const fix = "a child must be a new Job, so it cannot share that with its parent or any other";
   return rangeError("conflict", `jobs[${parent?.index}]: ${cause}: ${fix}`);
+}
+
+/** Throws if another Job has taken the unique key of a finished child that must run again. */
+export async function checkKeysFree(store: Store, children: readonly JobRecord[]): Promise<void> {
+  const holders = (await keyHolders(store, children)).filter(
+    (holder) => !children.some(({ id }) => id === holder.id),
+  );
+  const [holder] = holders;
+  if (holder === undefined) return;
+  const { uniqueKey } = flowOf(holder);
+  const child = children.find(
+    (one) => one.work === holder.work && flowOf(one).uniqueKey === uniqueKey,
+  );
+  const { unique, parent } = factsOf(child as JobRecord);
+  const cause = `its unique key ${quote(unique)} is in use by the Job ${holder.id}`;
+  throw rangeError("conflict", `jobs[${parent?.index}]: ${cause}: retry when that has finished`);
 }

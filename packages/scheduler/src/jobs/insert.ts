@@ -9,7 +9,8 @@ import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import { partsOf } from "../stores/optional.ts";
+import { findKeyHolders, partsOf } from "../stores/optional.ts";
+import type { Store } from "../stores/store.ts";
 import {
   edgesOf,
   findUnknownDependencies,
@@ -334,4 +335,16 @@ function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByK
     const [work = "", uniqueKey = ""] = key.split("\n");
     return { work, uniqueKey };
   });
+}
+
+/** The unfinished Jobs that now have the unique keys of these. */
+export async function keyHolders(
+  { flow }: Store,
+  records: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  const keys = records.flatMap((record) => {
+    const { uniqueKey } = flowOf(record);
+    return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
+  });
+  return flow && keys.length > 0 ? findKeyHolders(flow, keys) : [];
 }

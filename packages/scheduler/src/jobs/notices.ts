@@ -9,7 +9,7 @@ import {
   type JobWrite,
   keyText,
 } from "../model/records.ts";
-import { callPrefixOf, waitsOf, wakeUp } from "../model/waits.ts";
+import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/optional.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
@@ -98,4 +98,4 @@ async function cancelChildren(
 
 /** The prefix of the calls that are still awaited, after a retry or by a new Job with this id. */
 const sparedCalls = (job: JobRecord | undefined): string =>
-  job === undefined || isTerminalJob(job.status as JobStatus) ? ":" : callPrefixOf(job);
+  job === undefined || isTerminalJob(job.status as JobStatus) ? NO_CALL : callPrefixOf(job);

@@ -1,6 +1,8 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
+import { keyHolders } from "../jobs/insert.ts";
+import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
 import { isStoreError } from "../model/errors.ts";
 import { reopenedEvent } from "../model/events.ts";
@@ -13,7 +15,7 @@ import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
-import { findKeyHolders, partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */
@@ -30,12 +32,18 @@ interface RetryPlan {
 
 /** After a version conflict, a Job that still has the same failure is tried this often. */
 const MAX_ROUNDS = 5;
+/** Bounds the wait of a retry while other trees keep adding notices. */
+const MAX_NOTICE_PASSES = 40;
 
 /** Reopens the failed Jobs among `records`. */
 export async function retryJobs(
   runtime: Runtime,
   records: readonly JobRecord[],
 ): Promise<{ readonly count: number; readonly refusals: readonly string[] }> {
+  // A Job that has just failed may have children that are still to be cancelled.
+  for (let pass = 0; runtime.store.waits && pass < MAX_NOTICE_PASSES; pass += 1) {
+    if (!(await followNotices(runtime))) break;
+  }
   const refusals: string[] = [];
   let count = 0;
   let left = records;
@@ -123,17 +131,6 @@ function writeOrRefusal({ store, retention }: Runtime, record: JobRecord): JobWr
 function keyOf(record: JobRecord): string | undefined {
   const { uniqueKey } = flowOf(record);
   return uniqueKey && `${record.work}\n${uniqueKey}`;
-}
-
-async function keyHolders(
-  { flow }: Store,
-  records: readonly JobRecord[],
-): Promise<readonly JobRecord[]> {
-  const keys = records.flatMap((record) => {
-    const { uniqueKey } = flowOf(record);
-    return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
-  });
-  return flow && keys.length > 0 ? findKeyHolders(flow, keys) : [];
 }
 
 async function saveRetries(store: Store, retries: readonly Retry[]): Promise<readonly JobKey[]> {

@@ -94,7 +94,9 @@ export type WithWork<Fields, W> = { readonly work: W } & (W extends string
   : Omit<Fields, "work" | "input"> & InputMember<InputOf<W>>);
 
 /** A list or tuple of Jobs, before their inputs are checked. */
-export type AnyJobs = readonly (Omit<EnqueuedJob, "work"> & { readonly work: Work })[] | [];
+export type AnyJobs<More = unknown> =
+  | readonly (Omit<EnqueuedJob, "work"> & More & { readonly work: Work })[]
+  | [];
 
 /** What each of the Jobs must be. `Named` is the type of one whose `work` is a name. */
 export type ValidJobs<Jobs, Named = EnqueuedJob> = {

@@ -10,6 +10,7 @@ import type {
   Work,
 } from "./enqueued-job.ts";
 import type { JobContext, Snoozed, WorkDefinition } from "./handler.ts";
+import type { Stored } from "./values.ts";
 
 // Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
 // are therefore declared with a `HandlerContext`, and remain callable with a `JobContext`.
@@ -31,13 +32,19 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
     options?: EnqueueOptions,
   ) => Promise<readonly JobView[]>;
   /** Creates Jobs once, waits for them without holding a slot, and returns their outcomes. */
-  readonly children: <Jobs extends AnyJobs, Policy extends ChildFailurePolicy = "Fail">(
+  readonly children: <
+    Jobs extends AnyJobs<{ readonly after?: never; readonly debounce?: never }>,
+    Policy extends ChildFailurePolicy = "Fail",
+  >(
     name: string,
     jobs: CheckedJobs<Jobs>,
     options?: ChildrenOptions<Policy>,
   ) => Promise<Outcomes<Jobs, Policy>>;
   /** Returns the oldest unread value of `send` with this name, or `undefined` after the timeout. */
-  readonly receive: <T = unknown>(name: string, options: ReceiveOptions) => Promise<T | undefined>;
+  readonly receive: <T = unknown>(
+    name: string,
+    options: ReceiveOptions,
+  ) => Promise<Stored<T> | undefined>;
 }
 
 /** The options of `enqueue` and `enqueueMany`. */

@@ -7,14 +7,22 @@ const MAX_FRAMES = 200;
  * Calls `run` below that frame. An async trace ends at a promise with several reactions, so code
  * that shares one calls this again. The name is a property's, which minifiers keep.
  */
-export const { asMeshHandler } = {
+export const { asMeshHandler, asMeshStep } = {
   async asMeshHandler(run: () => unknown): Promise<unknown> {
+    return await run();
+  },
+  async asMeshStep(run: () => unknown): Promise<unknown> {
     return await run();
   },
 };
 
 /** Whether a handler has called, or awaits, the running code. False if the trace does not tell. */
-export function isInHandler(): boolean {
+export const isInHandler = (): boolean => innermostFrame()?.startsWith("asMesh") === true;
+
+/** The same for the function of a step. */
+export const isInStep = (): boolean => innermostFrame() === "asMeshStep";
+
+function innermostFrame(): string | undefined {
   const { stackTraceLimit, prepareStackTrace } = Error;
   // Unlike an assignment, this does not throw if `Error` is frozen.
   Reflect.set(Error, "stackTraceLimit", MAX_FRAMES);
@@ -25,5 +33,5 @@ export function isInHandler(): boolean {
   Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
   // A listener runs in a scope of its own, and no handler waits for it.
-  return /asMeshHandler|runInAsyncScope/.exec(stack)?.[0] === "asMeshHandler";
+  return /asMeshHandler|asMeshStep|runInAsyncScope/.exec(stack)?.[0];
 }

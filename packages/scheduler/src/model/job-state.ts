@@ -115,7 +115,7 @@ const parseFacts = once(({ run }: Pick<JobRecord, "run">): RunFacts => JSON.pars
 export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
   given.run === undefined ? {} : parseFacts(given);
 
-/** Whether the Job has a parent, without parsing its facts. That one is written first. */
+/** Avoids parsing the facts: `recordOfJob` makes `parent` the first field of their JSON. */
 export const isChild = ({ run }: JobRecord): boolean => run?.startsWith('{"parent":') === true;
 
 export const parentOf = (job: JobRecord): ParentLink | undefined =>

@@ -29,6 +29,9 @@ export function wakeUp(job: JobRecord, now: Instant): JobWrite {
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */
 export const callPrefixOf = ({ createdAt }: JobRecord): string => `${createdAt.toString(36)}:`;
 
+/** A prefix that no call has. */
+export const NO_CALL = ":";
+
 /** What follows "waiting for". The counts by status are those of the call's children. */
 function describeWaitFor(
   wait: JobWaitFor,

@@ -5,7 +5,7 @@ import type { JobDataEntry } from "./job-data.ts";
 // The part of a store for Jobs that wait for children or messages: see docs/internals/waits.md.
 
 /**
- * Asks for a look at a Job. A store adds one atomically when the Job gets a message, a child of it
+ * Requests a check of a Job. A store adds one atomically when the Job gets a message, a child of it
  * ends, or a dependency of it fails, and from `watch` on when it is queued again or ends.
  */
 export interface Notice extends JobKey {
@@ -70,6 +70,8 @@ export interface WaitStore {
     transaction: unknown,
   ): Promise<"sent" | "repeated" | "unknown" | "finished" | "full">;
   oldestUnread(job: JobRecord, name: string): Promise<Message | undefined>;
+  /** The names of the unread messages, oldest first. */
+  unreadNames(job: JobRecord): Promise<readonly string[]>;
   /** Stores the step and marks the message as read, both or neither. False if the Job changed. */
   markRead(job: JobRecord, step: JobDataEntry, message: Message): Promise<boolean>;
 
@@ -80,3 +82,6 @@ export interface WaitStore {
 
 /** A message is an entry of its Job under this name, with an empty value once it was read. */
 export const entryNameOf = ({ name, key }: Omit<Message, "value">): string => `${name}\n${key}`;
+
+export const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
+  name.slice(0, name.indexOf("\n"));

@@ -103,7 +103,8 @@ function planClaim(
   const aheadBytes = prefetch.freeBytes();
   const mayReserve = reserving.size === 0 && aheadBytes > 0;
   const free = freeSlots(worker, situation);
-  let room = prefetch.room();
+  let askedSuccessors = 0;
+  const room = (): number => prefetch.room() - askedSuccessors;
   const target = due.length > 0 && !isPrefetchContested(worker) ? prefetch.target() : 0;
   const isPrefetched = (queue: Queue): boolean =>
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(worker, queue);
@@ -125,21 +126,21 @@ function planClaim(
     if (free > 0 && queue.report?.state === "backlog") releaseSuccessors(worker, queue);
     const wanted = aheadBytes > 0 ? missingSuccessors(worker, queue, now) : 0;
     const mayLease = free > 0 && queue.successors.jobs.length === 0;
-    const successors = mayReserve ? Math.min(wanted, room) : 0;
+    const successors = mayReserve ? Math.min(wanted, room()) : 0;
     const isWorthAsking =
       wanted > 0
         ? queue.asked === 0 && (successors > 0 || (mayLease && queue.running === 0))
         : mayLease || (isProbeDue && queue.asked === 0 && reserving.size === 0);
     if (!isWorthAsking) continue;
     asks.push({ queue, mayLease, mayReserve: false, successors });
-    room -= successors;
+    askedSuccessors += successors;
   }
   const slots = asks.some(({ mayLease }) => mayLease) ? free : 0;
   worker.withheld = Number(
     slots === 0 && contenders.some((one) => one.fullClaims < BACKLOG_CLAIMS),
   );
 
-  const missing = Math.min(target + free - slots - prefetch.size(), room);
+  const missing = Math.min(target + free - slots - prefetch.size(), room());
   const prefetched =
     mayReserve && missing >= target * REFILL_SHARE
       ? open.filter((queue) => isPrefetched(queue) && queue.asked === 0).slice(0, MAX_BACKLOGS)

@@ -243,6 +243,23 @@ function failures(storeAt: StoreAt): void {
     expect([(await run())?.status, refunds]).toEqual(["succeeded", input === "a" ? [] : ["child"]]);
   });
 
+  it("leave Promise.any to the call that succeeds", async () => {
+    const { run } = await worldOf(storeAt, ({ children }) =>
+      Promise.any([children("a", [part("bad")]), children("b", [part("b")])]),
+    );
+    expect((await run())?.result).toMatchObject([{ result: "b" }]);
+  });
+
+  it("fail their parent's retry with the reason if another Job has taken their key", async () => {
+    const { run, scheduler } = await worldOf(storeAt, ({ children }) =>
+      children("parts", [part("bad", { unique: "key" })]),
+    );
+    await run();
+    await scheduler.enqueue(part("other", { unique: "key", delaySeconds: 60 }));
+    await scheduler.retry("p");
+    expect((await run())?.message).toContain('jobs[0]: its unique key "key" is in use');
+  });
+
   it("include one whose result could not be stored", async () => {
     const { run } = await worldOf(storeAt, ({ children }) =>
       children("parts", [part(300_000)], { onFailure: "Continue" }),
@@ -282,6 +299,19 @@ function refusals(storeAt: StoreAt): void {
     );
     expect((await run())?.message).toMatch(message);
     expect([await statusOf("p"), await statusOf("a"), calls]).toEqual(["failed", undefined, ["p"]]);
+  });
+
+  it("fails one of two parents whose children are behind each other", async () => {
+    const { run, scheduler, statusOf } = await worldOf(
+      storeAt,
+      ({ children, input }) =>
+        children("other", input ? [{ work: "parent", group: `${input}` }] : []),
+      { job: { group: "a", input: "b" }, limits: { ordered: true } },
+    );
+    await scheduler.enqueue({ work: "parent", id: "q", group: "b", input: "a" });
+    expect((await run())?.status).toBe("succeeded");
+    expect(await statusOf("q")).toBe("failed");
+    expect((await scheduler.job("q"))?.message).toMatch(/jobs\[0\]: .* behind p, which waits/);
   });
 
   it.each([
@@ -398,6 +428,58 @@ function messages(storeAt: StoreAt): void {
       expect((await run())?.result).toEqual([1, 2, "stop"]);
     },
   );
+
+  it("end a handler that catches every wait in an endless loop", async () => {
+    let rounds = 0;
+    const { run, scheduler } = await worldOf(storeAt, async ({ receive }) => {
+      for (let i = 0; rounds++ < 10_000; i += 1) {
+        const value = await receive("a", { ...DAY, key: `${i}` }).catch(() => undefined);
+        if (value !== undefined) return value;
+      }
+      return undefined;
+    });
+    expect([(await run())?.status, rounds < 1_000]).toEqual(["pending", true]);
+    await scheduler.send("p", "a", 1);
+    expect((await run())?.result).toBe(1);
+  });
+
+  it("can be awaited by a step that begins later", async () => {
+    const { run, scheduler } = await worldOf(storeAt, async ({ receive, step }) => {
+      const approval = receive("a", DAY);
+      return step("use", async () => [await setTimeout(1, "got"), await approval]);
+    });
+    expect((await run())?.status).toBe("pending");
+    await scheduler.send("p", "a", 1);
+    expect((await run())?.result).toEqual(["got", 1]);
+  });
+
+  it("are still awaited after losing a race, if the handler needs them too", async () => {
+    const { run, scheduler } = await worldOf(storeAt, ({ receive }) => {
+      const [a, b] = [receive("a", DAY), receive("b", DAY)];
+      return Promise.all([Promise.race([a, b]), b]);
+    });
+    await scheduler.send("p", "a", 1);
+    expect((await run())?.status).toBe("pending");
+    await scheduler.send("p", "b", 2);
+    expect((await run())?.result).toEqual([1, 2]);
+  });
+
+  it("do not delay a handler that returns without awaiting them", async () => {
+    const { run } = await worldOf(storeAt, ({ receive }) => void receive("cancel", DAY));
+    expect((await run())?.status).toBe("succeeded");
+  });
+
+  it.each([
+    ["a later message", ["approve"]],
+    ["a timeout", []],
+  ])("win a race by their arrival, also against %s that is listed first", async (_, later) => {
+    const { run, scheduler } = await worldOf(storeAt, ({ receive }) =>
+      Promise.race([receive("approve", DAY), receive("reject", DAY)]),
+    );
+    await run();
+    for (const name of ["reject", ...later]) await scheduler.send("p", name, name);
+    expect((await run(100_000))?.result).toBe("reject");
+  });
 
   it("wait for all of allSettled, although one has come", async () => {
     const { run, scheduler } = await worldOf(storeAt, async ({ receive }) => {

@@ -4,7 +4,7 @@ import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
-import { entryNameOf, MAX_UNREAD, type Notice, type WaitStore } from "../waits.ts";
+import { entryNameOf, MAX_UNREAD, messageNameOf, type Notice, type WaitStore } from "../waits.ts";
 import { edgeKey, writeEntry } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
@@ -71,6 +71,7 @@ export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
       const entry = unreadOf(job).find((one) => one.name.startsWith(prefix));
       return entry && { name, key: entry.name.slice(prefix.length), value: entry.value };
     },
+    unreadNames: async (job) => unreadOf(job).map(messageNameOf),
     markRead: async (job, step, message) =>
       writeEntry(tables, job, step) &&
       writeEntry(tables, job, {

@@ -4,7 +4,14 @@ import type { JobKey, JobRecord } from "../../model/records.ts";
 import { type Columns, ignoreEnded, type Run } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES, worksOf } from "../notifications.ts";
-import { type ChildRow, entryNameOf, MAX_UNREAD, type Notice, type WaitStore } from "../waits.ts";
+import {
+  type ChildRow,
+  entryNameOf,
+  MAX_UNREAD,
+  messageNameOf,
+  type Notice,
+  type WaitStore,
+} from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
@@ -96,6 +103,8 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
       const [row] = await select<JobDataEntry>(run, sql.oldestUnread, [...identity(job), prefix]);
       return row && { name, key: row.name.slice(prefix.length), value: row.value };
     },
+    unreadNames: async (job) =>
+      (await select<JobDataEntry>(run, sql.unread, identity(job))).map(messageNameOf),
     markRead: (job, step, message) =>
       database.transact(async (send) => {
         if (!(await writeStep(send, job, step))) return false;
@@ -165,6 +174,9 @@ function waitStatements({ table, rows, seq, indexedBy, among }: SqlDialect) {
     oldestUnread: `select name, value from ${data}
       where ${entries} and kind = 'message' and substr(name, 1, length($4)) = $4 and value <> ''
       order by ${seq} limit 1`,
+
+    unread: `select name from ${data}
+      where ${entries} and kind = 'message' and value <> '' order by ${seq}`,
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,
 

@@ -1,6 +1,6 @@
 -- Step 3 of the claim: what the limits allow. Its specification is decideStarts in
 -- @mesh/concurrency. No counter exists that could leak a slot: each claim counts the leases and
--- recent starts again, under the lock of the queue.
+-- recent starts again. It holds the lock of the queue, unless it only refills its own slots.
 --
 -- Room is a number of Jobs. A limit that is not set gives null, which least() ignores.
 -- A new limit is one more term in count_room or count_group_room, and a decision in prefetch_of.
@@ -48,6 +48,7 @@ begin
   elsif share_room <= 0 then
     q.state := 'full';
     q.next_at := null;
+    -- The empty key says that room is left because this worker has its share.
     q.left_for := q.left_for || '{"": 0}';
   elsif q.prefetch = 'successors' then
     q.state := 'backlog';

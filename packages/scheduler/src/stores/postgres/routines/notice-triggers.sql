@@ -1,8 +1,8 @@
--- The triggers that ask for a look at a Job whose wait may be over: see docs/internals/waits.md.
+-- The triggers that request a check of a Job whose wait may be over: see docs/internals/waits.md.
 -- They only append, so no writer waits for a parent, and they also fire for release 2726143.
 -- An update of jobs adds its notices in wake_for_update, which saves each Job a trigger.
 
--- A Job has got a message.
+-- A Job has received a message.
 create or replace function mesh.notice_message() returns trigger language plpgsql as $$
 begin
   :check_trigger_schema;

@@ -37,7 +37,7 @@ begin
     q := queues[i];
     q.picked := '{}';
     if q.successors > 0 and q.prefetch = 'successors' and q.state in ('full', 'backlog') then
-      -- Without limits claim_queue does not count, so the last count must be cleared.
+      -- Successors need no room, so claim_queue gets a queue without limits or an earlier count.
       q.limits := null;
       q.room := null;
       q.freed := 0;

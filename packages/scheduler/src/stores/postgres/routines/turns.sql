@@ -90,7 +90,7 @@ begin
       -- It is blocked, or now full.
       next_turn_at := turn.blocked_until;
     elsif taken > 0 and q.has_left_head[i] then
-      -- The other worker must find it ahead too, or would leave the room in return.
+      -- Its first Job was left to another worker, which must find the group at the front too.
       perform mesh.keep_turn(turn.addresses, handlers => null);
       q.has_turns := true;
       continue;

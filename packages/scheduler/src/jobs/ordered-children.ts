@@ -1,0 +1,95 @@
+import { rangeError } from "../model/errors.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import { factsOf, flowOf } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { NO_CALL } from "../model/waits.ts";
+import { partsOf } from "../stores/optional.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
+import type { Store } from "../stores/store.ts";
+
+// A waiting Job stays the first of its ordered group, so a Job there that it waits for could never
+// start. A *place* is an ordered group of one queue.
+
+/** The most Jobs that the search for a cycle reads around. */
+const MAX_VISITS = 200;
+
+/** Throws for a child in the place of its parent or an ancestor. */
+export async function checkOrder(
+  store: Store,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+): Promise<void> {
+  const { placeOf, held } = await readPlaces(store, parent, children);
+  for (const [index, child] of held.size > 0 ? children.entries() : []) {
+    const ancestor = held.get(placeOf(child));
+    if (ancestor) throw refusal(index, `its waiting parent or ancestor ${ancestor.id}`);
+  }
+}
+
+/**
+ * Throws for a child behind another Job that waits for one in such a place. It follows the creation
+ * of the children, so that at least one of two concurrent parents sees the other's.
+ */
+export async function checkNoCycle(
+  store: Store,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+): Promise<void> {
+  const { placeOf, held, firstJobs } = await readPlaces(store, parent, children);
+  const seen = new Set<string | undefined>([undefined]);
+  let visits = 0;
+  /** Whether the Job cannot end before an ancestor of the children does. */
+  const dependsOnHeld = async (job: JobRecord): Promise<boolean> => {
+    if (++visits > MAX_VISITS) return false;
+    for (const child of await partsOf(store).waits.unfinished(job, NO_CALL, MAX_VISITS)) {
+      if (held.has(placeOf(child)) || (await blockerOf(child))) return true;
+      if (await dependsOnHeld(child)) return true;
+    }
+    return false;
+  };
+  const blockerOf = async (job: JobRecord): Promise<JobRecord | undefined> => {
+    if (seen.has(placeOf(job)) || visits > MAX_VISITS) return undefined;
+    seen.add(placeOf(job));
+    for (const first of await firstJobs(job)) if (await dependsOnHeld(first)) return first;
+    return undefined;
+  };
+  for (const [index, child] of held.size > 0 ? children.entries() : []) {
+    const blocker = await blockerOf(child);
+    if (blocker) throw refusal(index, `${blocker.id}, which waits for a Job behind ${parent.id},`);
+  }
+}
+
+function refusal(index: number, blocker: string): Error {
+  const cause = `it would be behind ${blocker} in an ordered group`;
+  return rangeError("conflict", `jobs[${index}]: ${cause}: give it another group or queue`);
+}
+
+async function readPlaces(store: Store, parent: JobRecord, children: readonly JobRecord[]) {
+  const { flow, manage } = partsOf(store);
+  const hasGroups = children.some((child) => child.flow?.groupKey);
+  const { find } = queueDirectory(hasGroups ? await flow.handlers() : []);
+  const placeOf = (job: JobRecord): string | undefined => {
+    const [{ name, limits = "{}" }, { groupKey }] = [find(job.work), flowOf(job)];
+    return groupKey !== NO_GROUP && JSON.parse(limits).ordered ? `${name}\n${groupKey}` : undefined;
+  };
+  /** The parent and its ancestors by their places. */
+  const held = new Map<string | undefined, JobRecord>();
+  let ancestor: JobRecord | undefined = hasGroups ? parent : undefined;
+  for (let left = factsOf(parent).parent?.depth ?? 0; ancestor && left >= 0; left -= 1) {
+    if (placeOf(ancestor) !== undefined) held.set(placeOf(ancestor), ancestor);
+    const id: string | undefined = factsOf(ancestor).parent?.id;
+    [ancestor] =
+      id === undefined ? [] : await store.loadJobs([{ namespace: parent.namespace, id }]);
+  }
+  /** The oldest running and pending Jobs in the place of this one. */
+  const firstJobs = async (job: JobRecord): Promise<readonly JobRecord[]> => {
+    const { groupKey } = flowOf(job);
+    const scans = (["running", "pending"] as const).flatMap((status) =>
+      find(job.work).handlers.map((work) =>
+        manage.scan({ work, groupKey, status, order: "asc", limit: 3 }),
+      ),
+    );
+    return (await Promise.all(scans)).flatMap(({ records }) => records);
+  };
+  return { placeOf, held, firstJobs };
+}
