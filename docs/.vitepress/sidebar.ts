@@ -20,7 +20,8 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
-    order: `quickstart tutorial jobs job-states handlers children flow-control schedules transactions
+    order: `quickstart tutorial jobs job-states handlers children flow-control schedules
+      transactions
       workers postgres sqlite managing-jobs sql dashboard nestjs
       observability retention testing bundlers-and-tests production troubleshooting migrating`,
   },

@@ -74,7 +74,7 @@ function functionsOf(source: AttemptSource): Functions {
   };
 }
 
-/** It awaits nothing before the scheduler's call, because a synchronous transaction would be over. */
+/** It awaits nothing first, because a synchronous transaction would then be over. */
 function enqueueFrom<Result>(
   { runtime, attempt, tools }: AttemptSource,
   call: keyof HandlerCalls,

@@ -183,6 +183,13 @@ export function definitionsOf(
       const differing = mergeRecords(own.records, found).filter(differs);
       if (differing.length === 0) return;
       const selected = new Set(await select(differing.map(({ work }) => work)));
+      const queueOf = ({ work, queue }: HandlerRecord): string | undefined =>
+        selected.has(work) ? queue : before.get(work)?.queue;
+      const used = new Set(own.records.filter((one) => !one.isQueueOnly).map(queueOf));
+      // Workers whose handlers have all left a queue would not see each other as its owners.
+      for (const { work, isQueueOnly } of own.records) {
+        if (isQueueOnly && before.has(work) && !used.has(work)) selected.delete(work);
+      }
       const changed = differing.filter(({ work }) => selected.has(work));
       if (changed.length === 0) return;
       await flow.saveHandlers(changed);
