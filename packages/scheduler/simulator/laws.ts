@@ -84,11 +84,17 @@ function* lostJobs(journal: Journal): Iterable<string> {
   const kept = new Set(end.jobs.map(({ namespace, id }) => runIdOf(namespace, id)));
   for (const { namespace, job, stored } of requests.values()) {
     if (stored === undefined || kept.has(runIdOf(namespace, stored.id))) continue;
-    const mayExpire = [...requests.values()].some(
-      (one) =>
-        [stored.id, originalIdOf(stored.id)].includes(one.stored?.id ?? stored.id) &&
-        mayBeDeleted(journal, one.job),
-    );
+    // A request can get the child that has its id, and that child has its own retention.
+    const isChild =
+      !stored.isNew &&
+      attempts.some(({ call, runId }) => call && runId === runIdOf(namespace, stored.id));
+    const mayExpire =
+      isChild ||
+      [...requests.values()].some(
+        (one) =>
+          [stored.id, originalIdOf(stored.id)].includes(one.stored?.id ?? stored.id) &&
+          mayBeDeleted(journal, one.job),
+      );
     const hasEnded = events.some(({ type, jobId }) => jobId === stored.id && ENDS.test(type));
     if (!mayExpire || (!hasEnded && faults.length === 0)) yield `${job.work} ${stored.id} is gone`;
   }
