@@ -304,7 +304,8 @@ describe("no host command, by any way", () => {
           readFileSync(new URL(`../../src/${name}`, import.meta.url), "utf8"),
         ),
       );
-    expect(sources).toEqual(["engine/raw-exec/engine.ts"]);
+    const adapter = ["copier", "engine", "processes"].map((name) => `engine/raw-exec/${name}.ts`);
+    expect(sources).toEqual(adapter);
   });
 
   for (const word of ["rawExec", "raw-exec", "engine"]) {

@@ -9,7 +9,6 @@ import {
   rmSync,
   statSync,
   symlinkSync,
-  writeSync,
 } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { type Clock, pause } from "../../runtime/clock.ts";
@@ -23,16 +22,23 @@ import {
 } from "../engine.ts";
 import { EngineError, messageOf } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
+import { createCgroup, moveToCgroup, removeCgroup } from "./cgroup.ts";
+import { isDrained, startCopier } from "./copier.ts";
 import { followOutput, lastOutput, trimOutput, trimOutputUntil } from "./logs.ts";
+import { kill, type LiveProcess, membersOf, type ProcessTree, terminate } from "./processes.ts";
 import {
   bootId,
   type ContainerFolder,
   chownTree,
   clearRun,
-  processLine,
-  processOf,
+  isSupervised,
+  mustBeKilled,
+  readProcess,
   readSpec,
   readState,
+  readTree,
+  recordProcess,
+  releaseRun,
   writeJson,
 } from "./state-files.ts";
 import { supervisorOf } from "./supervisor.ts";
@@ -47,25 +53,62 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
   const children = new Map<string, ChildProcess>();
   const followed = new Set<string>();
   const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
+  /** The members of each run when they were last listed. */
+  const seen = new Map<string, readonly LiveProcess[]>();
+  /** The runs that are in the grace period of a stop. */
+  const stopping = new Set<string>();
+  const treeOf = (id: string): ProcessTree | undefined => {
+    const pid = children.get(id)?.pid;
+    // On a full disk, the supervisor's pid may not have been recorded.
+    const child = pid === undefined ? undefined : { leader: { pid, startTime: undefined } };
+    return readTree(location(id)) ?? child;
+  };
+  const members = (id: string): readonly LiveProcess[] => {
+    const tree = treeOf(id);
+    const found = tree === undefined ? [] : membersOf(tree, seen.get(id));
+    if (found.length > 0) seen.set(id, found);
+    else seen.delete(id);
+    return found;
+  };
+  const signal = (id: string, send: typeof kill): void => {
+    const tree = treeOf(id);
+    if (tree !== undefined) send(tree, members(id));
+  };
   const inspect = (id: string): ContainerState | undefined => {
     if (children.has(id)) return { phase: "running" };
-    return readState(location(id), options.clock.now());
+    const state = readState(location(id), options.clock.now());
+    if (state?.phase !== "exited") return state;
+    const copier = readProcess(location(id), "copier");
+    const isOver = members(id).length === 0 && (copier === undefined || isDrained(copier));
+    if (isOver) return state;
+    const { startedAt } = state;
+    return startedAt === undefined ? { phase: "running" } : { phase: "running", startedAt };
   };
   const isRunning = (id: string): boolean => inspect(id)?.phase === "running";
-  const signal = (id: string, name: "SIGTERM" | "SIGKILL"): void => {
-    const pid = children.get(id)?.pid ?? processOf(location(id));
-    if (pid !== undefined) signalGroup(pid, name);
+  /** Waits until no process of the run is left, and kills them when that is due or `isForced`. */
+  const ended = async (id: string, within: AbortSignal, isForced = false) => {
+    for (let delayMs = FIRST_POLL_MS; ; delayMs = Math.min(delayMs * 2, POLL_MS)) {
+      within.throwIfAborted();
+      const state = inspect(id) ?? GONE;
+      if (state.phase !== "running") {
+        releaseRun(location(id));
+        return state;
+      }
+      const child = children.get(id);
+      const hasSupervisor = child !== undefined || isSupervised(location(id));
+      const isDue = !stopping.has(id) && mustBeKilled(location(id), hasSupervisor);
+      if (isForced || isDue) signal(id, kill);
+      await pauseUntilExit(options.clock, delayMs, child, within);
+      if (child !== children.get(id)) delayMs = FIRST_POLL_MS;
+    }
   };
-  const ended = (id: string, within: AbortSignal) =>
-    waitForEnd(options.clock, id, inspect, children, within);
-  const kill = async (id: string): Promise<void> => {
+  const forceEnd = async (id: string): Promise<void> => {
     try {
       writeJson(join(location(id).folder, "killed"), { at: options.clock.now() });
     } catch {
       // It may be what has filled the disk. Without the record, its end is unknown.
     }
-    signal(id, "SIGKILL");
-    await ended(id, new AbortController().signal);
+    await ended(id, new AbortController().signal, true);
   };
   mkdirSync(options.directory, { recursive: true, mode: 0o711 });
   return {
@@ -87,15 +130,18 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     inspect: async (id) => inspect(id),
     stop: async (id, graceSeconds) => {
       if (!isRunning(id)) return;
-      signal(id, "SIGTERM");
+      signal(id, terminate);
+      stopping.add(id);
       const grace = new AbortController();
       const cancel = options.clock.after(graceSeconds * 1000, () => grace.abort());
       await ended(id, grace.signal).catch(() => undefined);
       cancel();
-      if (isRunning(id)) await kill(id);
+      stopping.delete(id);
+      if (isRunning(id)) await forceEnd(id);
     },
     remove: async (id) => {
-      if (isRunning(id)) await kill(id);
+      if (isRunning(id)) await forceEnd(id);
+      releaseRun(location(id));
       rmSync(location(id).folder, { recursive: true, force: true });
     },
     list: async (labels) => listFolders(options.directory, labels),
@@ -142,21 +188,28 @@ async function startProcess(
   const words = [...(spec.entrypoint ?? []), ...(spec.command ?? [])];
   const command = findCommand(words, { path: environment.PATH, work });
   clearRun(location);
-  writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId() });
-  const files = ["output", "pid", "exit"].map((name) =>
-    openSync(join(location.folder, name), "a", 0o600),
-  );
-  const [output, pid, exit] = files as [number, number, number];
-  const identity = process.getuid?.() === 0 ? { uid: spec.uid, gid: spec.gid } : {};
+  const owner = process.getuid?.() === 0 ? { uid: spec.uid, gid: spec.gid } : undefined;
+  const cgroup = createCgroup();
+  const files: number[] = [];
   try {
-    const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", ...command], {
+    files.push(startCopier(location, owner));
+    writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId(), cgroup });
+    for (const name of ["pid", "exit"])
+      files.push(openSync(join(location.folder, name), "a", 0o600));
+    const [output, pid, exit] = files as [number, number, number];
+    const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", cgroup ?? "", ...command], {
       cwd: work,
       env: environment,
       detached: true,
-      stdio: ["ignore", output, output, pid, exit],
-      ...identity,
+      stdio: ["pipe", output, output, pid, exit],
+      ...owner,
     });
-    if (child.pid !== undefined) recordPid(pid, child.pid);
+    if (child.pid !== undefined) {
+      // The shell writes it too, but may be slow to do so on a busy machine.
+      recordProcess(pid, child.pid);
+      if (cgroup !== undefined) moveToCgroup(cgroup, child.pid);
+    }
+    child.stdin?.destroy();
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
       child.once("error", reject);
@@ -165,19 +218,11 @@ async function startProcess(
     child.once("exit", () => children.delete(id));
     child.unref();
   } catch (error) {
+    if (cgroup !== undefined) removeCgroup(cgroup);
     clearRun(location);
     throw new EngineError("neverStarted", `the process cannot start: ${messageOf(error)}`);
   } finally {
     for (const file of files) closeSync(file);
-  }
-}
-
-/** The shell writes it too, but may be slow to do so on a busy machine. */
-function recordPid(file: number, pid: number): void {
-  try {
-    writeSync(file, processLine(pid));
-  } catch {
-    // The process runs, so a full disk must not make this a failed start.
   }
 }
 
@@ -200,28 +245,8 @@ function prepareWorkFolder(work: string, spec: ContainerSpec): void {
   if (process.getuid?.() === 0) chownTree(work, spec);
 }
 
-function waitForEnd(
-  clock: Clock,
-  id: string,
-  inspect: (id: string) => ContainerState | undefined,
-  children: Map<string, ChildProcess>,
-  within: AbortSignal,
-): Promise<ContainerState> {
-  const poll = async (): Promise<ContainerState> => {
-    for (;;) {
-      within.throwIfAborted();
-      const state = inspect(id);
-      if (state === undefined) return GONE;
-      if (state.phase !== "running") return state;
-      const child = children.get(id);
-      if (child === undefined) await pause(clock, POLL_MS, within);
-      else await exitOf(child, within);
-    }
-  };
-  return poll();
-}
-
-/** The polling interval for a process that an earlier agent started. */
+/** The polling interval doubles from the first to the second. */
+const FIRST_POLL_MS = 5;
 const POLL_MS = 200;
 
 const GONE: ContainerState = {
@@ -229,27 +254,20 @@ const GONE: ContainerState = {
   exit: { kind: "unknown", message: "the container is gone" },
 };
 
-function exitOf(child: ChildProcess, within: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      child.removeListener("exit", done);
-      within.removeEventListener("abort", done);
-      child.unref();
-      resolve();
-    };
-    // While somebody waits for the end, the wait keeps the agent's process alive.
-    child.ref();
-    child.once("exit", done);
-    within.addEventListener("abort", done);
-  });
-}
-
-function signalGroup(pid: number, name: "SIGTERM" | "SIGKILL"): void {
-  try {
-    process.kill(-pid, name);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
-  }
+/** A pause that the end of the supervisor cuts short, if this agent has started it. */
+async function pauseUntilExit(
+  clock: Clock,
+  delayMs: number,
+  child: ChildProcess | undefined,
+  within: AbortSignal,
+): Promise<void> {
+  const early = new AbortController();
+  const wake = (): void => early.abort();
+  child?.once("exit", wake);
+  within.addEventListener("abort", wake);
+  await pause(clock, delayMs, early.signal);
+  child?.removeListener("exit", wake);
+  within.removeEventListener("abort", wake);
 }
 
 function listFolders(directory: string, labels: Labels): readonly OwnedContainer[] {

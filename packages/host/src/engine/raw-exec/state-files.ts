@@ -6,11 +6,21 @@ import {
   rmSync,
   statSync,
   writeFileSync,
+  writeSync,
 } from "node:fs";
 import { join } from "node:path";
 import type { ContainerSpec, ContainerState } from "../engine.ts";
+import { isService } from "../labels.ts";
+import { removeCgroup } from "./cgroup.ts";
+import {
+  findProcess,
+  type ProcessId,
+  type ProcessTree,
+  parseProcessLine,
+  processLine,
+} from "./processes.ts";
 
-/** The folder of a container: `spec.json`, `started`, `pid`, `exit`, `output`, `work`. */
+/** It holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `output` and `work`. */
 export interface ContainerFolder {
   readonly folder: string;
 }
@@ -23,23 +33,24 @@ export function readSpec(location: ContainerFolder): ContainerSpec | undefined {
   return readJson(join(location.folder, "spec.json")) as ContainerSpec | undefined;
 }
 
-/** The state, from the files and the process table, of a process that this agent did not start. */
+/** The state of the command itself. Other processes of the run may outlive it. */
 export function readState(location: ContainerFolder, now: number): ContainerState | undefined {
   if (readSpec(location) === undefined) return undefined;
   const started = readJson(join(location.folder, "started")) as { at: number } | undefined;
   if (started === undefined) return { phase: "created" };
   const startedAt = started.at;
-  const exitFile = join(location.folder, "exit");
-  const code = /^([0-9]+)\n/.exec(readText(exitFile) ?? "")?.[1];
+  // Checked first, because a supervisor writes the code and then ends.
+  const hasSupervisor = isSupervised(location);
+  const code = readExitCode(location);
   if (code !== undefined) {
     return {
       phase: "exited",
-      exit: { kind: "code", exitCode: Number(code), outOfMemory: false },
+      exit: { kind: "code", exitCode: code, outOfMemory: false },
       startedAt,
-      finishedAt: Math.trunc(statSync(exitFile).mtimeMs),
+      finishedAt: Math.trunc(statSync(join(location.folder, "exit")).mtimeMs),
     };
   }
-  if (processOf(location) !== undefined) return { phase: "running", startedAt };
+  if (hasSupervisor) return { phase: "running", startedAt };
   const killed = readJson(join(location.folder, "killed")) as { at: number } | undefined;
   if (killed !== undefined) {
     return {
@@ -57,25 +68,52 @@ export function readState(location: ContainerFolder, now: number): ContainerStat
   return { phase: "exited", exit: { kind: "unknown", message }, startedAt };
 }
 
-/** The pid of this container if it is alive. A reused pid does not count. */
-export function processOf(location: ContainerFolder): number | undefined {
-  const started = readJson(join(location.folder, "started")) as { boot?: string } | undefined;
-  const [line] = (readText(join(location.folder, "pid")) ?? "").split("\n");
-  const pid = Number(line?.split(" ")[0]);
-  if (!Number.isSafeInteger(pid) || pid <= 0 || started?.boot !== bootId()) return undefined;
-  const recorded = startTime(line?.slice(String(pid).length + 1));
-  const found = startTime(readText(`/proc/${pid}/stat`));
-  if (recorded !== undefined) return found === recorded ? pid : undefined;
-  return isAlive(pid) ? pid : undefined;
+/** The supervisor and cgroup of the last run, if that began since the machine booted. */
+export function readTree(location: ContainerFolder): ProcessTree | undefined {
+  const leader = readProcess(location, "pid");
+  return leader === undefined ? undefined : { leader, cgroup: readStarted(location)?.cgroup };
 }
 
-/** The line that identifies a process: its pid and, where available, its stat. */
-export function processLine(pid: number): string {
-  return `${pid} ${readText(`/proc/${pid}/stat`) ?? "\n"}`;
+/** The supervisor or the copier. Earlier versions of the agent started no copier. */
+export function readProcess(
+  location: ContainerFolder,
+  name: "pid" | "copier",
+): ProcessId | undefined {
+  if (readStarted(location) === undefined) return undefined;
+  return parseProcessLine(readText(join(location.folder, name)) ?? "");
+}
+
+export function recordProcess(file: number, pid: number): void {
+  try {
+    writeSync(file, processLine(pid));
+  } catch {
+    // The process runs, so a full disk must not make this a failed start.
+  }
+}
+
+export function isSupervised(location: ContainerFolder): boolean {
+  const supervisor = readProcess(location, "pid");
+  return supervisor !== undefined && findProcess(supervisor) !== undefined;
+}
+
+/** Whether what remains of the run is to be killed. Only the work of a success may finish. */
+export function mustBeKilled(location: ContainerFolder, hasSupervisor: boolean): boolean {
+  if (readText(join(location.folder, "killed")) !== undefined) return true;
+  const code = readExitCode(location);
+  if (code === undefined) return !hasSupervisor;
+  return code !== 0 || isService(readSpec(location)?.labels ?? {});
+}
+
+/** Removes the cgroup of a run that has ended, and forgets its copier, which a daemon may keep. */
+export function releaseRun(location: ContainerFolder): void {
+  const cgroup = readStarted(location)?.cgroup;
+  if (cgroup !== undefined) removeCgroup(cgroup);
+  rmSync(join(location.folder, "copier"), { force: true });
 }
 
 /** Forgets the last run, so that the container can be started again. */
 export function clearRun(location: ContainerFolder): void {
+  releaseRun(location);
   for (const name of ["started", "pid", "exit", "killed"]) {
     rmSync(join(location.folder, name), { force: true });
   }
@@ -102,19 +140,17 @@ export function bootId(): string {
   return readText("/proc/sys/kernel/random/boot_id")?.trim() ?? "unknown";
 }
 
-/** Field 22 of a process's stat line, counted after the name, which may hold anything. */
-function startTime(stat: string | undefined): string | undefined {
-  const end = stat?.lastIndexOf(")") ?? -1;
-  return end < 0 ? undefined : stat?.slice(end + 2).split(" ")[19];
+/** The record of the last start, unless it is from an earlier boot. */
+function readStarted(location: ContainerFolder): { readonly cgroup?: string } | undefined {
+  const started = readJson(join(location.folder, "started")) as
+    | { boot?: string; cgroup?: string }
+    | undefined;
+  return started?.boot === bootId() ? started : undefined;
 }
 
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
+function readExitCode(location: ContainerFolder): number | undefined {
+  const code = /^([0-9]+)\n/.exec(readText(join(location.folder, "exit")) ?? "")?.[1];
+  return code === undefined ? undefined : Number(code);
 }
 
 function readText(path: string): string | undefined {

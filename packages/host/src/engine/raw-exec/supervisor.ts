@@ -2,36 +2,46 @@ import type { ContainerSpec } from "../engine.ts";
 import { isService } from "../labels.ts";
 
 /**
- * The shell script that runs the command in its arguments, as the leader of a process group.
- * It writes its pid and start time to descriptor 3, survives the signal that stops the command,
- * and writes the exit code to descriptor 4.
+ * The shell script that runs a command, as the leader of a session. Its arguments are its cgroup,
+ * which may be empty, and the command. It writes its pid and start time to descriptor 3, survives
+ * the signal that stops the command, and writes the exit code to descriptor 4.
  *
- * What a service or a failed command left running is killed, as the end of a container would.
- * Other work is waited for, since killing it would report lost work as a success.
+ * The code of a service or a failed command is written at once, and the agent kills what was left
+ * running, as the end of a container would. Other work is waited for, since killing it would report
+ * lost work as a success.
  */
 export function supervisorOf(spec: ContainerSpec): string {
   return isService(spec.labels) ? RUN + END : RUN + WAIT + END;
 }
 
+/**
+ * The agent closes stdin once it has moved the shell to the cgroup.
+ *
+ * The list of processes is made before `grep` starts, and so does not contain it. A process that
+ * is born in between is missed, as are all without `/proc`, so a success kills nothing.
+ */
 const RUN = String.raw`
 stopped=
 trap stopped=1 TERM INT HUP
 read -r stat 2>/dev/null </proc/$$/stat || stat=
 printf '%s %s\n' "$$" "$stat" >&3
-"$@" 3>&- 4>&-
+read -r _
+exec </dev/null
+run() { shift; [ -z "$stopped" ] || return 143; "$@" 3>&- 4>&-; }
+run "$@"
 code=$?
-`;
-
-/**
- * The list of processes is made before `grep` starts, and so does not contain it. A process that
- * is born in between is missed, as are all without `/proc`, so a success kills nothing.
- */
-const WAIT = String.raw`
+cgroup=$1
 has_others() {
+  if [ "$cgroup" ]; then
+    while read -r pid; do [ "$pid" = $$ ] || return 0; done <"$cgroup/cgroup.procs"
+  fi
   others=
   for file in /proc/[0-9]*/stat; do [ "$file" = /proc/$$/stat ] || others="$others $file"; done
-  command -p grep -qs ") [^Z] [0-9]* $$ " $others /dev/null
-}
+  command -p grep -qs ") [^Z] [0-9]* [0-9]* $$ " $others /dev/null || [ $? -gt 128 ]
+} 2>/dev/null
+`;
+
+const WAIT = String.raw`
 if [ "$code" = 0 ] || [ "$stopped" ]; then
   rounds=0 stopped_before=$stopped
   while has_others; do
@@ -46,7 +56,9 @@ if [ "$code" = 0 ] || [ "$stopped" ]; then
 fi
 `;
 
+/** The shell stays while the session has members, because the agent recognizes them by it. */
 const END = String.raw`
 printf '%s\n' "$code" >&4
+while has_others; do command -p sleep 1; done
 kill -KILL 0
 `;

@@ -217,12 +217,12 @@ describe("the output of a raw-exec process", () => {
   const much = "head -c 40000000 /dev/zero | tr '\\0' x";
 
   it("of many megabytes is read whole or counted, and does not fill the disk", async () => {
-    const [printed, released] = [join(folder, "printed"), join(folder, "released")];
-    const pause = `touch "${printed}"; until [ -e "${released}" ]; do sleep 0.05; done`;
+    const released = join(folder, "released");
+    const pause = `until [ -e "${released}" ]; do sleep 0.05; done`;
     const id = await run(specOf(`${much}; ${pause}; printf 'the end'`));
     // The file is emptied only while the process runs.
     const size = () => statSync(join(folder, "raw", id, "output")).size;
-    await expect.poll(() => existsSync(printed), POLL).toBe(true);
+    await expect.poll(size, POLL).toBe(40_000_000);
     // What the process printed while the file is emptied would not be counted, so it pauses.
     const following = follow(id);
     await expect.poll(size, POLL).toBeLessThanOrEqual(16 * 1024 * 1024);
