@@ -9,6 +9,7 @@ export {
   deadlineWithoutDelay,
   postponedDeadline,
   type StartTimes,
+  startLimitOf,
   startWindowMs,
   ttlSecondsOf,
 } from "./policy/deadlines.ts";

@@ -70,7 +70,9 @@ export function specOf(name: string, { work: _, countsLost: __, input, ...policy
 }
 
 export function specOfRecord(record: StoredJob): JobSpec {
-  return specOf(nameOf(record), JSON.parse(record.spec) as WorkSpec);
+  // The scheduler derives this field from the run's CronJob.
+  const { startWithinSeconds: _, ...spec } = JSON.parse(record.spec);
+  return specOf(nameOf(record), spec as WorkSpec);
 }
 
 /** A Job's id is its name, with an optional suffix after a dot. */

@@ -15,7 +15,7 @@ import {
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { deadlineOf, ttlSecondsOf, wakeAt } from "../policy/deadlines.ts";
+import { deadlineOf, startDeadlineOf, ttlSecondsOf, wakeAt } from "../policy/deadlines.ts";
 import { stopEffect } from "./effect.ts";
 import { advanced, ignored, removed, type Transition } from "./outcome.ts";
 
@@ -52,8 +52,13 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
   }
   if (hasEnded) return removed(job);
   const deadline = deadlineOf(job);
-  if (deadline === undefined || at < deadline) return stopAttempt(state, at);
-  const ended = end(state, { status: "failed", reason: "deadlineExceeded", at });
+  const startDeadline = startDeadlineOf(state) ?? Infinity;
+  if (at < Math.min(deadline ?? Infinity, startDeadline)) return stopAttempt(state, at);
+  const message =
+    at < startDeadline
+      ? undefined
+      : `no node started it within ${(startDeadline - job.createdAt) / 1000} s`;
+  const ended = end(state, { status: "failed", reason: "deadlineExceeded", message, at });
   // If the record is kept for 0 seconds, remove it now: a repeated event must change nothing more.
   return ended.wake !== undefined && ended.wake.at <= at ? removed(job) : ended;
 }

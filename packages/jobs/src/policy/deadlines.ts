@@ -32,6 +32,39 @@ export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefin
   return startedAt + seconds * 1000;
 }
 
+/** The spec of a schedule's run. The server derives the extra field, so no manifest has it. */
+interface RunPolicy extends JobPolicy {
+  /** How long after its creation the run may still be given to a node. */
+  readonly startWithinSeconds?: number | undefined;
+}
+
+/**
+ * What a schedule adds to the spec of an occurrence's run. With `missed: "None"`, its starting
+ * deadline also limits the wait for a node, or the runs would make up for that node's outage.
+ */
+export function startLimitOf(schedule: {
+  readonly missed?: string | undefined;
+  readonly startingDeadlineSeconds?: number | undefined;
+}): Pick<RunPolicy, "startWithinSeconds"> {
+  const { missed, startingDeadlineSeconds } = schedule;
+  if (missed !== "None" || startingDeadlineSeconds === undefined) return {};
+  return { startWithinSeconds: Math.max(1, startingDeadlineSeconds) };
+}
+
+/**
+ * When a run fails for want of a node. `undefined` while a node has it, and once an attempt may
+ * have run: only a node that could not start an attempt reports `engineError` without a start.
+ */
+export function startDeadlineOf(state: JobState<RunPolicy>): Instant | undefined {
+  const { spec, budget, archived, createdAt } = state.job;
+  if (spec.startWithinSeconds === undefined || budget || archived) return undefined;
+  const hasNeverRun = state.tasks.every(
+    ({ actualStatus, failureReason, startedAt }) =>
+      startedAt === undefined && (actualStatus === "pending" || failureReason === "engineError"),
+  );
+  return hasNeverRun ? createdAt + spec.startWithinSeconds * 1000 : undefined;
+}
+
 /**
  * For how many milliseconds a waiting attempt can start: from the end of its backoff or snooze to
  * the Job's deadline. 0 if it never can, or the Job has ended.
@@ -51,14 +84,15 @@ export function ttlSecondsOf(spec: JobPolicy, status: JobStatus): number | undef
 }
 
 /**
- * When `timeReached` is due, if it is. For an active Job that is the earlier of its two deadlines.
+ * When `timeReached` is due, if it is. For an active Job that is the earliest of its deadlines.
  * For one that has ended it is the instant at which its record is removed.
  */
 export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
   const { job } = state;
   if (!isTerminalJob(job.status)) {
     const deadline = deadlineOf(job);
-    const attemptDeadline = attemptDeadlineOf(state);
+    // An attempt has either started or not, so at most one of these applies.
+    const attemptDeadline = attemptDeadlineOf(state) ?? startDeadlineOf(state);
     if (deadline === undefined || attemptDeadline === undefined) return deadline ?? attemptDeadline;
     return Math.min(deadline, attemptDeadline);
   }

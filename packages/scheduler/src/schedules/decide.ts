@@ -2,6 +2,7 @@ import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurre
 import { baseOf, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
+import { startLimitOf } from "@mesh/jobs/deadlines";
 import {
   decideBesideRequestedRun,
   isActiveRequestedRun,
@@ -182,7 +183,9 @@ function runRecord(
   schedule: ScheduleState,
   now: Instant,
 ): JobRecord {
-  const spec: WorkSpec = { ...templateOf(runtime, template), name: runName };
+  // Only the runs of a control plane, which has no definitions, wait for a node.
+  const limit = runtime.definitions === undefined ? startLimitOf(schedule.spec) : {};
+  const spec: WorkSpec = { ...templateOf(runtime, template), ...limit, name: runName };
   const created = createJob(spec, { jobId: runName, namespace, now });
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);
