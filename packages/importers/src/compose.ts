@@ -7,6 +7,7 @@ import {
   checked,
   type Entry,
   type ImportOptions,
+  NEVER_LATE,
   ON_CONTAINER_NODES,
   USER_NOTE,
   warningEntry,
@@ -179,7 +180,7 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
       ...(timeZone === "UTC" ? {} : { timezone: timeZone }),
       ...(flagOf(labels.get("no-overlap")) ? { concurrencyPolicy: "Skip" } : {}),
       ...(disabled === undefined ? {} : { suspended: true }),
-      missed: "None",
+      ...NEVER_LATE,
       jobTemplate,
     }),
   );

@@ -16,7 +16,7 @@ export interface Destination extends ImportOptions {
 }
 
 /** Twice the longest command that Debian's cron accepts. It bounds the cost of the patterns. */
-const MAX_COMMAND = 2000;
+export const MAX_COMMAND = 2000;
 
 /** The differences that need a decision. Equal causes have equal texts, which a report merges. */
 export function warningsOf(line: CronCommand, to: Destination): readonly string[] {
@@ -37,7 +37,7 @@ const INPUT =
   "if it belongs to the command, as under supercronic or BusyBox, write \\% and import again";
 
 /** Matches one of the programs where a command starts, also behind a wrapper such as `nice`. */
-function program(names: string): string {
+export function program(names: string): string {
   const start = String.raw`(?:^|[;&|({!\`]|-[a-z]*c\s+["']?|\b(?:if|then|else|do|while|until)\s)`;
   const wrappers = "nice|ionice|sudo|env|exec|timeout|flock|nohup|chronic";
   const wrapper = String.raw`(?:(?:\S*/)?(?:${wrappers})\s[^;&|]{0,200}?)?`;
@@ -90,6 +90,12 @@ const RULES: readonly Rule[] = [
       "user; remove the guard, so that a missing program or file fails the run",
   },
   {
+    pattern: /\\\\/,
+    warning:
+      "the shell gets both backslashes of \\\\, as under cronie; Debian's cron passed only one:\n" +
+      "for a crontab from Debian or Ubuntu, write one backslash for each pair in the manifest",
+  },
+  {
     pattern: /\$\{?USER\b/,
     applies: ({ environment }) => !("USER" in environment),
     warning: "USER names the user here, as under cronie; Debian's cron left it empty",
@@ -103,7 +109,10 @@ const RULES: readonly Rule[] = [
 ];
 
 /** The line with the values of its settings in place of their variables. */
-function withSettings({ command, environment }: CronCommand): string {
+export function withSettings({
+  command,
+  environment,
+}: Pick<CronCommand, "command" | "environment">): string {
   return command
     .slice(0, 10_000)
     .replace(/\$\{(\w+)\}|\$(\w+)/g, (whole, braced?: string, plain?: string) => {
@@ -142,7 +151,7 @@ function userWarnings(line: CronCommand, to: Destination): readonly string[] {
   if (user !== undefined && to.runAs === undefined) {
     warnings.push(
       `cron ran it as ${user}; here it runs as the node's user for Jobs, who may lack access:\n` +
-        `give the ids of ${user} with --run-as and --folder, or run a raw-exec agent as ${user}`,
+        adviceFor(user, hasImage),
     );
   }
   if (to.runAs !== undefined && to.hasSeveralUsers) {
@@ -160,10 +169,24 @@ function userWarnings(line: CronCommand, to: Destination): readonly string[] {
   } else if (user === undefined) {
     warnings.push(
       "relative paths and ~ lead to the home of whoever runs the Job, and fail without one;\n" +
-        "run a raw-exec agent as the crontab's user, or import with --user, --run-as and --folder",
+        "import with --user, --run-as and --folder, or run a raw-exec agent as the crontab's\n" +
+        "user, unless that is root",
     );
   }
   return warnings;
+}
+
+/** A root agent runs Jobs unprivileged, unless a folder that it offers names other ids. */
+function adviceFor(user: string, hasImage: boolean): string {
+  if (user === "root") {
+    const folder = hasImage ? "a --folder that it uses" : "--folder /root";
+    return (
+      `import with --run-as 0:0 and ${folder},\n` +
+      "and add the printed offers to an agent that runs as root"
+    );
+  }
+  const withIds = `give the ids of ${user} with --run-as and --folder`;
+  return hasImage ? withIds : `${withIds}, or run a raw-exec agent as ${user}`;
 }
 
 const USES_NAME = anyOf(String.raw`\$\{?(?:LOGNAME|USER)\b`, program("whoami|id|logname"));

@@ -8,7 +8,8 @@ import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
 import { processOf } from "./cron-process.ts";
 import { type Destination, warningsOf } from "./crontab-warnings.ts";
-import { checked, type Entry, ON_CONTAINER_NODES } from "./entry.ts";
+import { checked, type Entry, NEVER_LATE, ON_CONTAINER_NODES } from "./entry.ts";
+import { type Exclusion, exclusionsOf } from "./flock.ts";
 import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
 import { withOffers } from "./offers.ts";
@@ -35,6 +36,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
   const entries: Entry[] = [];
   const lines = convertTimings(text, { dialect: "vixie", userColumn });
   const hasSeveralUsers = new Set(lines.flatMap(({ user }) => user ?? [])).size > 1;
+  const exclusionOf = exclusionsOf(lines, options);
   for (const line of lines) {
     const faults = line.notes.filter(({ severity }) => severity === "error").map(betterHelp);
     const place = `line ${line.line}`;
@@ -46,7 +48,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
       isDelayed ||= line.notes.some(({ code }) => code === "crontab.random-delay");
     } else {
       const at = { ...options, hasSeveralUsers, place, original, isDelayed, nameFor };
-      entries.push(entryOf(line, at));
+      entries.push(entryOf(line, at, exclusionOf(line)));
     }
   }
   return withOffers(entries);
@@ -60,7 +62,8 @@ interface Place extends CrontabOptions {
   readonly nameFor: (preferred: string) => string;
 }
 
-function entryOf(line: TimingLine, at: Place): Entry {
+function entryOf(line: TimingLine, at: Place, exclusion: Exclusion): Entry {
+  const { concurrencyPolicy } = exclusion;
   const { place, original, nameFor, image } = at;
   const placement = at.placement ?? (at.imageGiven ? ON_CONTAINER_NODES : undefined);
   const { schedule = "", command, timeZone = at.timeZone, dst } = line;
@@ -92,16 +95,17 @@ function entryOf(line: TimingLine, at: Place): Entry {
       ...timing,
       timezone: timeZone,
       ...(dst === "Once" && isFixed && timeZone !== "UTC" ? { dst } : {}),
-      missed: "None",
+      ...(concurrencyPolicy === undefined ? {} : { concurrencyPolicy }),
+      ...NEVER_LATE,
       jobTemplate,
     };
   });
-  const notes = notesOf(line, { ...at, names: Object.keys(environment) });
+  const notes = [...notesOf(line, { ...at, names: Object.keys(environment) }), ...exclusion.notes];
   const startsThere: Entry["startsThere"] = (search) =>
     line.expressions.length === 0
       ? []
       : dialectStarts(schedule, { dialect: "vixie", ...search, timeZone, dst });
-  const warnings = [...userDoubts(line, at), ...warningsOf(cron, at)];
+  const warnings = [...userDoubts(line, at), ...warningsOf(cron, at), ...exclusion.warnings];
   const needs = { mounts: at.folders ?? [], networks: [], runAs: at.runAs };
   return checked({ place, original, manifests, notes, warnings, needs, faults: [], startsThere });
 }
@@ -152,12 +156,6 @@ function notesOf(
     );
   }
   if ("LOGNAME" in environment) remarks.push("the setting LOGNAME is ignored, as under cron");
-  if (/\bflock\s(?:\S+\s)*?(?:-\w*n|--nonblock)/.test(command)) {
-    remarks.push(
-      "flock -n fails while an earlier run is active: concurrencyPolicy: Skip\n" +
-        "skips such a run instead",
-    );
-  }
   const paths = pathsOfCommand(hideSecrets(command).text);
   if (paths.length > 0 && !imageGiven) remarks.push(`it uses ${listPaths(paths)} of its machine`);
   remarks.push(

@@ -85,6 +85,9 @@ export const ON_CONTAINER_NODES: NonNullable<JobTemplate["placement"]> = [
   { key: "mesh/engine", operator: "not_equals", value: "raw-exec" },
 ];
 
+/** Cron and Ofelia start nothing late: neither after their own outage, nor after their machine's. */
+export const NEVER_LATE = { missed: "None", startingDeadlineSeconds: 60 } as const;
+
 /** Every container differs in this from one that Docker or Kubernetes starts. */
 export const USER_NOTE =
   "it runs as the node's unprivileged user for Jobs, not as root or the user of its image:\n" +

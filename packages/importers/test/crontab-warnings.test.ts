@@ -49,6 +49,7 @@ const CAUSES = {
     "/a >b; cd /c",
   ],
   "with --user": ["/a /srv/$LOGNAME", "/a $(whoami)"],
+  "both backslashes": [String.raw`echo a.b | sed 's/\\./-/'`],
   "left it empty": ["/a $USER"],
 };
 
@@ -77,6 +78,7 @@ describe("the warnings about a crontab line", () => {
     ["/a", { ...onHost, user: "joe" }, "cron ran it as joe"],
     ["joe /a", { ...onHost, userColumn: true }, "cron ran it as joe"],
     ["joe /a\n@daily ann /a", { userColumn: true, runAs: { uid: 1, gid: 1 } }, "several users"],
+    ["root /a", { ...onHost, userColumn: true }, "--run-as 0:0 and --folder /root"],
     ["root /a", { user: "joe", userColumn: undefined }, "--system"],
     ["/srv/a >b", inImage, "lead into the image"],
     ["/srv/a -o/tmp/b", inImage, "no --folder covers /tmp/b"],

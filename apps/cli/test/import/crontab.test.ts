@@ -41,6 +41,7 @@ describe("mesh import crontab", () => {
       timezone: "Europe/Belgrade",
       dst: "Once",
       missed: "None",
+      startingDeadlineSeconds: 60,
       jobTemplate: { command: ["/bin/sh", "-c", "/opt/report.py --all"] },
     });
     const summer = { now: () => Date.parse("2027-03-27T12:00Z"), stdin: "30 2 * * * x" };
