@@ -30,7 +30,7 @@ const sections: readonly Section[] = [
     folders: ["fleet", "operate"],
     order: `quickstart install operations import containers volume-claims host-offers secrets
       access security monitoring
-      webhooks time-zones outages backup troubleshooting`,
+      webhooks time-zones outages troubleshooting`,
   },
   { text: "Pure packages", folders: ["pure"], order: "cron jobs concurrency declaration" },
   {
