@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
 import { startWorld, type World } from "../src/index.ts";
 import { startService } from "../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
@@ -22,6 +22,51 @@ const LAST_SETTINGS = 'SHELL=/bin/bash\nPATH=/bin\nLOGNAME=other\nGREETING = " h
 const LAST_LINE = 'echo "$0 $SHELL $PATH $LOGNAME [$GREETING]" >settings';
 const FILES = [...Object.keys(LINES), "settings"];
 
+type Side = "cron" | "mesh";
+
+/** Shell idioms that are common in crontabs. */
+const IDIOMS = {
+  silenced: "ls /none >/dev/null 2>&1",
+  errorsOnly: "ls /etc/passwd /none 2>&1 >/dev/null",
+  bashRedirect: "echo shown &>/dev/null; wait",
+  appended: "echo one >>a.log 2>&1; echo two >>a.log 2>&1; cat a.log",
+  chain: "cd /etc && ls passwd && false && echo unreachable",
+  fallback: "cd /none 2>/dev/null || { echo no folder >&2; exit 4; }",
+  ignored: "false || true",
+  pipeline: "false | sort",
+  brokenPipe: "yes | head -n 2",
+  missing: "no-such-program --now",
+  notExecutable: "/etc/passwd",
+  syntaxError: "echo 'unclosed",
+  dated: String.raw`echo dump-$(date -u -d @0 +\%Y-\%m-\%d).sql`,
+  unescaped: "date -u -d @0 +%Y",
+  backticks: "echo `basename /srv/site.tgz .tgz`",
+  backslash: String.raw`echo a.b | sed 's/\./-/'`,
+  comment: "echo kept # dropped",
+  assignment: `MODE=full sh -c 'echo "$MODE"'`,
+  profile: "echo 'export STAGE=live' >env.sh; . ./env.sh; echo $STAGE",
+  bash: "bash -o pipefail -c 'false | cat; [[ $? == 1 ]] && echo {a,b}'",
+  loop: "for name in /etc/passw[d] /none/*; do echo $name; done",
+  cleanUp: "mkdir old; touch -d 2001-01-01 old/a; find old -type f -mtime +7 -print -delete",
+  findExec: String.raw`find /etc/passwd -exec basename {} \;`,
+  compressed: "echo rows | gzip >dump.gz && zcat dump.gz | xargs echo",
+  noInput: "cat; read answer; echo $?; tty",
+  lowPriority: "nice -n 19 ionice -c 3 nice",
+  locked: "flock -n a.lock flock -n -E 75 a.lock echo twice",
+  exitTrap: "trap 'echo cleaned' EXIT; set -e; false; echo unreachable",
+  parallel: "(sleep 1; echo late) & echo early; wait",
+  background: "(sleep 1; echo late) & exit 3",
+  detached: "nohup sleep 1 >/dev/null 2>&1 &",
+  daemon: "setsid -f sleep 600 </dev/null >/dev/null 2>&1 7>&-; sleep 1",
+};
+
+/** Cron only mails the output and logs the exit code, so its shell records both, once. */
+const RECORDING_SHELL = `#!/bin/sh
+mkdir "$IDIOM.record" 2>/dev/null || exit 0
+{ (SHELL=/bin/sh exec /bin/sh "$@" 2>&1); echo $? >"$IDIOM.record/code"; } 2>/dev/null |
+  cat >"$IDIOM.record/output"
+`;
+
 function crontab(schedule: string): string {
   const lines = Object.values(LINES).map((line) => `${schedule} alice ${line}`);
   return ['MAILTO=""', ...lines, LAST_SETTINGS, `${schedule} alice ${LAST_LINE}`, ""].join("\n");
@@ -30,6 +75,9 @@ function crontab(schedule: string): string {
 onEngine("imported crontab lines", () => {
   let world: World;
   let root: string;
+  let cronHome: string;
+  let meshHome: string;
+  let cron: Awaited<ReturnType<typeof startService>> | undefined;
 
   beforeAll(async () => {
     world = await startWorld(services);
@@ -38,9 +86,17 @@ onEngine("imported crontab lines", () => {
     fs.mkdirSync(join(root, "home"));
     const account = `alice:*:${ID}:${ID}::${root}/home:/bin/sh\n`;
     fs.writeFileSync(join(root, "passwd"), fs.readFileSync("/etc/passwd", "utf8") + account);
+    [cronHome, meshHome] = [createHome("cron-home"), createHome("mesh-home")];
+    cron = await startCron();
+    const { offers } = await importLines("0 0 29 2 * alice true\n", asAlice());
+    const agent = { engine: { kind: "raw-exec" }, dataDir: join(root, "agent"), offers };
+    await world.addNode("ams", agent, asMachine(meshHome));
   });
 
   afterAll(async () => {
+    await cron?.stop();
+    for (const { pid } of [...survivors("cron"), ...survivors("mesh")])
+      process.kill(pid, "SIGKILL");
     await world?.stop();
     await removeFolder(root);
   });
@@ -78,9 +134,12 @@ onEngine("imported crontab lines", () => {
 
   const trigger = (name = "") => world.mesh("trigger", name, "--wait");
 
-  it("have the effects that they have under Debian's cron, by the end of their runs", async () => {
-    const [cronHome, meshHome] = [createHome("cron-home"), createHome("mesh-home")];
-    fs.writeFileSync(join(root, "crontab"), crontab("* * * * *"), { mode: 0o644 });
+  /** Starts a cron that runs all lines and idioms in its next minute. */
+  function startCron() {
+    const shell = join(root, "recording-shell");
+    fs.writeFileSync(shell, RECORDING_SHELL, { mode: 0o755 });
+    const text = crontab("* * * * *") + idioms("* * * * *", "cron", shell);
+    fs.writeFileSync(join(root, "crontab"), text, { mode: 0o644 });
     // Auditing is no part of the comparison, and fails in some containers.
     const pam = ["auth", "account", "session"].map((type) => `${type} required pam_permit.so\n`);
     fs.writeFileSync(join(root, "pam"), pam.join(""));
@@ -93,13 +152,45 @@ onEngine("imported crontab lines", () => {
     );
     const logFile = join(root, "cron.log");
     const words = [...wrapper, "/usr/sbin/cron", "-f"];
-    const cron = await startService({ command, arguments: words, logFile });
-    onTestFinished(() => cron.stop());
+    return startService({ command, arguments: words, logFile });
+  }
 
-    const flags = `--system --folder ${root}/home --run-as ${ID}:${ID}`;
-    const { names, offers } = await importLines(crontab("0 0 29 2 *"), flags);
-    const agent = { engine: { kind: "raw-exec" }, dataDir: join(root, "agent"), offers };
-    await world.addNode("ams", agent, asMachine(meshHome));
+  function idioms(schedule: string, side: Side, shell: string): string {
+    const lines = Object.entries(IDIOMS).map(
+      ([name, line]) => `IDIOM=${name}\n${schedule} alice ${line}\n`,
+    );
+    return `SHELL=${shell}\nPATH=/usr/bin:/bin\nSIDE=${root}/${side}\n${lines.join("")}`;
+  }
+
+  /** The processes that the idioms of one side have started, and that still run. */
+  function survivors(side: Side) {
+    return fs.readdirSync("/proc").flatMap((pid) => {
+      try {
+        if (!/^\d+$/.test(pid) || fs.statSync(`/proc/${pid}`).uid !== ID) return [];
+        const words = (file: string) => fs.readFileSync(`/proc/${pid}/${file}`, "utf8").split("\0");
+        const variables = words("environ");
+        if (!variables.includes(`SIDE=${root}/${side}`)) return [];
+        const idiom = variables.find((one) => one.startsWith("IDIOM="))?.slice("IDIOM=".length);
+        return [{ pid: Number(pid), idiom, command: words("cmdline").join(" ").trim() }];
+      } catch {
+        // It has ended meanwhile.
+        return [];
+      }
+    });
+  }
+
+  const left = (side: Side, name: string): readonly string[] =>
+    survivors(side).flatMap(({ idiom, command }) => (idiom === name ? [command] : []));
+
+  function underCron(name: string) {
+    const { output, code } = effects(join(cronHome, `${name}.record`), ["output", "code"]);
+    return { output, code: Number(code), survivors: left("cron", name) };
+  }
+
+  const asAlice = () => `--system --folder ${root}/home --run-as ${ID}:${ID}`;
+
+  it("have the effects that they have under Debian's cron, by the end of their runs", async () => {
+    const { names } = await importLines(crontab("0 0 29 2 *"), asAlice());
     const underMesh: Record<string, string> = {};
     const runs = FILES.map(async (file, index) => {
       expect(await trigger(names[index]), file).toMatchObject({ code: 0 });
@@ -114,6 +205,18 @@ onEngine("imported crontab lines", () => {
     const { code, stdout } = await trigger(homeless.names[0]);
     expect(code).not.toBe(0);
     expect(stdout).toMatch(/cannot enter the home.*kept: Permission denied/s);
+  });
+
+  it("have the output, exit code and surviving processes that they have under cron", async () => {
+    const { names } = await importLines(idioms("0 0 29 2 *", "mesh", "/bin/sh"), asAlice());
+    expect(names).toHaveLength(Object.keys(IDIOMS).length);
+    const underMesh: Record<string, ReturnType<typeof underCron>> = {};
+    for (const [index, name] of Object.keys(IDIOMS).entries()) {
+      const { stdout, code } = await trigger(names[index]);
+      underMesh[name] = { output: stdout, code: Number(code), survivors: left("mesh", name) };
+    }
+    const all = () => Object.fromEntries(Object.keys(IDIOMS).map((one) => [one, underCron(one)]));
+    await expect.poll(all, { timeout: 90_000 }).toEqual(underMesh);
   });
 
   it("finish their background work in a container, and can clean up when cancelled", async () => {
