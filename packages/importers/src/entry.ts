@@ -85,7 +85,7 @@ export const ON_CONTAINER_NODES: NonNullable<JobTemplate["placement"]> = [
   { key: "mesh/engine", operator: "not_equals", value: "raw-exec" },
 ];
 
-/** Cron and Ofelia start nothing late: neither after their own outage, nor after their machine's. */
+/** Cron and Ofelia start nothing late, whether they or their machine were down. */
 export const NEVER_LATE = { missed: "None", startingDeadlineSeconds: 60 } as const;
 
 /** Every container differs in this from one that Docker or Kubernetes starts. */
