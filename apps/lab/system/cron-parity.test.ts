@@ -58,6 +58,9 @@ const IDIOMS = {
   background: "(sleep 1; echo late) & exit 3",
   detached: "nohup sleep 1 >/dev/null 2>&1 &",
   daemon: "setsid -f sleep 600 </dev/null >/dev/null 2>&1 7>&-; sleep 1",
+  toStderr: "echo one; echo two >/dev/stderr; echo three",
+  teeStdout: "echo one; echo two | tee /dev/stdout; echo three",
+  timedOut: "timeout 1 sh -c 'echo began; sleep 600; true'",
 };
 
 /** Cron only mails the output and logs the exit code, so its shell records both, once. */
