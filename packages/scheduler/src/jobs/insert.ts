@@ -307,12 +307,14 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const run = JSON.stringify({ ...factsOf(waiting), awaitsDefaults });
   const next = { ...waiting, version: waiting.version + 1, flow: request.flow, run, dueAt };
   if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
+  // The deadline of a reopened Job counts from its retry.
+  const countsFrom = (waiting.history && readJob(waiting).job.budget?.startedAt) || times.firstAt;
   const activeDeadlineSeconds = postponedDeadline(request.wakeAt - (dueAtOf(request) as Instant), {
-    createdAt: times.firstAt,
+    createdAt: countsFrom,
     startAt: Math.max(dueAt, times.lastAt),
   });
   const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
-  return { ...next, spec, wakeAt: times.firstAt + activeDeadlineSeconds * 1000 };
+  return { ...next, spec, wakeAt: countsFrom + activeDeadlineSeconds * 1000 };
 }
 
 function match(

@@ -365,6 +365,21 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       });
     });
 
+    it("takes the deadline of a request that is merged into it", async () => {
+      const { scheduler, runAt } = setUp();
+      const job = { ...request(1), activeDeadlineSeconds: 30 };
+      await scheduler.pauseWork("a");
+      const { id } = await scheduler.enqueue(job);
+      await runAt(100);
+      await scheduler.retry(id);
+      await runAt(110);
+      expect(await scheduler.enqueue(job)).toMatchObject({ id, isNew: false });
+      await runAt(139);
+      expect(await scheduler.job(id)).toMatchObject({ status: "pending" });
+      await runAt(140);
+      expect(await scheduler.job(id)).toMatchObject({ status: "failed" });
+    });
+
     it("is allowed if the later one was cancelled before it started", async () => {
       const { scheduler, ids } = await afterOutage();
       await scheduler.cancel((await scheduler.enqueue(request(4))).id);
