@@ -279,7 +279,10 @@ async function observeEnd(world: World, machines: readonly Machine[]): Promise<v
   }
   for (let rests = 0; ; rests += 1) {
     if (rests === MAX_RESTS) throw new Error("handlers keep running after the last step");
-    const lastEnd = Math.max(0, ...journal.attempts.map(({ to }) => Math.min(to, timeline.now())));
+    // A Job can fail at its deadline without an attempt, and that is counted a little later.
+    const failures = journal.events.filter(({ type }) => type === "job.failed");
+    const ends = [...journal.attempts.map(({ to }) => to), ...failures.map(({ at }) => at - START)];
+    const lastEnd = Math.min(Math.max(0, ...ends), timeline.now());
     const restMs = REST_MS + Math.abs(world.clock.stepMs);
     if (rests > 0 && timeline.now() - lastEnd >= restMs) break;
     await timeline.sleep(rests === 0 ? restMs : lastEnd + restMs - timeline.now() + 1);
