@@ -16,7 +16,7 @@ import { bridgeName, removeBridge, removeFolder, temporaryFolder } from "./tempo
 export interface DockerEngine extends Stoppable {
   readonly socket: string;
   readonly docker: Docker;
-  /** Ends the daemon as a crash would, and starts it again on the same data. */
+  /** Shuts the daemon down, and starts it again on the same data. */
   readonly restart: () => Promise<void>;
   /** Suspends the daemon. Returns the function that lets it continue. */
   readonly freeze: () => () => void;
@@ -31,12 +31,13 @@ interface Bridge {
  * Starts `dockerd` as root on a unix socket, with data, runtime folder and bridge of its own.
  * Containers reach one another over the bridge and nothing else: no address translation and no
  * packet filter are set up, so that the machine's own stay as they are.
+ * `settings` is the content of its `daemon.json`.
  */
-export async function startDockerEngine(): Promise<DockerEngine> {
+export async function startDockerEngine(settings: object = {}): Promise<DockerEngine> {
   const dockerd = await needProgram("dockerd", "docker.io");
   if (process.getuid?.() !== 0) throw new Error("dockerd needs root");
   const folder = await temporaryFolder("docker");
-  await writeFile(join(folder, "daemon.json"), "{}");
+  await writeFile(join(folder, "daemon.json"), JSON.stringify(settings));
   const bridge = await createBridge();
   const socket = join(folder, "docker.sock");
   const docker = new Docker({ socketPath: socket });

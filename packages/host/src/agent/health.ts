@@ -3,11 +3,12 @@ import { statfsSync } from "node:fs";
 import type { Engine } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import type { Journal } from "../journal/journal.ts";
-import { type Clock, orAborted, pause } from "../runtime/clock.ts";
+import { backoffMs, type Clock, orAborted, pause } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { NodeHealth } from "../tasks/runner.ts";
 
-// Whether this node can run work: its engine responds, and its disks have room.
+// Whether this node can run work: its engine responds and starts containers, and its disks have
+// room. Only the agent's own probes decide that, so a Job cannot take a node out.
 
 export interface Health extends NodeHealth {
   /** Why the node cannot run work now. */
@@ -34,16 +35,20 @@ interface HealthContext {
 const CHECK_MS = 3_000;
 /** An engine that is only busy still lists containers within this time. */
 const RESPONSE_MS = 10_000;
+/** The same for starting a container, and removing it. */
+const START_MS = 60_000;
+/** Longest pause between two probes of an engine that starts nothing. */
+const START_RETRY_MS = 30_000;
 /** No container has it. An engine that is deadlocked can still answer a ping, but not a list. */
 const PROBE_LABEL = { "mesh.probe": "health" };
 
 export function createHealth(context: HealthContext): Health {
   const { journal, checkDisks, clock, log, signal } = context;
-  const problems: { engine?: string | undefined; disk?: string | undefined } = {};
+  const problems: Partial<Record<"engine" | "start" | "disk", string | undefined>> = {};
   let healthy = newController();
   let probing: Promise<void> | undefined;
   const problem = (): string | undefined =>
-    [problems.engine, problems.disk].filter(Boolean).join("; ") || undefined;
+    [problems.engine ?? problems.start, problems.disk].filter(Boolean).join("; ") || undefined;
   const record = (kind: keyof typeof problems, found: string | undefined): void => {
     if (found === problems[kind] || signal.aborted) return;
     problems[kind] = found;
@@ -66,19 +71,51 @@ export function createHealth(context: HealthContext): Health {
     });
     await probing;
   };
+  const checkStart = createStartCheck(context, (found) => record("start", found));
   record("engine", context.engineProblem);
   checkDisk();
   return {
     problem,
     isDiskFull: () => problems.disk !== undefined,
     whileHealthy: () => healthy.signal,
-    recheck: async () => (problem() === undefined ? check() : undefined),
+    async recheck() {
+      if (problem() === undefined) await check();
+      if (problem() === undefined) await checkStart.now();
+    },
     async watch() {
       for (await pause(clock, CHECK_MS, signal); !signal.aborted; ) {
         await check();
+        if (problems.start !== undefined && problems.engine === undefined) checkStart.ifDue();
         if (problems.disk === undefined && !signal.aborted) journal.reserveRoom();
         await pause(clock, CHECK_MS, signal);
       }
+    },
+  };
+}
+
+/** Probes whether the engine starts containers, one probe at a time and with backoff. */
+function createStartCheck(context: HealthContext, onResult: (found: string | undefined) => void) {
+  const { engine, clock } = context;
+  let probing: Promise<void> | undefined;
+  let failures = 0;
+  let dueAt = 0;
+  const probe = async (): Promise<void> => {
+    const call = async () => engine.probeStart?.();
+    const found = await problemOf(context, call, START_MS, "cannot start containers");
+    probing = undefined;
+    failures = found === undefined ? 0 : failures + 1;
+    dueAt = clock.elapsed() + Math.min(backoffMs(failures), START_RETRY_MS);
+    // Messages name the probe's container, and a new reason each time would flood the log.
+    if (failures <= 1) onResult(found);
+  };
+  const now = (): Promise<void> => {
+    probing ??= probe();
+    return probing;
+  };
+  return {
+    now,
+    ifDue(): void {
+      if (clock.elapsed() >= dueAt) void now();
     },
   };
 }
@@ -90,18 +127,29 @@ function newController(): AbortController {
   return controller;
 }
 
-async function probeEngine({ engine, clock, signal }: HealthContext): Promise<string | undefined> {
+async function probeEngine(context: HealthContext): Promise<string | undefined> {
+  const { engine } = context;
   if (!engine.isolates) return undefined;
+  return problemOf(context, () => engine.list(PROBE_LABEL), RESPONSE_MS, "is not available");
+}
+
+/** Returns why the call has failed or is late, or `undefined` if it succeeds in time. */
+async function problemOf(
+  { engine, clock, signal }: HealthContext,
+  call: () => Promise<unknown>,
+  withinMs: number,
+  symptom: string,
+): Promise<string | undefined> {
   const late = new AbortController();
-  const cancel = clock.after(RESPONSE_MS, () => late.abort());
+  const cancel = clock.after(withinMs, () => late.abort());
   const giveUp = (): void => late.abort();
   signal.addEventListener("abort", giveUp);
   try {
-    await orAborted(engine.list(PROBE_LABEL), late.signal);
+    await orAborted(call(), late.signal);
     return undefined;
   } catch (error) {
-    if (late.signal.aborted) return `${engine.kind} does not respond in ${RESPONSE_MS / 1000} s`;
-    return `${engine.kind} is not available: ${messageOf(error).slice(0, 500)}`;
+    if (late.signal.aborted) return `${engine.kind} does not respond in ${withinMs / 1000} s`;
+    return `${engine.kind} ${symptom}: ${messageOf(error).slice(0, 500)}`;
   } finally {
     cancel();
     signal.removeEventListener("abort", giveUp);

@@ -30,9 +30,10 @@ export function runEndOf(exit: Exit): RunEnd {
 /** Converts a failed start into the end of its run. `engineError` blames the node. */
 export function runEndOfError(error: unknown): Extract<RunEnd, { kind: "failure" }> {
   const message = messageOf(error);
-  const isAway = isEngineError(error) && error.code === "unavailable";
-  const isDiskFull = /no space left on device/i.test(message);
-  return failure(isAway || isDiskFull ? "engineError" : "neverStarted", message);
+  const isEngineFault = isEngineError(error) && error.code !== "neverStarted";
+  // The engine puts the cause last; earlier text can be a quoted command.
+  const isDiskFull = /ENOSPC: no space|no space left on device(: unknown)?\W*$/i.test(message);
+  return failure(isEngineFault || isDiskFull ? "engineError" : "neverStarted", message);
 }
 
 export function failure(

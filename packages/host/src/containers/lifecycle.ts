@@ -4,7 +4,14 @@ import { retry } from "../engine/retry.ts";
 import { type Clock, orAborted } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
-import { failure, type RunEnd, runEndOf, runEndOfError, TEXT_LIMIT } from "./exit-status.ts";
+import {
+  failure,
+  isSuccess,
+  type RunEnd,
+  runEndOf,
+  runEndOfError,
+  TEXT_LIMIT,
+} from "./exit-status.ts";
 import type { Outputs } from "./log-collector.ts";
 
 /** A container that ends by itself, from its creation to its end: a task's or a module's. */
@@ -25,6 +32,10 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
   nodeLost: "stopped, because the node could not renew its lease",
   agentStops: "stopped, because the host stops all its containers",
 };
+
+const INTERRUPTED_TEXT =
+  "the engine stopped the container, or restarted before its end was seen, " +
+  "so exit code 0 does not show that it finished";
 
 export interface ContainerResult {
   readonly end: RunEnd;
@@ -118,6 +129,9 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       const state = await engine.wait(id, signal);
       finishedAt = state.phase === "exited" ? state.finishedAt : undefined;
       end = state.phase === "exited" ? runEndOf(state.exit) : failure("unknown", "it did not end");
+      if (isSuccess(end) && stopReason === undefined && (await wasInterrupted(context, id))) {
+        end = failure("unknown", INTERRUPTED_TEXT);
+      }
     } catch (error) {
       signal.throwIfAborted();
       end = runEndOfError(error);
@@ -181,6 +195,11 @@ async function ensureRunning(
     await retry(clock, signal, () => engine.remove(id));
     throw error;
   }
+}
+
+function wasInterrupted({ engine, clock, signal }: SupervisorContext, id: string) {
+  const ask = async () => (await engine.wasInterrupted?.(id)) === true;
+  return orAborted(retry(clock, signal, ask), signal);
 }
 
 async function lastOutput(engine: Engine, id: string | undefined): Promise<string | undefined> {

@@ -18,6 +18,10 @@ export interface Engine {
   create(spec: ContainerSpec): Promise<string>;
   /** Starts what is created or exited; one that runs is left as it is. */
   start(id: string): Promise<void>;
+  /** Rejects with the reason if the engine cannot start even a container that no Job has shaped. */
+  probeStart?(): Promise<void>;
+  /** Whether the engine stopped this exited container, or may have, whatever its exit code. */
+  wasInterrupted?(id: string): Promise<boolean>;
   /** Resolves once the container does not run, after reconnecting as often as needed. */
   wait(id: string, signal: AbortSignal): Promise<ContainerState>;
   /** What the container does; `undefined` when the engine has no such container. */

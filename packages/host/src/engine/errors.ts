@@ -2,7 +2,8 @@ const brand = Symbol.for("@mesh/host/EngineError");
 
 /**
  * `neverStarted`: this container cannot start. `unavailable`: the engine does not respond.
- * `refused`: it rejected a call that must eventually succeed, such as a stop or removal.
+ * `refused`: it rejected a call that must eventually succeed, such as a stop, a removal, or the
+ * start of a container whose own settings are not at fault.
  */
 export type EngineErrorCode = "neverStarted" | "unavailable" | "refused";
 

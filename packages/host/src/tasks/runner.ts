@@ -43,7 +43,7 @@ export interface Tasks {
 export interface NodeHealth {
   /** Aborts with the reason when the node is unhealthy, or becomes so. */
   whileHealthy(): AbortSignal;
-  /** Checks a healthy node now. */
+  /** Checks a healthy node now, also whether it can start a container. */
   recheck(): Promise<void>;
 }
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { EngineError } from "../../src/engine/errors.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import { createWorld, type World } from "../support/world.ts";
 
@@ -75,6 +76,37 @@ describe("a frozen engine", () => {
     thaw();
     await world.until("09:00:35");
     expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  });
+});
+
+describe("an engine that refuses a start", () => {
+  async function refusing(probeStart: () => Promise<void>) {
+    const world = createWorld({ now: "09:00:00" });
+    const start = () => Promise.reject(new EngineError("refused", "no runtime"));
+    Object.assign(world.engine, { start, probeStart });
+    await world.start();
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:01");
+    expect(reportsOf(world)).toMatchObject(HANDED_BACK);
+    return world;
+  }
+
+  it("is unhealthy until a probe starts, and is probed less and less often", async () => {
+    let [probes, isBroken] = [0, true];
+    const world = await refusing(async () => {
+      probes += 1;
+      if (isBroken) throw new Error("no runtime");
+    });
+    expect(unhealthy(world)).toBe("simulated cannot start containers: no runtime");
+    await world.until("09:02:00");
+    expect([probes, unhealthy(world)]).toEqual([8, expect.any(String)]);
+    isBroken = false;
+    await world.until("09:05:00");
+    expect([probes, unhealthy(world)]).toEqual([9, undefined]);
+  });
+
+  it("stays healthy if it starts the probe", async () => {
+    expect(unhealthy(await refusing(async () => undefined))).toBeUndefined();
   });
 });
 

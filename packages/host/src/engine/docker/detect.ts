@@ -1,5 +1,6 @@
-import { existsSync } from "node:fs";
-import { socketClient } from "./connection.ts";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { negotiatingClient, socketClient } from "./connection.ts";
 
 export interface FoundEngine {
   readonly kind: "docker" | "podman";
@@ -9,6 +10,13 @@ export interface FoundEngine {
 
 /** An engine that takes longer to return its version counts as absent. */
 const TIMEOUT_MS = 3000;
+const SNAPSHOTTER = "io.containerd.snapshotter.v1";
+/** The defaults of the system's containerd. */
+const CONTAINERD = {
+  config: "/etc/containerd/config.toml",
+  socket: "/run/containerd/containerd.sock",
+  root: "/var/lib/containerd",
+};
 
 /**
  * The first container engine that responds: the one `DOCKER_HOST` names, then Docker's and Podman's
@@ -33,11 +41,43 @@ export async function queryVersion(socketPath: string): Promise<FoundEngine> {
   return { kind: isPodman ? "podman" : "docker", socketPath, version: Version };
 }
 
-/** The folder of the engine's images and containers, if it tells. */
+/** The folders of the engine's images and containers, if it tells. */
 export async function queryStorageFolder(socketPath: string): Promise<readonly string[]> {
-  const info = socketClient({ socketPath, timeout: TIMEOUT_MS }).info();
-  const { DockerRootDir: folder } = await info.catch(() => ({}));
-  return typeof folder === "string" && folder !== "" ? [folder] : [];
+  const info = negotiatingClient({ socketPath, timeout: TIMEOUT_MS }).info();
+  return storageFoldersOf(await info.catch(() => ({})), containerdConfig());
+}
+
+interface StorageInfo {
+  readonly DockerRootDir?: string;
+  readonly Driver?: string;
+  readonly DriverStatus?: readonly (readonly string[])[] | null;
+  readonly Containerd?: { readonly Address?: string };
+}
+
+/**
+ * With the containerd image store, images are under containerd's root, which the API does not
+ * report. The system's containerd names it in `config`; one that Docker starts uses Docker's root.
+ */
+export function storageFoldersOf(info: StorageInfo, config: string): readonly string[] {
+  const { DockerRootDir: own, Driver, DriverStatus, Containerd } = info;
+  if (!own) return [];
+  if (!DriverStatus?.some(([, value]) => value === SNAPSHOTTER)) return [own];
+  const address = Containerd?.Address ?? CONTAINERD.socket;
+  const isOfSystem = address.endsWith(CONTAINERD.socket) || config.includes(address);
+  // Only a key before the first table is containerd's own.
+  const [topLevel = ""] = config.split(/^\s*\[/m);
+  const configured = /^\s*root\s*=\s*["'](.+?)["']/m.exec(topLevel)?.[1] ?? CONTAINERD.root;
+  const root = isOfSystem ? configured : join(own, "containerd", "daemon");
+  // Snapshots can be on a disk of their own.
+  return [own, root, join(root, `${SNAPSHOTTER}.${Driver}`)];
+}
+
+function containerdConfig(): string {
+  try {
+    return readFileSync(CONTAINERD.config, "utf8");
+  } catch {
+    return "";
+  }
 }
 
 function usualSockets(environment: NodeJS.ProcessEnv): readonly string[] {

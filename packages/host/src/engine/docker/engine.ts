@@ -1,20 +1,47 @@
+import { randomUUID } from "node:crypto";
 import { request } from "node:http";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import type Dockerode from "dockerode";
 import type { Clock } from "../../runtime/clock.ts";
 import { pause } from "../../runtime/clock.ts";
 import type { ContainerSpec, ContainerState, Engine, Labels, OwnedContainer } from "../engine.ts";
 import { EngineError, isEngineError, messageOf } from "../errors.ts";
 import { demultiplex, lastCharacters } from "../output.ts";
-import { type Connection, socketClient, TIMEOUT_MS, withTimeout } from "./connection.ts";
+import {
+  type Connection,
+  negotiatingClient,
+  statusOf,
+  TIMEOUT_MS,
+  versioned,
+  withTimeout,
+} from "./connection.ts";
 import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
+import { wasInterrupted } from "./interruption.ts";
 import { followLog } from "./logs.ts";
+import { failureCodeOf } from "./start-failure.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
 const RECONNECT_MS = 2000;
 /** How many lines of output are asked for; the characters wanted are cut from them. */
 const TAIL_LINES = 200;
+/** An archive without files is two blocks of zeros. */
+const EMPTY_TAR_BYTES = 1024;
+const PROBE_REPOSITORY = "localhost/mesh-probe";
+/** It has limits, as a task has, so that its start needs the same cgroup controllers. */
+const PROBE_SPEC = {
+  labels: { "mesh.probe": "start" },
+  command: ["/absent"],
+  environment: {},
+  uid: 65534,
+  gid: 65534,
+  mounts: [],
+  memoryBytes: 64 * 1024 ** 2,
+  cpuMillicores: 500,
+  pids: 64,
+};
 
 /**
  * The adapter to the Docker Engine API, also as Podman serves it, on a local socket.
@@ -28,7 +55,7 @@ export function dockerEngine(options: {
   credentials?: RegistryCredentials | undefined;
 }): Engine {
   const { socketPath, clock, kind } = options;
-  const docker = socketClient({ socketPath });
+  const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
@@ -46,7 +73,16 @@ export function dockerEngine(options: {
     },
     start: (id) => startContainer(connection, id),
     wait: (id, signal) => waitForEnd(connection, id, signal),
+    probeStart: () => probeStart(connection, kind),
     inspect,
+    wasInterrupted: async (id) => {
+      // Podman has no daemon whose shutdown stops containers.
+      const found = kind === "docker" ? await inspectContainer(connection, id) : undefined;
+      if (found === undefined) return false;
+      return wasInterrupted(connection, id, found).catch((error: unknown) => {
+        throw unavailable(error);
+      });
+    },
     stop: (id, graceSeconds) => {
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
       return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
@@ -117,7 +153,9 @@ async function createContainer(
     const taken = status === 409 || (status === 500 && messageOf(error).includes("already in use"));
     const found = taken ? await inspectContainer(connection, spec.name) : undefined;
     if (found !== undefined && hasLabels(found.Config.Labels, spec.labels)) return found.Id;
-    throw new EngineError("neverStarted", withoutValues(engineText(error), environmentOf(spec)));
+    const message = engineText(error);
+    const code = taken ? "neverStarted" : failureCodeOf({ call: "create", status, message });
+    throw new EngineError(code, withoutValues(message, environmentOf(spec)));
   }
 }
 
@@ -148,8 +186,38 @@ async function startContainer(connection: Connection, id: string): Promise<void>
     const status = statusOf(error);
     if (status === 304) return;
     if (status === undefined) throw unavailable(error);
-    const environment = (await inspectContainer(connection, id))?.Config.Env ?? [];
-    throw new EngineError("neverStarted", withoutValues(engineText(error), environment));
+    const found = await inspectContainer(connection, id);
+    const message = engineText(error);
+    // Only a container that has certainly not run may be retried for free.
+    const isUnstarted = containerStateOf(found)?.phase === "created";
+    const code = isUnstarted ? failureCodeOf({ call: "start", status, message }) : "neverStarted";
+    throw new EngineError(code, withoutValues(message, found?.Config.Env ?? []));
+  }
+}
+
+/**
+ * Starts a container of an empty image, which is imported and so needs no registry. An engine that
+ * works gets as far as finding that the command does not exist.
+ */
+async function probeStart(connection: Connection, kind: "docker" | "podman"): Promise<void> {
+  const { docker } = connection;
+  const tag = randomUUID();
+  const [name, image] = [`mesh-probe-${tag}`, `${PROBE_REPOSITORY}:${tag}`];
+  try {
+    const archive = Readable.from([Buffer.alloc(EMPTY_TAR_BYTES)]);
+    const imported = docker.importImage(archive, { repo: PROBE_REPOSITORY, tag }).then(text);
+    await withTimeout(connection, imported);
+    const id = await createContainer(connection, kind, { ...PROBE_SPEC, name, image });
+    await startContainer(connection, id);
+  } catch (error) {
+    // A policy that forbids the import says nothing about the engine's state.
+    const isForbidden = (statusOf(error) ?? 500) < 500;
+    if (isForbidden || (isEngineError(error) && error.code === "neverStarted")) return;
+    throw unavailable(error);
+  } finally {
+    const removal = docker.getContainer(name).remove({ force: true });
+    await withTimeout(connection, removal).catch(() => undefined);
+    await withTimeout(connection, docker.getImage(image).remove()).catch(() => undefined);
   }
 }
 
@@ -158,18 +226,19 @@ async function startContainer(connection: Connection, id: string): Promise<void>
  * out-of-memory kill. The state comes from an inspection afterwards.
  */
 async function waitForEnd(
-  { docker, socketPath, clock }: Connection,
+  connection: Connection,
   id: string,
   signal: AbortSignal,
 ): Promise<ContainerState> {
+  const { clock } = connection;
   for (let failures = 0; ; failures += 1) {
     signal.throwIfAborted();
     try {
-      const state = containerStateOf(await inspectContainer({ docker, socketPath, clock }, id));
+      const state = containerStateOf(await inspectContainer(connection, id));
       if (state === undefined) return gone();
       if (state.phase !== "running") return state;
       const since = clock.elapsed();
-      await hangingWait(socketPath, id, signal);
+      await hangingWait(connection, id, signal);
       if (clock.elapsed() - since > RECONNECT_MS) failures = 0;
     } catch {
       signal.throwIfAborted();
@@ -182,9 +251,10 @@ async function waitForEnd(
  * Resolves when the engine responds or the connection breaks. It bypasses the client library, which
  * never settles when a response is cut off.
  */
-function hangingWait(socketPath: string, id: string, signal: AbortSignal): Promise<void> {
+function hangingWait(connection: Connection, id: string, signal: AbortSignal): Promise<void> {
+  const { socketPath } = connection;
   return new Promise((resolve, reject) => {
-    const path = `/containers/${encodeURIComponent(id)}/wait`;
+    const path = versioned(connection, `/containers/${encodeURIComponent(id)}/wait`);
     const call = request({ socketPath, path, method: "POST", signal }, (response) => {
       response.on("error", () => undefined);
       response.on("close", resolve);
@@ -244,11 +314,6 @@ async function ignoreAbsent(action: Promise<unknown>): Promise<void> {
 
 function hasLabels(found: Labels | undefined, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found?.[key] === value);
-}
-
-function statusOf(error: unknown): number | undefined {
-  const status = (error as { statusCode?: unknown }).statusCode;
-  return typeof status === "number" ? status : undefined;
 }
 
 /** The engine's error message, without the client's preamble about the status. */

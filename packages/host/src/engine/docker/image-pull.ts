@@ -156,9 +156,10 @@ function follow(
   });
 }
 
+/** Docker has deprecated `error` in favour of `errorDetail`, whose message is optional. */
 function refusalOf(entry: unknown): string | undefined {
-  const text = (entry as { error?: unknown }).error;
-  return typeof text === "string" ? text : undefined;
+  const { error, errorDetail } = entry as { error?: string; errorDetail?: { message?: string } };
+  return errorDetail?.message || error || (errorDetail ? JSON.stringify(errorDetail) : undefined);
 }
 
 function pullError(image: string, error: unknown, withoutLogin?: string): EngineError {

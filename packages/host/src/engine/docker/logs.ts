@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import { pause } from "../../runtime/clock.ts";
 import type { ContainerState, Printed } from "../engine.ts";
-import type { Connection } from "./connection.ts";
+import { type Connection, versioned } from "./connection.ts";
 
 /** Longest pause between two tries to read a log. */
 const RETRY_MS = 2000;
@@ -31,7 +31,7 @@ export async function followLog(
         tries = 0;
         take({ bytes, next: `${next.bytes} ${next.firstAt} ${next.lastAt}` });
       });
-      const isComplete = await readLog(connection.socketPath, id, { isRunning, signal }, read);
+      const isComplete = await readLog(connection, id, { isRunning, signal }, read);
       if (isComplete && !isRunning) return;
       // A followed log can end before a last line without a newline, so it is read once more.
       if (isComplete && (await connection.inspect())?.phase !== "running") continue;
@@ -44,15 +44,15 @@ export async function followLog(
 
 /** Resolves with whether the whole log was read, or all until the container's end. */
 function readLog(
-  socketPath: string,
+  connection: Connection,
   id: string,
   { isRunning, signal }: { readonly isRunning: boolean; readonly signal: AbortSignal },
   read: (data: Buffer) => void,
 ): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const query = `stdout=1&stderr=1&timestamps=1&follow=${isRunning ? 1 : 0}`;
-    const path = `/containers/${encodeURIComponent(id)}/logs?${query}`;
-    const call = request({ socketPath, path, signal }, (response) => {
+    const path = versioned(connection, `/containers/${encodeURIComponent(id)}/logs?${query}`);
+    const call = request({ socketPath: connection.socketPath, path, signal }, (response) => {
       const isLog = response.statusCode === 200;
       response.on("error", () => undefined);
       response.on("close", () => resolve(isLog && response.complete));

@@ -34,7 +34,7 @@ async function serve(state: { hasImage?: boolean; error?: string | undefined } =
     if (method === "POST") posts.push({ url, body, at: clock.now() });
     if (method === "POST" && state.error) response.statusCode = 500;
     if (method === "GET" && url.startsWith("/images") && !state.hasImage) response.statusCode = 404;
-    const json = { Id: "c1", Version: "29", Config: { Env }, message: state.error };
+    const json = { Id: "c1", Version: "29", Config: { Env }, State: {}, message: state.error };
     response.end(`${JSON.stringify(json)}\n`);
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));

@@ -1,0 +1,64 @@
+import { stat } from "node:fs/promises";
+import type Dockerode from "dockerode";
+import { type Connection, read, versioned } from "./connection.ts";
+
+// A container that Docker stopped looks like one that finished, if its program exits with 0 on the
+// signal. Only Docker's events tell them apart, and it keeps just the latest, in memory.
+
+/** Docker logs an exit within this time. */
+const EVENT_DELAY_MS = 5000;
+/** SIGINT, SIGQUIT, SIGKILL and SIGTERM. Others, such as SIGHUP, do not ask a program to end. */
+const ENDING_SIGNALS = new Set(["2", "3", "9", "15"]);
+
+interface ContainerEvent {
+  readonly Action?: string;
+  readonly Actor?: { readonly Attributes?: { readonly signal?: string } };
+}
+
+/**
+ * Whether Docker stopped this exited container, or may have: it has restarted without live restore
+ * since the container started, and has no record of the exit. Rejects if it does not respond.
+ */
+export async function wasInterrupted(
+  connection: Connection,
+  id: string,
+  { State, Config }: Dockerode.ContainerInspectInfo,
+): Promise<boolean> {
+  const events = await eventsOf(connection, id, Date.parse(State.FinishedAt));
+  const hasOwnStopSignal = Boolean((Config as { StopSignal?: string }).StopSignal);
+  const isStop = ({ Action, Actor }: ContainerEvent): boolean =>
+    Action === "kill" && (hasOwnStopSignal || ENDING_SIGNALS.has(Actor?.Attributes?.signal ?? ""));
+  if (events.some(isStop)) return true;
+  if (events.some(({ Action }) => Action === "die")) return false;
+  if ((await engineStartedAt(connection)) <= Date.parse(State.StartedAt)) return false;
+  const [info] = await query<{ LiveRestoreEnabled?: boolean }>(connection, "/info");
+  return info?.LiveRestoreEnabled !== true;
+}
+
+function eventsOf(
+  connection: Connection,
+  id: string,
+  finishedAt: number,
+): Promise<ContainerEvent[]> {
+  // The response stays open until `until`, by the engine's clock, which may differ from ours.
+  const sinceEndMs = Math.max(0, Math.min(connection.clock.now() - finishedAt, EVENT_DELAY_MS));
+  const until = ((finishedAt + sinceEndMs + 1) / 1000).toFixed(3);
+  const filters = JSON.stringify({ container: [id], event: ["kill", "die"] });
+  return query(connection, `/events?${new URLSearchParams({ since: "1", until, filters })}`);
+}
+
+/**
+ * The API has no start time, but Docker creates its default network and its socket when it starts.
+ * Either can be missing: the network can be disabled, and systemd can hold the socket.
+ */
+async function engineStartedAt(connection: Connection): Promise<number> {
+  const [bridge] = await query<{ Created?: string }>(connection, "/networks/bridge");
+  const socket = await stat(connection.socketPath).catch(() => undefined);
+  return Math.max(Date.parse(bridge?.Created ?? "") || 0, Math.floor(socket?.mtimeMs ?? 0));
+}
+
+/** The objects of a response, which has one on each line; none if the engine refuses. */
+async function query<T>(connection: Connection, path: string): Promise<T[]> {
+  const body = (await read(connection, versioned(connection, path))) ?? "";
+  return body.split("\n").flatMap((line) => (line.trim() === "" ? [] : [JSON.parse(line)]));
+}

@@ -1,0 +1,171 @@
+import { mkdtempSync, rmSync, utimesSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { runEndOfError } from "../../../src/containers/exit-status.ts";
+import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
+import { dockerEngine } from "../../../src/engine/docker/engine.ts";
+import { virtualClock } from "../../support/virtual-clock.ts";
+
+type Reply = readonly [status: number, ...lines: unknown[]];
+
+/** An engine that replies by path, without its version and query, and otherwise with `{}`. */
+async function serve(replies: Record<string, Reply | ((url: string) => Reply)>) {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-faults-"));
+  const socketPath = join(folder, "socket");
+  const requests: string[] = [];
+  const server = createServer((request, response) => {
+    const { url = "", method } = request;
+    requests.push(`${method} ${url.replace(/\?.*/, "")}`);
+    const reply = replies[url.replace(/^\/v1\.\d+|\?.*/g, "")] ?? [200, {}];
+    const [status, ...lines] = typeof reply === "function" ? reply(url) : reply;
+    const body = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+    request.resume().on("end", () => response.writeHead(status).end(body));
+  });
+  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  const clock = virtualClock(0);
+  const engine = dockerEngine({ kind: "docker", socketPath, version: "29", clock });
+  return { engine, requests, socketPath };
+}
+
+it.each([
+  [{ errorDetail: { message: "unexpected EOF" } }, "unexpected EOF"],
+  [{ errorDetail: { code: 502 } }, "502"],
+  [{ error: "denied" }, "denied"],
+])("a pull that ends with %j fails", async (entry, text) => {
+  const { engine } = await serve({ "/images/create": [200, { status: "Pulling" }, entry] });
+  await expect(engine.ensureImage("app:1", { policy: "Always" })).rejects.toThrow(text);
+});
+
+describe("the API version", () => {
+  it.each([
+    ["1.12", "1.41", "/v1.41"],
+    ["1.44", "1.52", "/v1.47"],
+    ["1.100", "1.102", "/v1.100"],
+    [undefined, undefined, ""],
+  ])("of an engine from %s to %s is %j", async (MinAPIVersion, ApiVersion, prefix) => {
+    const { engine, requests } = await serve({ "/version": [200, { MinAPIVersion, ApiVersion }] });
+    await Promise.all([engine.start("c"), engine.start("c")]);
+    const start = `POST ${prefix}/containers/c/start`;
+    expect(requests).toEqual(["GET /version", start, start]);
+  });
+
+  it("is negotiated again after an upgrade of the engine", async () => {
+    let version = "1.41";
+    const { engine, requests } = await serve({
+      "/version": () => [200, { MinAPIVersion: version, ApiVersion: version }],
+      "/containers/c/start": (url) =>
+        url.includes(version) ? [204] : [400, { message: "client version 1.41 is too old" }],
+    });
+    await engine.start("c");
+    version = "1.52";
+    await engine.start("c");
+    expect(requests.at(-1)).toBe("POST /v1.52/containers/c/start");
+  });
+});
+
+const RUNC = "OCI runtime create failed: runc create failed: unable to start container process:";
+const NO_RUNTIME = 'failed to create task for container: exec: "runc": executable file not found';
+const NO_COMMAND = `${RUNC} exec: "nope": executable file not found in $PATH: unknown`;
+
+const failingStart = (status: number, message: string, State = {}) =>
+  ({
+    "/containers/create": [201, { Id: "c" }],
+    "/containers/c/start": [status, { message }],
+    "/containers/c/json": [200, { Config: {}, State }],
+  }) as const;
+
+describe("a failed start", () => {
+  it.each([
+    ["neverStarted", 400, NO_COMMAND],
+    ["neverStarted", 400, `${RUNC} exec: "no space left on device": permission denied: unknown`],
+    ["neverStarted", 400, `${RUNC} exec: ${JSON.stringify(NO_RUNTIME)}: permission denied`],
+    ["neverStarted", 500, `${RUNC} error during container init: error mounting "/a" to rootfs`],
+    ["neverStarted", 500, `${RUNC} environment variable value can't contain null`],
+    ["neverStarted", 500, "uids and gids must be in range 0-2147483647"],
+    ["neverStarted", 404, "network shop not found"],
+    ["engineError", 400, NO_RUNTIME],
+    ["engineError", 500, `${RUNC} unable to apply cgroup configuration: read-only file system`],
+    ["engineError", 500, "failed to create endpoint: adding interface to bridge docker0 failed"],
+  ])("is %s for %i %s", async (reason, status, message) => {
+    const { engine } = await serve(failingStart(status, message));
+    expect(await engine.start("c").catch(runEndOfError)).toMatchObject({ reason, message });
+  });
+
+  it("uses a retry if the container has run", async () => {
+    const { engine } = await serve(failingStart(500, NO_RUNTIME, { StartedAt: "2026-01-01" }));
+    expect(await engine.start("c").catch(runEndOfError)).toMatchObject({ reason: "neverStarted" });
+  });
+});
+
+describe("the start probe", () => {
+  it.each([
+    [NO_COMMAND, undefined],
+    [NO_RUNTIME, NO_RUNTIME],
+  ])("removes its container and image after %s", async (message, problem) => {
+    const { engine, requests } = await serve(failingStart(400, message));
+    expect(await engine.probeStart?.().catch((error) => error.message)).toBe(problem);
+    expect(requests.filter((request) => request.startsWith("DELETE"))).toHaveLength(2);
+  });
+
+  it("passes if the import is forbidden", async () => {
+    const { engine } = await serve({ "/images/create": [403, { message: "denied" }] });
+    await expect(engine.probeStart?.()).resolves.toBeUndefined();
+  });
+});
+
+describe("an exit with code 0", () => {
+  const at = (seconds: number) => new Date(seconds * 1000);
+  const kill = (signal: string) => ({ Action: "kill", Actor: { Attributes: { signal } } });
+  const die = { Action: "die" };
+
+  it.each([
+    ["by itself", false, { events: [die] }],
+    ["after SIGTERM", true, { events: [kill("15"), die] }],
+    ["after SIGHUP", false, { events: [kill("1"), die] }],
+    ["after the image's stop signal", true, { events: [kill("28"), die], StopSignal: "SIGWINCH" }],
+    ["whose events were displaced", false, {}],
+    ["before a new socket", true, { socketAt: 30 }],
+    ["before a new default network", true, { bridgeAt: 30 }],
+    ["before a restart of only a proxy", false, { events: [die], socketAt: 30 }],
+    ["before a restart with live restore", false, { socketAt: 30, LiveRestoreEnabled: true }],
+  ])("%s is an interruption: %s", async (_, expected, given) => {
+    const usual = { events: [], socketAt: 1, bridgeAt: 1, LiveRestoreEnabled: false };
+    const facts = { ...usual, StopSignal: "", ...given };
+    const State = { StartedAt: at(10), FinishedAt: at(20), ExitCode: 0 };
+    const { engine, socketPath } = await serve({
+      "/containers/c/json": [200, { State, Config: { StopSignal: facts.StopSignal } }],
+      "/events": [200, ...facts.events],
+      "/networks/bridge": [200, { Created: at(facts.bridgeAt) }],
+      "/info": [200, { LiveRestoreEnabled: facts.LiveRestoreEnabled }],
+    });
+    utimesSync(socketPath, facts.socketAt, facts.socketAt);
+    expect(await engine.wasInterrupted?.("c")).toBe(expected);
+  });
+});
+
+describe("the engine's storage", () => {
+  const classic = { DockerRootDir: "/docker", Driver: "overlayfs" };
+
+  it("is its root with a classic driver", () => {
+    expect(storageFoldersOf(classic, "")).toEqual(["/docker"]);
+  });
+
+  it.each([
+    ["/run/containerd/containerd.sock", "", "/var/lib/containerd"],
+    ["/run/containerd/containerd.sock", '#root = "/a"\nroot = "/big"', "/big"],
+    ["/run/containerd/containerd.sock", '[plugins]\n  root = "/a"', "/var/lib/containerd"],
+    ["/run/own.sock", 'root = "/big"\n[grpc]\naddress = "/run/own.sock"', "/big"],
+    ["/run/docker/containerd/containerd.sock", 'root = "/big"', "/docker/containerd/daemon"],
+  ])("with containerd at %s and the settings %j includes %s", (Address, config, root) => {
+    const DriverStatus = [["driver-type", "io.containerd.snapshotter.v1"]];
+    const info = { ...classic, DriverStatus, Containerd: { Address } };
+    const snapshots = `${root}/io.containerd.snapshotter.v1.overlayfs`;
+    expect(storageFoldersOf(info, config)).toEqual(["/docker", root, snapshots]);
+  });
+});
