@@ -24,6 +24,7 @@ import { createLink } from "../server/connection.ts";
 import type { AgentClient } from "../server/context.ts";
 import { createClaimDeletions } from "../tasks/claim-deletions.ts";
 import { createLeaseGuard } from "../tasks/lease-guard.ts";
+import type { FolderCheck } from "../tasks/offered-folders.ts";
 import { createTasks, type Tasks } from "../tasks/runner.ts";
 import type { Secrets } from "../tasks/secrets.ts";
 import { createHealth, type DiskCheck } from "./health.ts";
@@ -41,6 +42,7 @@ export interface HostParts {
   readonly files: ModuleFiles;
   readonly accounts: Accounts;
   readonly secrets: Secrets;
+  readonly checkFolder: FolderCheck;
   readonly checkDisks: DiskCheck;
   readonly client: AgentClient;
   readonly log: Log;

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { isLabel } from "@mesh/input";
-import { messageOf } from "../engine/errors.ts";
-import { resolveOutside, resolvePath } from "../runtime/paths.ts";
+import { isWithin, resolveAsWritten, resolveOwnPath } from "../runtime/paths.ts";
 import type { HostOffers, OfferedFolder } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
+import { unsafeOffer } from "../tasks/offered-folders.ts";
 
 // Checks the folders and networks that a host's policy offers to Jobs.
 
@@ -24,37 +24,29 @@ interface Surroundings {
   readonly socketPath: string | undefined;
 }
 
-/** Throws a `StartError` for an offer that cannot be kept, or that a Job could widen. */
+/**
+ * Throws a `StartError` for an offer that cannot be kept, or that a Job could widen. An offered
+ * path may hang, so it is taken as written here, and its links are followed before each mount.
+ */
 export function readOffers(config: OffersConfig, host: Surroundings): HostOffers {
   const folders = new Map(Object.entries(config.folders ?? {}));
   const networks = new Map(Object.entries(config.networks ?? {}));
   for (const [name, network] of networks) checkNetwork(name, network, host);
   const roots = host.roots.map((root) => join(host.hostPrefix ?? "/", root));
-  const own = [host.dataDir, host.secretsFolder, ...roots];
-  const offered = [...folders.values()].flatMap(({ path, writable }) => (writable ? path : []));
-  const writablePaths = [...own, ...offered];
+  const ownFolders = [host.dataDir, host.secretsFolder, ...roots].map(resolveOwnPath);
+  const socketPath = host.socketPath && resolveOwnPath(host.socketPath).path;
+  const offers = { folders, networks, ownFolders, socketPath };
   for (const [name, folder] of folders) {
     checkName(`offers.folders.${name}`, name);
     checkOwner(name, folder);
-    checkPath(name, folder, { own, writablePaths });
-    // A read-only mount does not prevent a connection.
-    if (host.socketPath !== undefined && contains(folder.path, host.socketPath)) {
-      const help = "offer smaller folders: the socket gives access to the whole host";
-      invalid(`offers.folders.${name} contains the engine's socket ${host.socketPath}`, help);
-    }
+    checkPath(name, folder, offers);
   }
-  return { folders, networks, writablePaths };
+  return offers;
 }
 
-/** A folder of the agent that this offer lets Jobs read, as far as its permissions allow. */
-export function exposedFolder(offers: HostOffers, { path }: OfferedFolder): string | undefined {
-  const offered = [...offers.folders.values()].map((one) => one.path);
-  return offers.writablePaths.find((one) => !offered.includes(one) && contains(path, one));
-}
-
-function contains(folder: string, path: string): boolean {
-  const [outer, inner] = [resolvePath(folder).path, resolvePath(path).path];
-  return `${inner}/`.startsWith(join(outer, "/"));
+/** A folder of the agent that Jobs can read through this one, as far as its permissions allow. */
+export function exposedFolder({ ownFolders }: HostOffers, source: string): string | undefined {
+  return ownFolders.find(({ path }) => isWithin(path, source))?.path;
 }
 
 function checkName(setting: string, name: string): void {
@@ -85,31 +77,15 @@ function checkOwner(name: string, { uid, gid }: OfferedFolder): void {
   );
 }
 
-function checkPath(
-  name: string,
-  { path, writable }: OfferedFolder,
-  { own, writablePaths }: { own: readonly string[]; writablePaths: readonly string[] },
-): void {
+function checkPath(name: string, folder: OfferedFolder, offers: HostOffers): void {
   const setting = `offers.folders.${name}`;
+  const { path } = folder;
   if (!path.startsWith("/")) invalid(`${setting}.path is not absolute`, "begin it with /");
-  let real: string;
-  try {
-    real = resolveOutside(
-      path,
-      writablePaths.map((one) => resolvePath(one).path),
-    );
-  } catch (error) {
-    const help = "offer a folder that lies outside the agent's own and the writable ones";
-    invalid(`${setting} cannot be ${path}: ${messageOf(error)}`, help);
-  }
-  const isIn = (one: string): boolean => {
-    const { path: end, searched } = resolvePath(one);
-    return end === real || searched.includes(real);
-  };
-  const exposed = writable ? own.find(isIn) : undefined;
-  if (exposed === undefined) return;
-  const help = "offer a smaller folder, or remove writable";
-  invalid(`${setting} is writable, and contains the agent's ${exposed}`, help);
+  const writable = [...offers.folders.values()].flatMap((one) =>
+    one.writable ? resolveAsWritten(one.path).path : [],
+  );
+  const unsafe = unsafeOffer(offers, { ...folder, resolved: resolveAsWritten(path) }, writable);
+  if (unsafe !== undefined) invalid(`${setting} cannot be ${path}: ${unsafe.problem}`, unsafe.help);
 }
 
 function invalid(message: string, help: string): never {

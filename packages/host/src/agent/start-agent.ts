@@ -1,9 +1,10 @@
-import { existsSync } from "node:fs";
+import { setMaxListeners } from "node:events";
 import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
 import type { Engine } from "../engine/engine.ts";
+import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
 import { sqliteJournal } from "../journal/sqlite.ts";
 import { moduleFiles } from "../modules/files.ts";
@@ -12,6 +13,8 @@ import type { Log } from "../runtime/log.ts";
 import type { HostOffers } from "../runtime/settings.ts";
 import { nodeClient } from "../server/client.ts";
 import { limitedFetch } from "../server/limited-fetch.ts";
+import { folderProbe } from "../tasks/folder-probe.ts";
+import { type FolderCheck, folderCheck } from "../tasks/offered-folders.ts";
 import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
 import { diskCheck } from "./health.ts";
@@ -61,7 +64,10 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     const folder = settings.secretsFolder;
     log.warn({ folder, help }, `${RUNTIME_FOLDER} is not writable: secrets are kept on disk`);
   }
-  warnOfOffers(settings.offers, engine, log);
+  const probes = new AbortController();
+  setMaxListeners(0, probes.signal);
+  const checkFolder = folderCheck(settings.offers, folderProbe({ signal: probes.signal }));
+  warnOfOffers(settings.offers, { engine, log, checkFolder, signal: probes.signal });
   const host = startHost({
     settings,
     engine,
@@ -79,6 +85,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
         ? mappedAccounts(journal, settings.bound.accountRange)
         : ownAccount(owner),
     secrets: secretFiles(settings.secretsFolder),
+    checkFolder,
     checkDisks: diskCheck([config.dataDir, settings.volumesFolder, ...storage]),
     client: nodeClient({
       node: config.node,
@@ -94,20 +101,32 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     hasImage: engine.hasImage,
     pull: host.pull,
     failed: host.failed,
-    stop: host.stop,
+    stop: (options) => host.stop(options).finally(() => probes.abort()),
   };
 }
 
-function warnOfOffers(offers: HostOffers, engine: Engine, log: Log): void {
+/** Returns at once: the start does not wait for a folder. */
+function warnOfOffers(
+  offers: HostOffers,
+  context: { engine: Engine; log: Log; checkFolder: FolderCheck; signal: AbortSignal },
+): void {
+  const { engine, log, checkFolder, signal } = context;
   for (const [name, folder] of offers.folders) {
     const { path, writable } = folder;
-    if (!existsSync(path)) log.warn({ name, path }, "an offered folder does not exist");
     if (!writable && !engine.isolates) {
       log.warn({ name, path }, "raw-exec cannot make a folder read-only: its permissions decide");
     }
-    const exposed = exposedFolder(offers, folder);
-    if (exposed === undefined) continue;
-    log.warn({ name, path, exposed }, "an offered folder can expose tokens and secrets to any Job");
+    checkFolder(name, folder).then(
+      (source) => {
+        const exposed = exposedFolder(offers, source);
+        if (exposed === undefined) return;
+        const message = "an offered folder can expose tokens and secrets to any Job";
+        log.warn({ name, path, exposed }, message);
+      },
+      (error: unknown) => {
+        if (!signal.aborted) log.warn({ name, path }, messageOf(error));
+      },
+    );
   }
 }
 

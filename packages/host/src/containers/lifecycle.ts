@@ -53,7 +53,7 @@ export interface Work {
   /** The id of the task or run. */
   readonly id: string;
   /** The id of an existing container, or a function that returns the spec of a new one. */
-  readonly container: string | (() => ContainerSpec);
+  readonly container: string | ((signal: AbortSignal) => ContainerSpec | Promise<ContainerSpec>);
   /** Fails a new container with the signal's reason, unless its start has been requested. */
   readonly giveUp?: AbortSignal;
   /** Throws if the container must not start any more. */
@@ -91,8 +91,9 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     if (id !== undefined && isStarted) await retry(clock, signal, () => engine.stop(id, grace));
   };
   const { giveUp = new AbortController().signal } = work;
-  const create = async (spec: ContainerSpec): Promise<string> => {
+  const create = async (specOf: Exclude<Work["container"], string>): Promise<string> => {
     const any = AbortSignal.any([unwanted.signal, signal, giveUp]);
+    const spec = await specOf(any);
     await pullImage(context, spec, any).catch((error: unknown) => {
       checkWanted();
       throw error;
@@ -110,7 +111,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const start = async (): Promise<string> => {
     const { container } = work;
     giveUp.throwIfAborted();
-    const id = typeof container === "string" ? container : await create(container());
+    const id = typeof container === "string" ? container : await create(container);
     const found = await ensureRunning(context, id, giveUp, () => {
       checkWanted();
       work.checkStart?.();

@@ -1,38 +1,53 @@
 import { lstatSync, readlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 
-/**
- * The path without links. Throws if it leads through one of the `writable` folders, where a
- * container could put a link in its way, also between this check and the mount.
- */
-export function resolveOutside(path: string, writable: readonly string[]): string {
-  const { path: real, searched } = resolvePath(path);
-  const unsafe = writable.find((folder) => searched.includes(folder));
-  if (unsafe === undefined) return real;
-  throw new Error(`it lies in ${unsafe}, where a container could replace it with a link`);
+export interface ResolvedPath {
+  /** The path without links. */
+  readonly path: string;
+  /** Each folder in which a name was looked up on the way. */
+  readonly searched: readonly string[];
 }
 
-const MAX_LINKS = 40;
+/** Resolves one of the agent's own paths. It blocks, so it is not for an offered folder. */
+export function resolveOwnPath(given: string): ResolvedPath {
+  return followLinks(given, (path) =>
+    lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined,
+  );
+}
 
-/** Follows links as the kernel does, and lists each folder in which it looks up a name. */
-export function resolvePath(given: string): { path: string; searched: readonly string[] } {
+/** Resolves a path as if it had no links, without a file call. */
+export function resolveAsWritten(given: string): ResolvedPath {
+  return followLinks(given, () => undefined);
+}
+
+/** Follows links as the kernel does. A child process runs its source, so it uses no other name. */
+export function followLinks(
+  given: string,
+  linkAt: (path: string) => string | undefined,
+): ResolvedPath {
+  const maxLinks = 40;
   const searched: string[] = [];
   const names = given.split("/");
-  let path = "/";
+  let parts: string[] = [];
   for (let links = 0; names.length > 0; ) {
     const name = names.shift() as string;
     if (name === "" || name === ".") continue;
-    searched.push(path);
-    const next = name === ".." ? dirname(path) : join(path, name);
-    if (!lstatSync(next, { throwIfNoEntry: false })?.isSymbolicLink()) {
-      path = next;
+    searched.push(`/${parts.join("/")}`);
+    const next = name === ".." ? parts.slice(0, -1) : [...parts, name];
+    const target = linkAt(`/${next.join("/")}`);
+    if (target === undefined) {
+      parts = next;
       continue;
     }
     links += 1;
-    if (links > MAX_LINKS) throw new Error(`${given} has a loop of links`);
-    const target = readlinkSync(next);
-    if (target.startsWith("/")) path = "/";
+    if (links > maxLinks) throw new Error(`${given} has a loop of links`);
+    if (target.startsWith("/")) parts = [];
     names.unshift(...target.split("/"));
   }
-  return { path, searched };
+  return { path: `/${parts.join("/")}`, searched };
+}
+
+/** Whether the path is the folder or lies in it, as written. */
+export function isWithin(path: string, folder: string): boolean {
+  return `${path}/`.startsWith(join(folder, "/"));
 }

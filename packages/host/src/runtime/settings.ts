@@ -1,4 +1,5 @@
 import type { HostBound } from "@mesh/declaration";
+import type { ResolvedPath } from "./paths.ts";
 
 /** The host's own configuration with its defaults. Nothing in it comes from the server. */
 export interface HostSettings {
@@ -40,8 +41,10 @@ export interface OfferedFolder {
 export interface HostOffers {
   readonly folders: ReadonlyMap<string, OfferedFolder>;
   readonly networks: ReadonlyMap<string, string>;
-  /** The folders in which containers can create links. */
-  readonly writablePaths: readonly string[];
+  /** The agent's folders in which containers can create links. */
+  readonly ownFolders: readonly ResolvedPath[];
+  /** The engine's socket, without links. Absent for `raw-exec`. */
+  readonly socketPath?: string | undefined;
 }
 
 /** How much of what a container prints is sent to the server. */

@@ -8,7 +8,9 @@ import { type ContainerSpec, type Mount, SECRETS_VARIABLE } from "../engine/engi
 import { EngineError } from "../engine/errors.ts";
 import type { Owner } from "../engine/labels.ts";
 import type { ContainerSpecs } from "../modules/container-spec.ts";
+import { orAborted } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
+import type { FolderCheck } from "./offered-folders.ts";
 import { grantOffers } from "./offers.ts";
 import { isSecretName, SECRETS_TARGET, type Secrets } from "./secrets.ts";
 
@@ -16,6 +18,7 @@ export interface TaskSpecContext {
   readonly specs: ContainerSpecs;
   readonly accounts: Accounts;
   readonly secrets: Secrets;
+  readonly checkFolder: FolderCheck;
   readonly settings: HostSettings;
 }
 
@@ -23,16 +26,21 @@ const NAME = /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/;
 
 /**
  * Returns the container spec of a task. The assignment comes from the server, so the bound applies
- * as to a declaration: a violation is a failed start with its reason.
+ * as to a declaration: a violation is a failed start with its reason. The signal ends the wait for
+ * its host folders.
  */
-export function taskSpec(context: TaskSpecContext, assignment: TaskAssignment): ContainerSpec {
+export async function taskSpec(
+  context: TaskSpecContext,
+  assignment: TaskAssignment,
+  signal: AbortSignal,
+): Promise<ContainerSpec> {
   const { specs, accounts, settings } = context;
   const { taskId, jobId, jobName, namespace, attempt, scheduledAt, standsFor, work } = assignment;
   checkWork(assignment, settings.bound);
   const limits = work.limits ?? work;
   const cpuMillicores = allowedLimit("cpu", limits.cpuMillicores, settings);
   const memoryBytes = allowedLimit("memory", limits.memoryBytes, settings);
-  const granted = grantOffers(settings.offers, work);
+  const granted = await orAborted(grantOffers(settings.offers, work, context.checkFolder), signal);
   const account = accounts(namespaceAccount(namespace));
   const user = { ...account, ...granted.user };
   const owner: Owner = { kind: "task", taskId };

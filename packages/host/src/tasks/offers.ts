@@ -1,10 +1,9 @@
-import { statSync } from "node:fs";
 import type { TaskAssignment } from "@mesh/protocol";
 import type { Ownership } from "../containers/accounts.ts";
 import type { Mount } from "../engine/engine.ts";
-import { EngineError, messageOf } from "../engine/errors.ts";
-import { resolveOutside, resolvePath } from "../runtime/paths.ts";
+import { EngineError } from "../engine/errors.ts";
 import type { HostOffers } from "../runtime/settings.ts";
+import type { FolderCheck } from "./offered-folders.ts";
 
 // Turns the names in a task into the folders and networks of the host's policy.
 
@@ -16,11 +15,15 @@ export interface Granted {
   readonly user: Partial<Ownership>;
 }
 
-/** Throws a `neverStarted` for anything that the policy does not offer. */
-export function grantOffers(offers: HostOffers, work: TaskAssignment["work"]): Granted {
+/** Rejects with a `neverStarted` for anything that the policy does not offer. */
+export async function grantOffers(
+  offers: HostOffers,
+  work: TaskAssignment["work"],
+  checkFolder: FolderCheck,
+): Promise<Granted> {
   const { hostFolders = [], networks = [], volumeClaims = [] } = work;
   const user: { uid?: number; gid?: number } = {};
-  const mounts = hostFolders.map(({ name, target, readOnly = false }): Mount => {
+  const asked = hostFolders.map(({ name, target, readOnly = false }) => {
     const folder = offers.folders.get(name) ?? refuse(`this host does not offer folder ${name}`);
     if (!readOnly && !folder.writable) refuse(`this host offers folder ${name} read-only`);
     for (const id of ["uid", "gid"] as const) {
@@ -32,7 +35,7 @@ export function grantOffers(offers: HostOffers, work: TaskAssignment["work"]): G
       }
       user[id] = own;
     }
-    return { source: sourceOf(offers, name, folder.path), target, readOnly };
+    return { name, folder, target, readOnly };
   });
   if (user.uid !== undefined && volumeClaims.length > 0) {
     const help = "give the folder only a gid in the host's policy, or leave out the claim";
@@ -40,20 +43,12 @@ export function grantOffers(offers: HostOffers, work: TaskAssignment["work"]): G
   }
   const networkOf = (name: string): string =>
     offers.networks.get(name) ?? refuse(`this host does not offer network ${name}`);
-  return { mounts, networks: [...new Set(networks.map(networkOf))], user };
-}
-
-function sourceOf({ writablePaths }: HostOffers, name: string, path: string): string {
-  try {
-    const writable = writablePaths.map((one) => resolvePath(one).path);
-    const source = resolveOutside(path, writable);
-    if (!statSync(source).isDirectory()) throw new Error("it is not a folder");
-    return source;
-  } catch (error) {
-    // The node has offered it, so the Job is not to blame, and another node may have it.
-    const message = `folder ${name} at ${path} cannot be mounted: ${messageOf(error)}`;
-    throw new EngineError("unavailable", message);
-  }
+  const joined = [...new Set(networks.map(networkOf))];
+  const mounts = asked.map(async ({ name, folder, ...mount }) => ({
+    source: await checkFolder(name, folder),
+    ...mount,
+  }));
+  return { mounts: await Promise.all(mounts), networks: joined, user };
 }
 
 function refuse(why: string): never {

@@ -74,9 +74,9 @@ export function createTasks(context: TasksContext): Tasks {
     if (!isFresh(taskId)) return true;
     if (!context.holdsLease()) return false;
     journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds });
-    active.track(taskId, () => {
+    active.track(taskId, (signal) => {
       context.log.info({ taskId, job: assignment.jobName }, "task");
-      return taskSpec(context, assignment);
+      return taskSpec(context, assignment, signal);
     });
     return true;
   };

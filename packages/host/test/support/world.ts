@@ -13,6 +13,7 @@ import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import type { ModuleFiles } from "../../src/modules/files.ts";
 import { silentLog } from "../../src/runtime/log.ts";
 import type { HostSettings } from "../../src/runtime/settings.ts";
+import type { FolderCheck } from "../../src/tasks/offered-folders.ts";
 import type { Secrets } from "../../src/tasks/secrets.ts";
 import { createLife, type Life } from "./crash-injection.ts";
 import { type FakeServer, fakeServer } from "./fake-server.ts";
@@ -73,6 +74,7 @@ export interface WorldOptions {
   readonly disconnectToleranceSeconds?: number;
   readonly files?: ModuleFiles;
   readonly secrets?: Secrets;
+  readonly checkFolder?: FolderCheck;
   readonly checkDisks?: DiskCheck;
 }
 
@@ -88,7 +90,7 @@ const SETTINGS: HostSettings = {
   labels: {},
   capacity: { cpuMillicores: 4000, memoryBytes: 8 * 1024 ** 3 },
   bound: { ...defaultBound("n1"), registries: ["ghcr.io"] },
-  offers: { folders: new Map(), networks: new Map(), writablePaths: [] },
+  offers: { folders: new Map(), networks: new Map(), ownFolders: [] },
   allowsNoLimit: { cpu: true, memory: true },
   defaults: { cpuMillicores: 1000, memoryBytes: 512 * 1024 * 1024, pids: 256 },
   stopGraceSeconds: 10,
@@ -113,6 +115,7 @@ export function createWorld(options: WorldOptions = {}): World {
   const written: World["written"] = new Map();
   const secrets = options.secrets ?? NO_SECRETS;
   const files = options.files ?? memoryFiles(written);
+  const checkFolder: FolderCheck = options.checkFolder ?? (async (_, { path }) => path);
   let generation = 0;
   let life = createLife();
   let host: Host | undefined;
@@ -129,7 +132,7 @@ export function createWorld(options: WorldOptions = {}): World {
       if (killAt !== undefined) life.killAt(killAt);
       const { checkDisks = () => undefined } = options;
       const parts = { clock, engine, journal, server, settings, files, secrets, checkDisks };
-      host = startLife(life, parts) ?? host;
+      host = startLife(life, { ...parts, checkFolder }) ?? host;
       await clock.settle();
     },
     kill: () => life.kill(),
@@ -162,6 +165,7 @@ function startLife(
   parts: Pick<World, "clock" | "engine" | "journal" | "server" | "settings"> & {
     readonly files: ModuleFiles;
     readonly secrets: Secrets;
+    readonly checkFolder: FolderCheck;
     readonly checkDisks: DiskCheck;
   },
 ): Host | undefined {
@@ -176,6 +180,7 @@ function startLife(
       engine: life.killable<SimulatedEngine>(parts.engine),
       accounts: mappedAccounts(journal, settings.bound.accountRange),
       secrets: parts.secrets,
+      checkFolder: parts.checkFolder,
       checkDisks: parts.checkDisks,
       client: life.killable(parts.server.client),
       log: silentLog,

@@ -4,6 +4,8 @@ import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type AgentConfig, settingsOf } from "../../src/agent/config.ts";
 import { exposedFolder } from "../../src/agent/offers.ts";
+import { folderProbe } from "../../src/tasks/folder-probe.ts";
+import { folderCheck } from "../../src/tasks/offered-folders.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import { createWorld } from "../support/world.ts";
 
@@ -30,7 +32,13 @@ const offersOf = (offers: AgentConfig["offers"], more: Partial<AgentConfig> = {}
   }).offers;
 
 async function run(offers: ReturnType<typeof offersOf>, work: object) {
-  const world = createWorld({ now: "09:00:00", settings: { offers } });
+  // The virtual clock does not wait for a child process, so the folders are checked first.
+  const check = folderCheck(offers, folderProbe({ signal: new AbortController().signal }));
+  const asked = [...offers.folders].filter(([name]) => JSON.stringify(work).includes(`"${name}"`));
+  const checks = new Map(asked.map(([name, folder]) => [name, check(name, folder)]));
+  await Promise.allSettled(checks.values());
+  const checkFolder = (name: string) => checks.get(name) as Promise<string>;
+  const world = createWorld({ now: "09:00:00", settings: { offers }, checkFolder });
   await world.start();
   world.server.setTasks([assignment({}, work)]);
   await world.until("09:00:10");
@@ -108,19 +116,45 @@ describe("a task", () => {
     symlinkSync("/etc", at("shared/out"));
     expect(JSON.stringify((await ask()).report)).toContain("could replace it with a link");
   });
+
+  it("cannot mount a link to the engine's socket, or a folder in a linked writable one", async () => {
+    symlinkSync("other", at("run"));
+    symlinkSync("shared", at("current"));
+    const engine = { kind: "docker", socketPath: at("other/docker.sock") } as const;
+    const folders = {
+      run: { path: at("run") },
+      current: { path: at("current"), writable: true },
+      inner: { path: at("shared/inner") },
+    };
+    const ask = async (name: string) =>
+      JSON.stringify(await run(offersOf({ folders }, { engine }), { hostFolders: [mount(name)] }));
+    expect(await ask("run")).toContain("contains the engine's socket");
+    expect(await ask("inner")).toContain("could replace it with a link");
+  });
+
+  it("that waits for its folder delays no other task, and can be cancelled", async () => {
+    const checkFolder = () => new Promise<string>(() => {});
+    const world = createWorld({ now: "09:00:00", settings: { offers: policy() }, checkFolder });
+    await world.start();
+    const waiting = assignment({ taskId: "waiting" }, { hostFolders: [mount("photos")] });
+    world.server.setTasks([waiting, assignment({})]);
+    await world.until("09:00:10");
+    expect(world.engine.stretches).toHaveLength(1);
+    world.server.setTasks([{ ...waiting, desiredStatus: "removed" }]);
+    await world.until("09:00:20");
+    expect(reportsOf(world, "waiting")).toEqual([{ status: "removed" }]);
+  });
 });
 
 describe("a policy is refused", () => {
   it.each([
     ["in a writable folder", "shared/inner"],
     ["behind a link out of a writable folder", "shared/out"],
-    ["behind a link through a writable folder", "through"],
     ["that leaves a writable folder upwards", "shared/inner/../../other"],
     ["among the volume claims", "agent/data/volumes/default/data"],
     ["among the modules' folders", "prefix/var/lib/mesh/web"],
   ])("for a path %s", (_, path) => {
     symlinkSync(at("other"), at("shared/out"));
-    symlinkSync("shared/out", at("through"));
     const folders = { a: { path: at("shared"), writable: true }, b: { path: `${root}/${path}` } };
     expect(() => offersOf({ folders })).toThrow(/offers.folders.b .* replace it with a link/);
   });
@@ -128,8 +162,8 @@ describe("a policy is refused", () => {
   it.each(["agent", "agent/data", "prefix/etc"])("for a writable %s", (path) => {
     const offer = (writable: boolean) => offersOf({ folders: { a: { path: at(path), writable } } });
     expect(() => offer(true)).toThrow(/contains the agent's/);
-    expect(exposedFolder(offer(false), { path: at(path) })).toContain(at(path));
-    expect(exposedFolder(offer(false), { path: at("photos") })).toBeUndefined();
+    expect(exposedFolder(offer(false), at(path))).toContain(at(path));
+    expect(exposedFolder(offer(false), at("photos"))).toBeUndefined();
   });
 
   it.each([{ db: "host" }, { db: "container:db" }, { My_DB: "shop" }])("for %j", (networks) => {
