@@ -34,6 +34,8 @@ bound:
 #     photos: { path: /srv/photos, uid: 1000, gid: 1000 }
 #     backups: { path: /var/backups/photos, writable: true }
 #   networks: { database: shop_default }
+#   users:
+#     backup: { uid: 34, gid: 34 }
 
 # For images of every kind of container alike.
 # registryCredentials:

@@ -89,6 +89,7 @@ const hostFileSchema = v.strictObject({
         ),
       ),
       networks: v.optional(v.record(text, text)),
+      users: v.optional(v.record(text, v.strictObject({ uid: id, gid: id }))),
     }),
   ),
   registryCredentials: v.optional(

@@ -56,6 +56,10 @@ const jobTemplate: MapWords = {
     description: "Container networks that a host's policy offers, in place of the default network.",
     examples: [["database"]],
   },
+  user: {
+    description: "A user that a host's policy offers, in place of the namespace's account.",
+    examples: ["backup"],
+  },
   backoffLimit: {
     description: "The number of retries after a failure. With 0 there is only one attempt.",
     examples: [0, 2],

@@ -198,6 +198,7 @@ function templateModel() {
       .uniqueArray(labels(), { maxLength: 2 })
       .map((names) => names.map((name) => ({ name, target: `/host.${name}` }))),
     networks: fc.uniqueArray(labels(), { maxLength: 2 }),
+    user: fc.constantFrom("backup", "www-data"),
     backoffLimit: fc.nat(10_000),
     backoff: backoffs(),
     activeDeadlineSeconds: seconds(),

@@ -70,6 +70,7 @@ const TEMPLATE: Required<JobTemplate> = {
   volumeClaims: [{ claim: "data", target: "/data", readOnly: true }],
   hostFolders: [{ name: "photos", target: "/photos", readOnly: true }],
   networks: ["database"],
+  user: "backup",
   backoffLimit: 3,
   backoff: { kind: "Exponential", delaySeconds: 1, factor: 3, maxSeconds: 60, jitter: 0.5 },
   activeDeadlineSeconds: 600,

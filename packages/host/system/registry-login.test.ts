@@ -116,7 +116,7 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
       output: { wholeCharacters: 1000, charactersPerSecond: 1000 },
       stopGraceSeconds: 1,
       pruneImagesAfterSeconds: "never",
-      offers: { folders: new Map(), networks: new Map(), ownFolders: [] },
+      offers: { folders: new Map(), networks: new Map(), users: new Map(), ownFolders: [] },
       volumesFolder: join(folder, "volumes"),
       secretsFolder: join(folder, "secrets"),
       agentVersion: "test",

@@ -80,11 +80,12 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       help: "write the program as entrypoint or command",
     });
   }
-  for (const field of ["hostFolders", "networks"] as const) {
+  for (const field of ["hostFolders", "networks", "user"] as const) {
     if (!template[field]?.length) continue;
+    const instead = field === "user" ? "runAsUser" : "a hostPath volume or a Service";
     reporter.refuse("kubernetes.no-equal", [...path, field], {
       message: `${field} names what a host's policy offers, and Kubernetes has no such policy`,
-      help: `remove ${field}, and add a hostPath volume or a Service to the exported Job`,
+      help: `remove ${field}, and add ${instead} to the exported Job`,
     });
   }
   const storage = [

@@ -23,7 +23,7 @@ const ALL = {
 
 /** An export refuses what a host offers. */
 function withoutOffers<M extends Manifest>(manifest: M): M {
-  const isOffer = (key: string) => key === "hostFolders" || key === "networks";
+  const isOffer = (key: string) => ["hostFolders", "networks", "user"].includes(key);
   const strip = (work: object) =>
     Object.fromEntries(Object.entries(work).filter(([key]) => !isOffer(key)));
   if (manifest.kind !== "CronJob") return strip(manifest) as M;
@@ -70,7 +70,7 @@ describe("toKubernetes", () => {
     );
   });
 
-  it.each([{ hostFolders: [{ name: "a", target: "/a" }] }, { networks: ["a"] }])(
+  it.each([{ hostFolders: [{ name: "a", target: "/a" }] }, { networks: ["a"] }, { user: "a" }])(
     "refuses %j instead of leaving it out",
     (offer) => {
       const { diagnostics } = toKubernetes({ kind: "Job", name: "j", image: "a:1", ...offer }, ALL);

@@ -14,7 +14,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  * The version of these messages that this release's agent understands. Agents refuse unknown
  * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 3;
+export const AGENT_PROTOCOL = 4;
 
 const limit = v.union([count, v.literal("none")]);
 const toleranceSeconds = v.pipe(v.number(), v.minValue(0), v.maxValue(86_400));
@@ -32,6 +32,8 @@ export const ENGINE_LABEL = "mesh/engine";
 const offersSchema = v.strictObject({
   folders: list(v.strictObject({ name, writable: v.boolean() }), 1000),
   networks: list(name, 1000),
+  /** Version 4. */
+  users: v.optional(list(name, 1000)),
 });
 
 /** `POST /v1/agent/register`: adds the node or updates its data. It is safe to repeat. */
@@ -278,6 +280,8 @@ export const taskAssignmentSchema = v.strictObject({
       v.array(v.strictObject({ name, target: text, readOnly: v.optional(v.boolean()) })),
     ),
     networks: v.optional(v.array(name)),
+    /** Version 4. */
+    user: v.optional(name),
   }),
 });
 

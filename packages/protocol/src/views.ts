@@ -134,10 +134,11 @@ export interface NodeView {
   /** The generation of the newest declaration for the node. `status` says if it is applied. */
   readonly generation: number;
   readonly status?: NodeStatus;
-  /** Absent if its policy offers no folder and no network. */
+  /** Absent if its policy offers no folder, network or user. */
   readonly offers?: {
     readonly folders: readonly { readonly name: string; readonly writable: boolean }[];
     readonly networks: readonly string[];
+    readonly users?: readonly string[];
   };
 }
 

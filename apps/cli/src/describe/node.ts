@@ -21,7 +21,7 @@ export function nodeLines(
   const labels = Object.entries(view.labels).map(([key, value]) => `${key}=${value}`);
   const problems = view.status?.problems ?? [];
   const unhealthy = lease > context.s.now() ? view.status?.unhealthy : undefined;
-  const { folders = [], networks = [] } = view.offers ?? {};
+  const { folders = [], networks = [], users = [] } = view.offers ?? {};
   const folderNames = folders.map(({ name, writable }) => name + (writable ? "" : " (read-only)"));
   const claimTable: readonly Column<ClaimView>[] = [
     { title: "NAMESPACE", text: ({ namespace }) => namespace },
@@ -42,6 +42,7 @@ export function nodeLines(
         ["labels", labels.join(", ")],
         ["folders", folderNames.join(", ") || undefined],
         ["networks", networks.join(", ") || undefined],
+        ["users", users.join(", ") || undefined],
         ["cpu", cpuText(view.used, view.capacity)],
         ["memory", memoryText(view.used, view.capacity)],
         ["modules", view.modules.join(", ")],

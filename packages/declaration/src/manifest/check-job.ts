@@ -89,6 +89,7 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   }
   checkHostFolders(findings, path, template);
   checkNetworks(findings, [...path, "networks"], template.networks);
+  if (template.user !== undefined) findings.add([...path, "user"], checkUser(template.user));
   template.failurePolicy?.rules.forEach((rule, index) => {
     checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
   });
@@ -126,6 +127,17 @@ function checkNetworks(findings: Findings, path: Path, networks: readonly string
       help: "remove one of the two",
     });
   });
+}
+
+function checkUser(name: string): Problem | undefined {
+  const problem = checkLabel(name, "a user's name");
+  if (!/^\d+(:|$)/.test(name)) return problem;
+  return {
+    code: "name.invalid",
+    message: "a user must be a name, not a uid",
+    found: quote(name),
+    help: "add the ids to offers.users in the host's policy, and use their name",
+  };
 }
 
 function checkOfferName(name: string, what: string): Problem | undefined {

@@ -166,6 +166,7 @@ const jobTemplate = {
     ),
   ),
   networks: v.optional(v.array(nonEmpty)),
+  user: v.optional(nonEmpty),
   backoffLimit: v.optional(whole(0, 10_000)),
   backoff: v.optional(backoff),
   activeDeadlineSeconds: v.optional(whole(1, MAX_SECONDS)),

@@ -52,7 +52,9 @@ export async function assignmentsOf(
     const secrets = "missing" in found ? [] : found.values;
     const assignment = assignmentOf(record, state, { spec, secrets });
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
-    assignments.push(protocol >= 3 ? withVersion3(second, spec, existing) : second);
+    const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
+    const { user } = spec;
+    assignments.push(protocol >= 4 && user ? { ...third, work: { ...third.work, user } } : third);
   }
   return assignments;
 }

@@ -18,7 +18,13 @@ export function builtInLabels(protocol: number, engine: string): Readonly<Record
   };
 }
 
-type Features = "entrypoint" | "imagePullPolicy" | "resources" | "hostFolders" | "networks";
+type Features =
+  | "entrypoint"
+  | "imagePullPolicy"
+  | "resources"
+  | "hostFolders"
+  | "networks"
+  | "user";
 
 /** The fields of a Job that an agent of this protocol version would not honour. */
 export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: number): string[] {
@@ -29,6 +35,7 @@ export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: numbe
     ["resources.limits", 2, limitsOf(resources) !== undefined],
     ["hostFolders", 3, hostFolders.length > 0],
     ["networks", 3, networks.length > 0],
+    ["user", 4, spec.user !== undefined],
   ];
   return fields.filter(([, since, isUsed]) => isUsed && since > protocol).map(([name]) => name);
 }

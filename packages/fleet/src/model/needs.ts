@@ -1,9 +1,9 @@
 import type { JobSpec } from "@mesh/jobs";
 import type { NodeView } from "@mesh/protocol";
 
-// Matches the folders and networks that a Job asks for with those that a node offers.
+// Matches the folders, networks and user that a Job asks for with those that a node offers.
 
-type Asked = Pick<JobSpec, "hostFolders" | "networks">;
+type Asked = Pick<JobSpec, "hostFolders" | "networks" | "user">;
 
 const WRITE_ACCESS = "write access to ";
 
@@ -11,10 +11,11 @@ const folderOffer = (name: string, isWritable: boolean): string =>
   `${isWritable ? WRITE_ACCESS : ""}folder ${name}`;
 
 /** What a node must offer to run the Job, in the words that explain a wait. */
-export function needsOf({ hostFolders = [], networks = [] }: Asked): string[] {
+export function needsOf({ hostFolders = [], networks = [], user }: Asked): string[] {
   const needs = [
     ...hostFolders.map(({ name, readOnly }) => folderOffer(name, !readOnly)),
     ...networks.map((name) => `network ${name}`),
+    ...(user === undefined ? [] : [`user ${user}`]),
   ];
   return [...new Set(needs)].sort();
 }
@@ -26,9 +27,9 @@ export function withImpliedNeeds(needs: readonly string[]): readonly string[] {
 
 /** The needs that a node with these offers meets. */
 export function needsMetBy(offers: NodeView["offers"]): readonly string[] {
-  const { folders = [], networks = [] } = offers ?? {};
+  const { folders = [], networks = [], users = [] } = offers ?? {};
   const hostFolders = folders.flatMap(({ name, writable }) =>
     [true, !writable].map((readOnly) => ({ name, target: "", readOnly })),
   );
-  return needsOf({ hostFolders, networks });
+  return [...needsOf({ hostFolders, networks }), ...users.flatMap((user) => needsOf({ user }))];
 }

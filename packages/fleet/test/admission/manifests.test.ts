@@ -279,6 +279,7 @@ describe("what is accepted arrives whole (R5)", () => {
       volumeClaims: [{ claim: "data", target: "/data", readOnly: true }],
       hostFolders: [{ name: "photos", target: "/photos", readOnly: true }],
       networks: ["database"],
+      user: "backup",
     } as const satisfies Required<Omit<JobSpec, "name">>;
     await mesh.createJob("default", { kind: "Job", name: "all", ...work });
     expect((await mesh.job("default", "all")).state.job.spec).toEqual({ name: "all", ...work });

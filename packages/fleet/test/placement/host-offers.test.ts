@@ -8,6 +8,7 @@ const offers = {
     { name: "backups", writable: true },
   ],
   networks: ["database"],
+  users: ["backup"],
 };
 const folder = (name: string, readOnly?: boolean) => ({ name, target: `/${name}`, readOnly });
 
@@ -16,7 +17,7 @@ async function fleetWithOffers() {
   const bench = await startBench();
   const { mesh, fleet } = bench;
   await mesh.register({ ...nodeRequest("a"), protocol: 2 });
-  await mesh.register({ ...nodeRequest("b"), protocol: 3, offers });
+  await mesh.register({ ...nodeRequest("b"), protocol: 4, offers });
   return {
     mesh,
     a: hostOf(bench, "a"),
@@ -49,6 +50,7 @@ it.each([
     "2 nodes: 1 does not offer folder photos, 1 does not offer write access to folder photos",
   ],
   [{ hostFolders: [folder("music")] }, "2 nodes: 2 do not offer folder music"],
+  [{ user: "root" }, "2 nodes: 2 do not offer user root"],
   [{ networks: ["cache"] }, "2 nodes: 2 do not offer network cache"],
 ])("a Job with %j waits: %s", async (spec, reason) => {
   const { b, create, why } = await fleetWithOffers();
@@ -62,6 +64,16 @@ it("an agent that restarts without an offer withdraws it", async () => {
   await mesh.register({ ...nodeRequest("b"), protocol: 3 });
   await create({ networks: ["database"] });
   expect(await b.tasks()).toEqual([]);
+});
+
+it("a Job with a user goes to the node that offers it, and never to an older agent", async () => {
+  const { b, create, mesh } = await fleetWithOffers();
+  await create({ user: "backup" });
+  expect((await onlyTask(b)).work.user).toBe("backup");
+  await mesh.register({ ...nodeRequest("b"), protocol: 3 });
+  expect(await b.tasks()).toEqual([]);
+  const { tasks } = (await mesh.job("default", "j")).state;
+  expect(tasks[0]?.message).toContain("does not support user");
 });
 
 it("a downgraded agent does not run a Job without its folder", async () => {
@@ -82,6 +94,7 @@ it.each([
   [{ hostFolders: [folder("run")], secrets: [{ name: "s" }] }, "/run/secrets"],
   [{ hostFolders: [folder("proc")] }, "cannot be mounted"],
   [{ networks: ["container:db"] }, "a network's name"],
+  [{ user: "0:0" }, "not a uid"],
   [{ networks: ["a", "a"] }, "listed twice"],
 ])("%j is refused", async (spec, text) => {
   const { create } = await fleetWithOffers();

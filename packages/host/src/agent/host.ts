@@ -224,10 +224,11 @@ async function stopEverything(
 function registrationOf(settings: HostSettings, engine: Engine): RegisterRequest {
   const { node, labels, capacity, agentVersion, zoneData } = settings;
   const { kind, version } = engine;
-  const { folders, networks } = settings.offers;
+  const { folders, networks, users } = settings.offers;
   const offers = {
     folders: Array.from(folders, ([name, { writable = false }]) => ({ name, writable })),
     networks: [...networks.keys()],
+    ...(users.size > 0 && { users: [...users.keys()] }),
   };
   return {
     node,
@@ -238,6 +239,6 @@ function registrationOf(settings: HostSettings, engine: Engine): RegisterRequest
     zoneData,
     protocol: AGENT_PROTOCOL,
     volumesFolder: settings.volumesFolder,
-    ...(folders.size + networks.size > 0 && { offers }),
+    ...(folders.size + networks.size + users.size > 0 && { offers }),
   };
 }

@@ -1,17 +1,18 @@
 import { join } from "node:path";
 import { isLabel } from "@mesh/input";
 import { isWithin, resolveAsWritten, resolveOwnPath } from "../runtime/paths.ts";
-import type { HostOffers, OfferedFolder } from "../runtime/settings.ts";
+import type { HostOffers, OfferedFolder, OfferedUser } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
 import { unsafeOffer } from "../tasks/offered-folders.ts";
 
-// Checks the folders and networks that a host's policy offers to Jobs.
+// Checks the folders, networks and users that a host's policy offers to Jobs.
 
 /** What Jobs may ask for, by name. Modules get none of it. */
 export interface OffersConfig {
   readonly folders?: Readonly<Record<string, OfferedFolder>> | undefined;
   /** The engine's name for each network. */
   readonly networks?: Readonly<Record<string, string>> | undefined;
+  readonly users?: Readonly<Record<string, OfferedUser>> | undefined;
 }
 
 /** Where the agent keeps what containers write, and what runs them. */
@@ -32,13 +33,15 @@ export function readOffers(config: OffersConfig, host: Surroundings): HostOffers
   const folders = new Map(Object.entries(config.folders ?? {}));
   const networks = new Map(Object.entries(config.networks ?? {}));
   for (const [name, network] of networks) checkNetwork(name, network, host);
+  const users = new Map(Object.entries(config.users ?? {}));
+  for (const [name, user] of users) checkUser(name, user);
   const roots = host.roots.map((root) => join(host.hostPrefix ?? "/", root));
   const ownFolders = [host.dataDir, host.secretsFolder, ...roots].map(resolveOwnPath);
   const socketPath = host.socketPath && resolveOwnPath(host.socketPath).path;
-  const offers = { folders, networks, ownFolders, socketPath };
+  const offers = { folders, networks, users, ownFolders, socketPath };
   for (const [name, folder] of folders) {
     checkName(`offers.folders.${name}`, name);
-    checkOwner(name, folder);
+    checkOwner(`offers.folders.${name}`, folder);
     checkPath(name, folder, offers);
   }
   return offers;
@@ -68,12 +71,19 @@ function checkNetwork(name: string, network: string, { socketPath }: Surrounding
   }
 }
 
-function checkOwner(name: string, { uid, gid }: OfferedFolder): void {
+function checkUser(name: string, user: OfferedUser): void {
+  const setting = `offers.users.${name}`;
+  checkName(setting, name);
+  if (/^\d+$/.test(name)) invalid(`${setting} is a number`, "give it a name, such as backup");
+  checkOwner(setting, user);
+}
+
+function checkOwner(setting: string, { uid, gid }: Pick<OfferedFolder, "uid" | "gid">): void {
   const own = { uid: process.getuid?.(), gid: process.getgid?.() };
   if (own.uid === 0 || ((uid ?? own.uid) === own.uid && (gid ?? own.gid) === own.gid)) return;
   invalid(
-    `offers.folders.${name} names another uid or gid, but the agent does not run as root`,
-    "remove uid and gid, or run the agent as root",
+    `${setting} names another uid or gid, but the agent does not run as root`,
+    "remove these ids, or run the agent as root",
   );
 }
 

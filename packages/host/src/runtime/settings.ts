@@ -37,10 +37,17 @@ export interface OfferedFolder {
   readonly gid?: number | undefined;
 }
 
-/** The folders and networks that Jobs may ask for, by name. */
+/** The ids with which a Job that names this user runs. */
+export interface OfferedUser {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** The folders, networks and users that Jobs may ask for, by name. */
 export interface HostOffers {
   readonly folders: ReadonlyMap<string, OfferedFolder>;
   readonly networks: ReadonlyMap<string, string>;
+  readonly users: ReadonlyMap<string, OfferedUser>;
   /** The agent's folders in which containers can create links. */
   readonly ownFolders: readonly ResolvedPath[];
   /** The engine's socket, without links. Absent for `raw-exec`. */

@@ -5,7 +5,7 @@ import { EngineError } from "../engine/errors.ts";
 import type { HostOffers } from "../runtime/settings.ts";
 import type { FolderCheck } from "./offered-folders.ts";
 
-// Turns the names in a task into the folders and networks of the host's policy.
+// Turns the names in a task into the folders, networks and user of the host's policy.
 
 /** What a task gets of the host's offers. */
 export interface Granted {
@@ -22,13 +22,21 @@ export async function grantOffers(
   checkFolder: FolderCheck,
 ): Promise<Granted> {
   const { hostFolders = [], networks = [], volumeClaims = [] } = work;
-  const user: { uid?: number; gid?: number } = {};
+  const named =
+    work.user === undefined
+      ? undefined
+      : (offers.users.get(work.user) ?? refuse(`this host does not offer user ${work.user}`));
+  const user: { uid?: number; gid?: number } = { ...named };
   const asked = hostFolders.map(({ name, target, readOnly = false }) => {
     const folder = offers.folders.get(name) ?? refuse(`this host does not offer folder ${name}`);
     if (!readOnly && !folder.writable) refuse(`this host offers folder ${name} read-only`);
     for (const id of ["uid", "gid"] as const) {
       const own = folder[id];
       if (own === undefined) continue;
+      if (named !== undefined && named[id] !== own) {
+        const help = `leave out user, or remove the folder's ${id} from the host's policy`;
+        refuse(`folder ${name} has ${id} ${own}, but user ${work.user} has ${named[id]}; ${help}`);
+      }
       if ((user[id] ?? own) !== own) {
         const help = `set ${id} for only one of them in the host's policy`;
         refuse(`folder ${name} has ${id} ${own}, but another of the Job has ${user[id]}; ${help}`);
@@ -37,6 +45,10 @@ export async function grantOffers(
     }
     return { name, folder, target, readOnly };
   });
+  if (named !== undefined && volumeClaims.length > 0) {
+    const help = "leave out user, or use a host folder instead of the claim";
+    refuse(`user ${work.user} cannot open a volume claim, which belongs to its namespace; ${help}`);
+  }
   if (user.uid !== undefined && volumeClaims.length > 0) {
     const help = "give the folder only a gid in the host's policy, or leave out the claim";
     refuse(`a Job that runs with the uid of a host folder cannot open its volume claim; ${help}`);

@@ -90,7 +90,7 @@ const SETTINGS: HostSettings = {
   labels: {},
   capacity: { cpuMillicores: 4000, memoryBytes: 8 * 1024 ** 3 },
   bound: { ...defaultBound("n1"), registries: ["ghcr.io"] },
-  offers: { folders: new Map(), networks: new Map(), ownFolders: [] },
+  offers: { folders: new Map(), networks: new Map(), users: new Map(), ownFolders: [] },
   allowsNoLimit: { cpu: true, memory: true },
   defaults: { cpuMillicores: 1000, memoryBytes: 512 * 1024 * 1024, pids: 256 },
   stopGraceSeconds: 10,

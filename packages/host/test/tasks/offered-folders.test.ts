@@ -9,7 +9,7 @@ import { folderCheck } from "../../src/tasks/offered-folders.ts";
 let root: string;
 const at = (path: string) => join(root, path);
 const { signal } = new AbortController();
-const offers = { folders: new Map(), networks: new Map(), ownFolders: [] };
+const offers = { folders: new Map(), networks: new Map(), users: new Map(), ownFolders: [] };
 
 beforeEach(() => {
   root = realpathSync(mkdtempSync(join(tmpdir(), "mesh-folders-")));

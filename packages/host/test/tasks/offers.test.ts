@@ -56,6 +56,7 @@ describe("a task", () => {
         missing: { path: at("missing") },
       },
       networks: { database: "shop_default" },
+      users: { me: { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 } },
     });
 
   it("gets the paths and networks of the names that it asks for", async () => {
@@ -74,6 +75,8 @@ describe("a task", () => {
     [{ hostFolders: [mount("photos", false)] }, "offers folder photos read-only"],
     [{ hostFolders: [{ ...mount("photos"), name: "photos/../other" }] }, "a host folder's name"],
     [{ hostFolders: [mount("backups"), { ...mount("photos"), target: "/backups/a" }] }, "apart"],
+    [{ user: "root" }, "does not offer user root"],
+    [{ user: "me", volumeClaims: [{ claim: "a", target: "/a" }] }, "cannot open a volume claim"],
     [{ networks: ["host"] }, "does not offer network host"],
   ])("with %j does not start", async (work, message) => {
     const { spec, report } = await run(policy(), work);
@@ -100,6 +103,15 @@ describe("a task", () => {
       run({ ...policy(), folders }, { hostFolders: names.map((name) => mount(name)) });
     expect((await ask("a", "b")).spec).toMatchObject({ uid: 1000, gid: 34 });
     expect(JSON.stringify((await ask("a", "c")).report)).toContain("folder c has uid 0");
+  });
+
+  it("runs as the user that it names, unless a folder has other ids", async () => {
+    const users = new Map([["backup", { uid: 34, gid: 35 }]]);
+    const offers = { ...policy(), users, folders: new Map([["a", { path: root, uid: 1000 }]]) };
+    expect((await run(offers, { user: "backup" })).spec).toMatchObject({ uid: 34, gid: 35 });
+    expect((await run(offers, {})).spec?.uid).toBeGreaterThanOrEqual(200_000);
+    const { report } = await run(offers, { user: "backup", hostFolders: [mount("a")] });
+    expect(JSON.stringify(report)).toContain("folder a has uid 1000, but user backup has 34");
   });
 
   it("does not follow a link that has come to lead through a writable folder", async () => {

@@ -132,4 +132,6 @@ export interface JobSpec
   readonly hostFolders?: readonly HostFolder[] | undefined;
   /** The names of container networks that a host offers. They replace the default network. */
   readonly networks?: readonly string[] | undefined;
+  /** The name of a user that a host offers. It replaces the account of the namespace. */
+  readonly user?: string | undefined;
 }
