@@ -23,8 +23,9 @@ onEngine("what a host offers", () => {
       photos: { path: photos, uid: 1000, gid: 1000 },
       backups: { path: backups, writable: true },
     };
+    const users = { backup: { uid: 1234, gid: 1235 }, root: { uid: 0, gid: 0 } };
     await world.addNode("ams");
-    await world.addNode("ber", { offers: { folders, networks } });
+    await world.addNode("ber", { offers: { folders, networks, users } });
   });
 
   afterAll(async () => {
@@ -43,6 +44,31 @@ onEngine("what a host offers", () => {
     const archive = join(root, "backups/all.tgz");
     expect(execFileSync("tar", ["xzOf", archive, "./cat.jpg"]).toString()).toBe("meow");
     expect(readdirSync(join(root, "photos"))).toEqual(["cat.jpg"]);
+  });
+
+  it("each attempt has an account beside the image's, and an empty home of its own", async () => {
+    const line = `set -e; test -z "$(ls -A ~)"; cp /bin/true ~/true; ~/true
+      echo "is $(id -un):$(id -gn) $HOME $(echo ~mesh) $(stat -c '%U %a' ~) $(id -u root)"`;
+    for (const _ of [1, 2]) {
+      const { stdout } = await run("--network front", line);
+      expect(stdout).toContain("is mesh:mesh /home/mesh /home/mesh mesh 700 0");
+    }
+  });
+
+  it.each([
+    ["--env HOME=/tmp", "/tmp"],
+    ["--folder photos:/home:ro", "/mesh-home"],
+  ])("with %s the home is %s", async (flags, home) => {
+    const { stdout } = await run(flags, 'touch ~/file && echo "is $HOME $(echo ~mesh)"');
+    expect(stdout).toContain(`is ${home} ${home}`);
+  });
+
+  it.each([
+    ["backup", "is 1234:1235 mesh"],
+    ["root", "is 0:0 root"],
+  ])("a Job runs as the offered user %s", async (user, expected) => {
+    const line = 'touch ~/file && echo "is $(id -u):$(id -g) $(id -un)"';
+    expect((await run(`--user ${user}`, line)).stdout).toContain(expected);
   });
 
   it("a Job reaches a container on its second network by name", async () => {

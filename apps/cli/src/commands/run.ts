@@ -28,6 +28,7 @@ interface RunOptions {
   readonly volume?: readonly string[];
   readonly folder?: readonly string[];
   readonly network?: readonly string[];
+  readonly user?: string;
   readonly on?: readonly string[];
   readonly detach: boolean;
   readonly onSignal: SignalChoice;
@@ -65,6 +66,7 @@ export function addRunCommand(program: Command, s: Surroundings): void {
     .option("-v, --volume <claim:path[:ro]>", "a volume claim and where it is mounted", several)
     .option("--folder <name:path[:ro]>", "a folder that a host offers, and its mount", several)
     .option("--network <name>", "a container network that a host offers", several)
+    .option("--user <name>", "a user that a host offers")
     .option(...onOption)
     .option("-d, --detach", "print the Job's name and leave it running", false)
     .addOption(signalOption())
@@ -162,6 +164,7 @@ function changesOf(base: JobManifest, options: RunOptions, s: Surroundings): Par
     volumeClaims: added(base.volumeClaims, volume.map(volumeOf)),
     hostFolders: added(base.hostFolders, (options.folder ?? []).map(folderOf)),
     networks: added(base.networks, options.network ?? []),
+    user: options.user ?? base.user,
     placement: added(base.placement, on.map(parseConstraint)),
   });
 }

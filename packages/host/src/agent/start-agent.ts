@@ -50,7 +50,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const settings = settingsOf(config);
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
-  const { engine, known, problem: engineProblem } = await openEngine(config, clock);
+  const { engine, known, problem: engineProblem } = await openEngine(config, settings.host, clock);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -137,11 +137,12 @@ interface OpenedEngine {
   readonly problem?: string;
 }
 
-async function openEngine(config: AgentConfig, clock: Clock): Promise<OpenedEngine> {
+async function openEngine(config: AgentConfig, host: string, clock: Clock): Promise<OpenedEngine> {
   const { engine, dataDir, registryCredentials: credentials } = config;
   if (engine.kind === "raw-exec") {
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
-  return { ...reached, engine: dockerEngine({ ...reached.known, clock, credentials }) };
+  const accounts = { host, folder: join(dataDir, "accounts") };
+  return { ...reached, engine: dockerEngine({ ...reached.known, clock, credentials, accounts }) };
 }

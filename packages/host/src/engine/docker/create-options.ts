@@ -1,6 +1,11 @@
 import type Dockerode from "dockerode";
 import type { ContainerSpec } from "../engine.ts";
 
+export interface DockerSpec extends ContainerSpec {
+  /** The path of an empty, writable folder in memory, which ends with the container. */
+  readonly privateHome?: string | undefined;
+}
+
 /** Below this the engine refuses a limit, and a container's first process may not fit. */
 const LEAST_MEMORY_BYTES = 6 * 1024 * 1024;
 /** Below this the kernel refuses a quota. */
@@ -12,7 +17,7 @@ const LEAST_REDACTED_LENGTH = 6;
  * The argument of `createContainer`. Without `_query` and `_body`, the library copies every option
  * into the URL, where proxies and the engine would log the environment.
  */
-export function createRequest(kind: "docker" | "podman", spec: ContainerSpec): object {
+export function createRequest(kind: "docker" | "podman", spec: DockerSpec): object {
   return { _query: { name: spec.name }, _body: createOptions(kind, spec) };
 }
 
@@ -45,9 +50,11 @@ export function withoutValues(message: string, environment: readonly string[]): 
 /** The bound as engine options: no privilege, no capability, own namespaces, and limits. */
 function createOptions(
   kind: "docker" | "podman",
-  spec: ContainerSpec,
+  spec: DockerSpec,
 ): Dockerode.ContainerCreateOptions {
-  const { entrypoint, memoryBytes, cpuMillicores } = spec;
+  const { entrypoint, memoryBytes, cpuMillicores, privateHome } = spec;
+  // Not every version of Podman accepts an owner, and the container has only one user.
+  const owner = kind === "docker" ? `mode=700,uid=${spec.uid},gid=${spec.gid}` : "mode=1777";
   const [network] = spec.networks ?? [];
   // The engine reads 0 as no limit, and [""] as no entrypoint.
   const memory = memoryBytes === "none" ? 0 : Math.max(memoryBytes, LEAST_MEMORY_BYTES);
@@ -71,6 +78,7 @@ function createOptions(
         Target: mount.target,
         ReadOnly: mount.readOnly,
       })),
+      ...(privateHome === undefined ? {} : { Tmpfs: { [privateHome]: `exec,${owner}` } }),
       ...(network === undefined ? {} : { NetworkMode: network }),
       Privileged: false,
       CapDrop: ["ALL"],

@@ -22,6 +22,7 @@ import { dockerImageStore } from "./image-store.ts";
 import { wasInterrupted } from "./interruption.ts";
 import { followLog } from "./logs.ts";
 import { failureCodeOf } from "./start-failure.ts";
+import { type AccountOptions, taskAccounts } from "./task-account.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
 const RECONNECT_MS = 2000;
@@ -53,11 +54,13 @@ export function dockerEngine(options: {
   version: string;
   clock: Clock;
   credentials?: RegistryCredentials | undefined;
+  accounts?: AccountOptions | undefined;
 }): Engine {
   const { socketPath, clock, kind } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
+  const withAccount = options.accounts && taskAccounts(connection, options.accounts);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
     kind,
@@ -67,7 +70,10 @@ export function dockerEngine(options: {
     hasImage: images.has,
     ensureImage: images.ensure,
     create: async (spec) => {
-      const id = await createContainer(connection, kind, spec);
+      const whole = await withAccount?.(spec).catch((error: unknown) => {
+        throw unavailable(error);
+      });
+      const id = await createContainer(connection, kind, whole ?? spec);
       await joinNetworks(connection, id, spec.networks?.slice(1) ?? []);
       return id;
     },
