@@ -69,7 +69,7 @@ it("an agent that restarts without an offer withdraws it", async () => {
 it("a Job with a user goes to the node that offers it, and never to an older agent", async () => {
   const { b, create, mesh } = await fleetWithOffers();
   await create({ user: "backup" });
-  expect((await onlyTask(b)).work.user).toBe("backup");
+  expect(await b.tasks()).toMatchObject([{ work: { user: "backup" } }]);
   await mesh.register({ ...nodeRequest("b"), protocol: 3 });
   expect(await b.tasks()).toEqual([]);
   const { tasks } = (await mesh.job("default", "j")).state;
