@@ -132,6 +132,7 @@ function* longWaits(journal: Journal): Iterable<Wait> {
     for (const [tag, [first]] of groupBy(own, ({ tag }) => tag)) {
       const request = requests.get(tag);
       if (first === undefined || request?.stored === undefined || request.job.after) continue;
+      if (hasEndedBefore(journal, request.stored.id, first)) continue;
       const debounceMs = (request.job.debounce?.seconds ?? 0) * 1_000;
       const from = Math.max(request.call.to + debounceMs, startOf(request)[1]);
       const to = Math.min(first.from, horizon);
@@ -149,6 +150,13 @@ function* longWaits(journal: Journal): Iterable<Wait> {
       }
     }
   }
+}
+
+/** Then the attempt comes from a retry or a rerun, and the Job has not waited until then. */
+function hasEndedBefore({ events }: Journal, id: string, { from }: Attempt): boolean {
+  return events.some(
+    ({ type, jobId, at }) => jobId === id && ENDS.test(type) && at - START < Math.floor(from),
+  );
 }
 
 /** When a queue with these attempts, each of its groups and each worker had no room. */
