@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 /** Where cgroup v2 is mounted: alone, or beside the hierarchies of v1. */
 const MOUNTS = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"];
@@ -34,9 +34,10 @@ export function killCgroup(cgroup: string): void {
   tryTo(() => writeFileSync(join(cgroup, "cgroup.kill"), "1"));
 }
 
-/** The kernel removes only a cgroup without processes. */
+/** The kernel removes only an empty cgroup, so its daemons move to the one above. */
 export function removeCgroup(cgroup: string): void {
   for (const child of childrenOf(cgroup)) removeCgroup(child);
+  for (const pid of pidsIn(cgroup)) moveToCgroup(dirname(cgroup), pid);
   tryTo(() => rmdirSync(cgroup));
 }
 

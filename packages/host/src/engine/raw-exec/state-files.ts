@@ -68,10 +68,16 @@ export function readState(location: ContainerFolder, now: number): ContainerStat
   return { phase: "exited", exit: { kind: "unknown", message }, startedAt };
 }
 
-/** The supervisor and cgroup of the last run, if that began since the machine booted. */
+/**
+ * The supervisor and cgroup of the last run, if that began since the machine booted. A stopped
+ * command gets its exit code when the cgroup is empty. So what remains there after that is a daemon
+ * of a command that ended by itself, and is no longer part of the run.
+ */
 export function readTree(location: ContainerFolder): ProcessTree | undefined {
   const leader = readProcess(location, "pid");
-  return leader === undefined ? undefined : { leader, cgroup: readStarted(location)?.cgroup };
+  if (leader === undefined) return undefined;
+  const keepsDaemons = readExitCode(location) !== undefined && !runsService(location);
+  return { leader, cgroup: keepsDaemons ? undefined : readStarted(location)?.cgroup };
 }
 
 /** The supervisor or the copier. Earlier versions of the agent started no copier. */
@@ -101,7 +107,11 @@ export function mustBeKilled(location: ContainerFolder, hasSupervisor: boolean):
   if (readText(join(location.folder, "killed")) !== undefined) return true;
   const code = readExitCode(location);
   if (code === undefined) return !hasSupervisor;
-  return code !== 0 || isService(readSpec(location)?.labels ?? {});
+  return code !== 0 || runsService(location);
+}
+
+function runsService(location: ContainerFolder): boolean {
+  return isService(readSpec(location)?.labels ?? {});
 }
 
 /** Removes the cgroup of a run that has ended, and forgets its copier, which a daemon may keep. */

@@ -8,7 +8,7 @@ import { isService } from "../labels.ts";
  *
  * The code of a service or a failed command is written at once, and the agent kills what was left
  * running, as the end of a container would. Other work is waited for, since killing it would report
- * lost work as a success.
+ * lost work as a success. A process in a new session is a daemon, and only a stop waits for it.
  */
 export function supervisorOf(spec: ContainerSpec): string {
   return isService(spec.labels) ? RUN + END : RUN + WAIT + END;
@@ -32,7 +32,7 @@ run "$@"
 code=$?
 cgroup=$1
 has_others() {
-  if [ "$cgroup" ]; then
+  if [ "$cgroup" ] && [ "$stopped" ]; then
     while read -r pid; do [ "$pid" = $$ ] || return 0; done <"$cgroup/cgroup.procs"
   fi
   others=

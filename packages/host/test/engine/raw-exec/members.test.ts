@@ -114,21 +114,38 @@ describe.each([
     expect(isAlive(pid)).toBe(false);
     expect(await next.inspect(id)).toMatchObject({ exit: { exitCode: 137 } });
   });
+});
 
-  it.runIf(runs)("is killed before the failure of its command is reported", async () => {
-    const { id, pid } = await start(`${prefix} ${STUBBORN} & ${UNTIL_GO}; exit 6`);
+describe.runIf(isLinux)("a command that ends by itself", () => {
+  const start = async (script: string): Promise<{ id: string; pid: number }> => {
+    const id = await run(script);
+    return { id, pid: await printedPid(id) };
+  };
+
+  it("has other process groups killed before its failure is reported", async () => {
+    const { id, pid } = await start(`timeout 600 ${STUBBORN} & ${UNTIL_GO}; exit 6`);
     go();
     expect(await connect().wait(id, forever)).toMatchObject({ exit: { exitCode: 6 } });
     expect(isAlive(pid)).toBe(false);
   });
 
-  it.runIf(runs)("is waited for after a success", async () => {
-    const { id } = await start(`${prefix} sh -c 'echo $$; ${UNTIL_GO}; echo finished' &`);
+  it("succeeds only when its other process groups have ended", async () => {
+    const { id } = await start(`timeout 600 sh -c 'echo $$; ${UNTIL_GO}; echo finished' &`);
     const ended = engine.wait(id, forever);
     await expect.poll(() => engine.outputTail(id, 4096), POLL).toContain("waiting for");
     go();
     expect(await ended).toMatchObject({ exit: { exitCode: 0 } });
     expect(await engine.outputTail(id, 9)).toBe("finished\n");
+  });
+
+  it.each([0, 6])("with code %i leaves a daemon running, as cron does", async (exitCode) => {
+    const { id, pid } = await start(`setsid ${STUBBORN} & ${UNTIL_GO}; exit ${exitCode}`);
+    onTestFinished(() => void process.kill(pid, "SIGKILL"));
+    const { cgroup = fileOf("absent") } = readTree({ folder: fileOf() }) ?? {};
+    go();
+    expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode } });
+    await engine.remove(id);
+    expect([isAlive(pid), existsSync(cgroup)]).toEqual([true, false]);
   });
 });
 
