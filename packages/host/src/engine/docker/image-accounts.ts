@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
+import type Dockerode from "dockerode";
 import { containerName, type Owner, writeLabels } from "../labels.ts";
 import { type Connection, withTimeout } from "./connection.ts";
 
@@ -12,53 +13,72 @@ export interface ImageAccounts {
   readonly group: string;
 }
 
+/** What an image has for one uid. */
+export interface ImageUser extends ImageAccounts {
+  /** The image's variable `HOME`, or else the home of the uid's account. */
+  readonly home: string | undefined;
+  /** Whether that folder exists and belongs to the uid. */
+  readonly ownsHome: boolean;
+}
+
 const CACHED_IMAGES = 100;
 const MAX_ARCHIVE_BYTES = 4 * 1024 * 1024;
 const MAX_LINKS = 8;
 const BLOCK_BYTES = 512;
 
-/** Returns a function that reads the accounts of a local image, once per image id. */
+/** Returns a function that reads the accounts of a local image, once per image id and uid. */
 export function imageAccounts(
   connection: Connection,
   host: string,
-): (image: string) => Promise<ImageAccounts> {
-  const cache = new Map<string, Promise<ImageAccounts>>();
-  return async (image) => {
-    const { Id } = await withTimeout(connection, connection.docker.getImage(image).inspect());
-    const accounts = cache.get(Id) ?? readAccounts(connection, host, Id);
+): (name: string, uid: number) => Promise<ImageUser> {
+  const cache = new Map<string, Promise<ImageUser>>();
+  return async (name, uid) => {
+    const image = await withTimeout(connection, connection.docker.getImage(name).inspect());
+    const key = `${image.Id} ${uid}`;
+    const accounts = cache.get(key) ?? readAccounts(connection, { host, image, uid });
     if (cache.size >= CACHED_IMAGES) cache.clear();
-    cache.set(Id, accounts);
-    accounts.catch(() => cache.delete(Id));
+    cache.set(key, accounts);
+    accounts.catch(() => cache.delete(key));
     return accounts;
   };
 }
 
 async function readAccounts(
   connection: Connection,
-  host: string,
-  image: string,
-): Promise<ImageAccounts> {
+  { host, image, uid }: { host: string; image: Dockerode.ImageInspectInfo; uid: number },
+): Promise<ImageUser> {
   // If the agent is killed meanwhile, the next one removes it as a task that has not started.
   const owner: Owner = { kind: "task", taskId: `accounts-${randomUUID()}` };
   const request: object = {
     _query: { name: containerName(host, owner) },
-    _body: { Image: image, Entrypoint: ["none"], Labels: writeLabels(host, owner) },
+    _body: { Image: image.Id, Entrypoint: ["none"], Labels: writeLabels(host, owner) },
   };
   const container = await withTimeout(connection, connection.docker.createContainer(request));
-  const read = async (path: string, links = 0): Promise<string> => {
+  const read = async (path: string, links = 0): Promise<Entry> => {
     const archive = await container.getArchive({ path }).catch((error: { statusCode?: number }) => {
       if (error.statusCode !== 404) throw error;
     });
-    const { text, link } = firstEntry(await bytesOf(archive ?? []));
-    if (link === undefined) return text;
-    return links < MAX_LINKS ? read(posix.resolve(posix.dirname(path), link), links + 1) : "";
+    const entry = firstEntry(await bytesOf(archive ?? []));
+    if (entry.link === undefined || links === MAX_LINKS) return entry;
+    return read(posix.resolve(posix.dirname(path), entry.link), links + 1);
   };
   try {
-    const passwd = await withTimeout(connection, read("/etc/passwd"));
-    return { passwd, group: await withTimeout(connection, read("/etc/group")) };
+    const { text: passwd } = await withTimeout(connection, read("/etc/passwd"));
+    const { text: group } = await withTimeout(connection, read("/etc/group"));
+    const home = homeOf(image.Config?.Env ?? [], passwd, uid);
+    const folder = home === undefined ? undefined : await withTimeout(connection, read(home));
+    return { passwd, group, home, ownsHome: folder?.uid === uid };
   } finally {
     await withTimeout(connection, container.remove({ force: true, v: true }));
   }
+}
+
+/** `/` is what the engine sets for want of a home. */
+function homeOf(environment: readonly string[], passwd: string, uid: number): string | undefined {
+  const variable = environment.findLast((one) => one.startsWith("HOME="))?.slice("HOME=".length);
+  const accounts = passwd.split("\n").map((line) => line.split(":"));
+  const home = variable ?? accounts.find((fields) => fields[2] === String(uid))?.[5];
+  return /^\/./.test(home ?? "") ? home : undefined;
 }
 
 /** An image can hold a file of any size, so only the beginning is read. */
@@ -73,8 +93,14 @@ async function bytesOf(stream: AsyncIterable<string | Buffer> | readonly never[]
   return Buffer.concat(chunks);
 }
 
-/** The content or link target of a tar archive's first entry. */
-function firstEntry(archive: Buffer): { readonly text: string; readonly link?: string } {
+interface Entry {
+  readonly text: string;
+  readonly link?: string;
+  readonly uid?: number;
+}
+
+/** The content and owner, or the link target, of a tar archive's first entry. */
+function firstEntry(archive: Buffer): Entry {
   let extendedLink: string | undefined;
   for (let at = 0; at + BLOCK_BYTES <= archive.length; ) {
     const field = (offset: number, length: number): string =>
@@ -83,7 +109,7 @@ function firstEntry(archive: Buffer): { readonly text: string; readonly link?: s
     if (!(size >= 0)) break;
     const text = archive.toString("latin1", at + BLOCK_BYTES, at + BLOCK_BYTES + size);
     if (type === "2") return { text: "", link: extendedLink ?? field(157, 100) };
-    if (type !== "x") return { text };
+    if (type !== "x") return { text, uid: Number.parseInt(field(108, 8), 8) };
     // An extended header precedes an entry with attributes or a long target.
     extendedLink = /^\d+ linkpath=(.*)$/m.exec(text)?.[1];
     at += BLOCK_BYTES * (1 + Math.ceil(size / BLOCK_BYTES));

@@ -6,7 +6,7 @@ import type { ContainerSpec, Mount } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import type { Connection } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
-import { type ImageAccounts, imageAccounts } from "./image-accounts.ts";
+import { type ImageAccounts, type ImageUser, imageAccounts } from "./image-accounts.ts";
 
 // Gives a task's uid an account and a home, which tools such as ssh and git need. Both are mounts,
 // so the root file system may be read-only. A module's container mounts only its volumes.
@@ -30,12 +30,14 @@ export function taskAccounts(
     if (readLabels(host, spec.labels)?.kind !== "task") return spec;
     const isFree = (path: string): boolean =>
       !spec.mounts.some(({ target }) => isWithin(path, target) || isWithin(target, path));
-    const privateHome = spec.environment.HOME === undefined ? HOMES.find(isFree) : undefined;
-    const home = spec.environment.HOME ?? privateHome ?? "/";
-    const image = await accountsOf(spec.image).catch((error: { statusCode?: number }) => {
+    const image = await accountsOf(spec.image, spec.uid).catch((error: { statusCode?: number }) => {
       // If the engine refuses the image, creating the task's container reports why.
       if (error.statusCode === undefined) throw error;
+      return undefined;
     });
+    const given = spec.environment.HOME ?? (image && writableHome(image, spec.mounts));
+    const privateHome = given === undefined ? HOMES.find(isFree) : undefined;
+    const home = given ?? privateHome ?? "/";
     const files = image === undefined ? {} : withAccount(image, { ...spec, home });
     const mounts = Object.entries<string>({ ...files })
       .filter(([name]) => isFree(`/etc/${name}`))
@@ -45,6 +47,14 @@ export function taskAccounts(
     const environment = { ...spec.environment, HOME: home };
     return { ...spec, environment, mounts: [...spec.mounts, ...mounts], privateHome };
   };
+}
+
+/** The image's home holds its settings, and in a mount the Job's data, so it stays if it works. */
+function writableHome({ home, ownsHome }: ImageUser, mounts: readonly Mount[]): string | undefined {
+  if (home === undefined) return undefined;
+  const mount = mounts.find(({ target }) => isWithin(home, target));
+  if (mount !== undefined) return mount.readOnly ? undefined : home;
+  return ownsHome || mounts.some(({ target }) => isWithin(target, home)) ? home : undefined;
 }
 
 /** The image's accounts with one for these ids. An existing one keeps all but its home. */
