@@ -176,12 +176,17 @@ function userWarnings(line: CronCommand, to: Destination): readonly string[] {
   return warnings;
 }
 
-/** A root agent runs Jobs unprivileged, unless a folder that it offers names other ids. */
+/** A root agent runs Jobs unprivileged, unless a folder or user that it offers has other ids. */
 function adviceFor(user: string, hasImage: boolean): string {
-  if (user === "root") {
-    const folder = hasImage ? "a --folder that it uses" : "--folder /root";
+  if (user === "root" && hasImage) {
     return (
-      `import with --run-as 0:0 and ${folder},\n` +
+      "add user: root to its jobTemplate, and users: {root: {uid: 0, gid: 0}}\n" +
+      "to the offers of an agent that runs as root"
+    );
+  }
+  if (user === "root") {
+    return (
+      "import with --run-as 0:0 and --folder /root,\n" +
       "and add the printed offers to an agent that runs as root"
     );
   }

@@ -91,7 +91,7 @@ export const NEVER_LATE = { missed: "None", startingDeadlineSeconds: 60 } as con
 /** Every container differs in this from one that Docker or Kubernetes starts. */
 export const USER_NOTE =
   "it runs as the node's unprivileged user for Jobs, not as root or the user of its image:\n" +
-  "install packages in the image, and write only to /tmp and its mounts";
+  "write only to /tmp, ~ and its mounts, or set user to one that the node offers";
 
 /** A part of the source that yields no manifest and is no error. */
 export function warningEntry(place: string, warning: string): Entry {

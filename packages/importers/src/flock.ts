@@ -51,16 +51,15 @@ export function exclusionsOf(lines: readonly Line[], to: Destination): (line: Li
     const shared = (cronJobs.get(lock.file) ?? 0) > 1 ? [SHARED] : [];
     return lock.waits
       ? { concurrencyPolicy: "Queue", notes: [], warnings: [QUEUED, ...shared] }
-      : { concurrencyPolicy: "Forbid", notes: [FORBIDDEN], warnings: shared };
+      : { concurrencyPolicy: "Skip", notes: [SKIPPED], warnings: shared };
   };
 }
 
 const STILL_FAILS =
   "flock -n fails while an earlier run is active: concurrencyPolicy: Skip\n" +
   "skips such a run instead";
-const FORBIDDEN =
-  "flock locks nothing across containers, so concurrencyPolicy: Forbid keeps its runs apart;\n" +
-  "a run still starts if the earlier one ends within a minute, which Skip would prevent";
+const SKIPPED =
+  "flock locks nothing across containers, so concurrencyPolicy: Skip keeps its runs apart";
 const QUEUED =
   "flock locks nothing across containers, so concurrencyPolicy: Queue keeps its runs apart;\n" +
   "a run waits for a minute at most: to let it wait longer, set missed: All, and raise\n" +

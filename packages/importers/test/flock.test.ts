@@ -12,11 +12,11 @@ function imported(text: string, options: object = {}) {
 
 describe("flock in an image", () => {
   it.each([
-    ["flock -n /tmp/a sync", "Forbid"],
-    ["/usr/bin/flock -xn /tmp/a -c 'cd /srv; ./sync && ./tidy' >/dev/null 2>&1", "Forbid"],
-    ["cd /srv && nice -n 19 flock -E 0 --nonblock a.lock sync || true", "Forbid"],
-    ["flock -w 0 /tmp/a sync", "Forbid"],
-    ["flock --timeout=0 $LOCK sync", "Forbid"],
+    ["flock -n /tmp/a sync", "Skip"],
+    ["/usr/bin/flock -xn /tmp/a -c 'cd /srv; ./sync && ./tidy' >/dev/null 2>&1", "Skip"],
+    ["cd /srv && nice -n 19 flock -E 0 --nonblock a.lock sync || true", "Skip"],
+    ["flock -w 0 /tmp/a sync", "Skip"],
+    ["flock --timeout=0 $LOCK sync", "Skip"],
     ["flock /tmp/a sync -n", "Queue"],
     ["nice -n 19 flock -w 30 /tmp/a sync", "Queue"],
     ["echo flock -n /tmp/a", undefined],
