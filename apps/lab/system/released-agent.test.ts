@@ -1,0 +1,87 @@
+// An agent of release 2726143 with the current server, and its replacement by the current agent.
+import { execFileSync } from "node:child_process";
+import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "esbuild";
+import { expect, it, onTestFinished } from "vitest";
+import { eventually, startWorld } from "../src/index.ts";
+import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
+import { onEngine, services, untilExists } from "./scenario.ts";
+
+const root = fileURLToPath(new URL("../../..", import.meta.url));
+
+/** Builds the agent from the Git history, which a shallow clone lacks. */
+async function buildAgent(folder: string): Promise<string> {
+  const [archive, outfile] = [join(folder, "release.tar"), join(folder, "apps/agent/dist/main.js")];
+  const paths = ["apps/agent", "packages/config", "packages/host", "packages/*/src/*"];
+  execFileSync("git", ["archive", "-o", archive, "2726143", ...paths], { cwd: root });
+  execFileSync("tar", ["-xf", archive, "-C", folder]);
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const toSource = ({ path }) => {
+    const [, name, entry = "index"] = path.split("/");
+    return { path: join(folder, `packages/${name}/src/${entry}.ts`) };
+  };
+  await build({
+    entryPoints: [join(folder, "apps/agent/src/main.ts")],
+    outfile,
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    packages: "external",
+    plugins: [{ name: "sources", setup: (on) => on.onResolve({ filter: /^@mesh\// }, toSource) }],
+  });
+  return outfile;
+}
+
+onEngine("an agent of 2726143", () => {
+  it.each(["docker", "raw-exec"])("works on %s, and hands over its Jobs", async (kind) => {
+    const folder = await temporaryFolder("released-agent");
+    onTestFinished(() => removeFolder(folder));
+    chmodSync(folder, 0o755);
+    const released = await buildAgent(folder);
+    const world = await startWorld(services);
+    onTestFinished(world.stop);
+    const { client, image } = world;
+    // The agent of the release is started for as long as its file exists.
+    const choose = `if [ -e "$0" ]; then node=$1; shift 2; set -- "$node" "$0" "$@"; fi; exec "$@"`;
+    const signals = await temporaryFolder("signals");
+    onTestFinished(() => removeFolder(signals));
+    chmodSync(signals, 0o755);
+    const { agent } = await world.addNode(
+      "ams",
+      {
+        ...(kind === "raw-exec" && { engine: { kind }, dataDir: join(folder, "data") }),
+        offers: { folders: { signals: { path: signals } } },
+      },
+      ["sh", "-c", choose, released],
+    );
+    const hostFolders = [{ name: "signals", target: signals, readOnly: true }];
+    const create = (name, line) => {
+      const job = { name, image, command: ["sh", "-c", line], backoffLimit: 0, hostFolders };
+      return client.createJob("default", { kind: "Job", ...job });
+    };
+    const reaches = (name, status) =>
+      eventually(`${name} to be ${status}`, async () => {
+        const { job, tasks } = (await client.job("default", name)).state;
+        const hasStopped = tasks.every(({ finishedAt }) => finishedAt !== undefined);
+        return job.status === status && (status === "running" || hasStopped) ? job : undefined;
+      });
+
+    const { stdout, code } = await world.mesh("run", image, "--", "sh", "-c", "echo old; exit 3");
+    expect([stdout, code]).toEqual(["old\n", 3]);
+    await create("finishes", `echo before; ${untilExists(join(signals, "go"))}; echo after`);
+    await create("cancelled", "timeout 600 sleep 600");
+    await Promise.all(["finishes", "cancelled"].map((name) => reaches(name, "running")));
+    expect(readFileSync(`/proc/${agent.pid()}/cmdline`, "utf8")).toContain(released);
+
+    await agent.kill();
+    rmSync(released);
+    await agent.start();
+    writeFileSync(join(signals, "go"), "");
+    await world.mesh("cancel", "cancelled");
+    expect(await reaches("finishes", "succeeded")).toMatchObject({ attempts: 1 });
+    expect((await world.mesh("logs", "finishes")).stdout).toBe("before\nafter\n");
+    await reaches("cancelled", "cancelled");
+  });
+});
