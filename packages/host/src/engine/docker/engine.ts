@@ -30,7 +30,6 @@ const RECONNECT_MS = 2000;
 const TAIL_LINES = 200;
 /** An archive without files is two blocks of zeros. */
 const EMPTY_TAR_BYTES = 1024;
-const PROBE_REPOSITORY = "localhost/mesh-probe";
 /** It has limits, as a task has, so that its start needs the same cgroup controllers. */
 const PROBE_SPEC = {
   labels: { "mesh.probe": "start" },
@@ -207,11 +206,12 @@ async function startContainer(connection: Connection, id: string): Promise<void>
  */
 async function probeStart(connection: Connection, kind: "docker" | "podman"): Promise<void> {
   const { docker } = connection;
-  const tag = randomUUID();
-  const [name, image] = [`mesh-probe-${tag}`, `${PROBE_REPOSITORY}:${tag}`];
+  const name = `mesh-probe-${randomUUID()}`;
+  // Podman ignores the tag of an import.
+  const image = `localhost/${name}`;
   try {
     const archive = Readable.from([Buffer.alloc(EMPTY_TAR_BYTES)]);
-    const imported = docker.importImage(archive, { repo: PROBE_REPOSITORY, tag }).then(text);
+    const imported = docker.importImage(archive, { repo: image }).then(text);
     await withTimeout(connection, imported);
     const id = await createContainer(connection, kind, { ...PROBE_SPEC, name, image });
     await startContainer(connection, id);

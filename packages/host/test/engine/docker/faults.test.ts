@@ -113,6 +113,18 @@ describe("the start probe", () => {
     expect(requests.filter((request) => request.startsWith("DELETE"))).toHaveLength(2);
   });
 
+  it("removes the image that Podman has imported, without a tag", async () => {
+    let imported = "";
+    const { engine, requests } = await serve({
+      "/images/create": (url) => {
+        imported = new URLSearchParams(url.split("?")[1]).get("repo") ?? "";
+        return [200, {}];
+      },
+    });
+    await engine.probeStart?.();
+    expect(requests.at(-1)).toBe(`DELETE /images/${imported}`);
+  });
+
   it("passes if the import is forbidden", async () => {
     const { engine } = await serve({ "/images/create": [403, { message: "denied" }] });
     await expect(engine.probeStart?.()).resolves.toBeUndefined();
