@@ -18,7 +18,7 @@ async function buildAgent(folder: string): Promise<string> {
   execFileSync("git", ["archive", "-o", archive, "2726143", ...paths], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", folder]);
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  const toSource = ({ path }) => {
+  const toSource = ({ path }: { path: string }) => {
     const [, name, entry = "index"] = path.split("/");
     return { path: join(folder, `packages/${name}/src/${entry}.ts`) };
   };
@@ -57,11 +57,11 @@ onEngine("an agent of 2726143", () => {
       ["sh", "-c", choose, released],
     );
     const hostFolders = [{ name: "signals", target: signals, readOnly: true }];
-    const create = (name, line) => {
+    const create = (name: string, line: string) => {
       const job = { name, image, command: ["sh", "-c", line], backoffLimit: 0, hostFolders };
       return client.createJob("default", { kind: "Job", ...job });
     };
-    const reaches = (name, status) =>
+    const reaches = (name: string, status: string) =>
       eventually(`${name} to be ${status}`, async () => {
         const { job, tasks } = (await client.job("default", name)).state;
         const hasStopped = tasks.every(({ finishedAt }) => finishedAt !== undefined);

@@ -23,7 +23,7 @@ describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
   afterAll(() => rmSync(folder, { recursive: true }));
 
   /** Returns the id of an image in which root has run the script. */
-  async function build(script, Env) {
+  async function build(script: string, Env: string[]) {
     const container = await docker.createContainer({ Image: base, Env, Cmd: ["sh", "-c", script] });
     await container.start();
     await container.wait();
