@@ -37,7 +37,7 @@ const INPUT =
   "if it belongs to the command, as under supercronic or BusyBox, write \\% and import again";
 
 /** Matches one of the programs where a command starts, also behind a wrapper such as `nice`. */
-export function program(names: string): string {
+function program(names: string): string {
   const start = String.raw`(?:^|[;&|({!\`]|-[a-z]*c\s+["']?|\b(?:if|then|else|do|while|until)\s)`;
   const wrappers = "nice|ionice|sudo|env|exec|timeout|flock|nohup|chronic";
   const wrapper = String.raw`(?:(?:\S*/)?(?:${wrappers})\s[^;&|]{0,200}?)?`;
@@ -181,7 +181,7 @@ function adviceFor(user: string, hasImage: boolean): string {
   if (user === "root" && hasImage) {
     return (
       "add user: root to its jobTemplate, and users: {root: {uid: 0, gid: 0}}\n" +
-      "to the offers of an agent that runs as root"
+      "to the offers of an agent that runs as root; it has no capabilities, so chown and su fail"
     );
   }
   if (user === "root") {

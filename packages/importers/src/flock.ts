@@ -2,7 +2,7 @@
 // so a concurrency policy takes over where the lock covers one line, and a warning where not.
 import type { CronJobManifest } from "@mesh/declaration";
 import { normalizeMountPath } from "@mesh/kubernetes";
-import { type Destination, MAX_COMMAND, program, withSettings } from "./crontab-warnings.ts";
+import { type Destination, MAX_COMMAND, withSettings } from "./crontab-warnings.ts";
 import { isWithin } from "./offers.ts";
 
 interface Line {
@@ -71,8 +71,12 @@ const NOT_MAPPED =
   "flock locks nothing across containers, and no policy matches this use, so runs can overlap;\n" +
   "set concurrencyPolicy, or put the lock file in a --folder and select one node with --on";
 
-const FLOCK = new RegExp(program("flock"), "g");
-const QUOTED = /'[^']*'|"(?:[^"\\]|\\.)*"/g;
+const MENTION = String.raw`\b(?:echo|printf|logger|p?grep|pkill|which|command) (?:-\w+ )?["']?`;
+/** Any wrapper or assignment may precede it, but not a program that only mentions it. */
+const FLOCK = new RegExp(String.raw`(?<![\w.=-]|${MENTION})flock(?=\s+[^\s;&|>])`, "g");
+const QUOTED = /\\.|'[^']*'|"(?:[^"\\]|\\.)*"/g;
+/** An `&` in a redirection or at the end separates nothing, nor does a closing `|| true`. */
+const SEPARATOR = /;|(?<![<>|])&(?!>|\s*$)|\|\|(?!\s*(?:true|:)\s*$)/;
 const TAKES_VALUE = /^(?:-[a-z]*[wE]|--(?:wait|timeout|conflict-exit-code))$/;
 const GIVES_UP = / (?:-[a-z]*n[a-z]*|--nb|--nonblock\w*|(?:-[a-z]*w ?|--(?:wait|timeout)[ =])0) /;
 const IS_SHARED = / (?:-[a-z]*[su][a-z]*|--shared|--unlock) /;
@@ -81,7 +85,7 @@ function locksOf({ command = "", environment = {} }: Line): readonly Lock[] {
   const text = withSettings({ command, environment }).slice(0, MAX_COMMAND);
   if (!text.includes("flock")) return [];
   const rest = text.replace(QUOTED, "''").replace(/^\s*cd\s+[^\s;&|]+\s*(?:&&|;)/, "");
-  const isOneCommand = !/;|&&|\|\|(?!\s*(?:true|:)\s*$)/.test(rest);
+  const isOneCommand = !SEPARATOR.test(rest);
   return [...text.matchAll(FLOCK)].map((match) => {
     const words = text
       .slice(match.index + match[0].length)

@@ -25,7 +25,7 @@ const PREPARES = /^(?:cd|pushd|if|command|test|\[+|export|source|\.|sleep|set|um
 
 /** A short name for a command: `backup` for `/usr/local/bin/backup.sh --full`. */
 export function nameOfCommand(command: string): string {
-  const parts = command.slice(0, 1000).split(/&&|\|\||[;|&\n]/);
+  const parts = command.slice(0, 1000).split(/&&|\|\||[;|\n]|(?<![<>])&(?!>)/);
   for (const part of parts) {
     const words = part
       .replace(/["'`(){}$]/g, " ")

@@ -40,6 +40,11 @@ describe("a crontab", () => {
   ])("%s is named after its work", (line) => {
     expect(manifestsOf(crontab(line))).toMatchObject([{ name: "tidy" }]);
   });
+
+  it("is not named after a redirection", () => {
+    const line = "cd /srv >/dev/null 2>&1 && tidy";
+    expect(manifestsOf(crontab(line))).toMatchObject([{ name: "tidy" }]);
+  });
 });
 
 describe("a compose file", () => {

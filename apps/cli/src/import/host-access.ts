@@ -29,7 +29,8 @@ export function parseHostAccess(flags: {
     throw badInput("usage.user", message, "give the numbers that id prints, such as 1000:1000");
   }
   if (folders.length === 0) {
-    const help = "a host sets the ids for a folder that it offers: add one, such as the home";
+    const help =
+      "add a folder, such as the home, or set user in the manifest to one that the host offers";
     throw badInput("usage.user", "--run-as needs a --folder", help);
   }
   return { folders, runAs: { uid: Number(uid), gid: Number(gid) } };
