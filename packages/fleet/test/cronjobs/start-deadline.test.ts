@@ -66,11 +66,13 @@ describe("a run that no node has taken", () => {
     const { mesh, host } = bench;
     await mesh.createCronJob("default", once);
     await advanceWith(bench, host, MINUTE);
-    const failure = { status: "failed", reason: "engineError" } as const;
+    const failure = { status: "failed", reason: "engineError", message: "no mount" } as const;
     await host.report(await onlyTask(host), failure);
     expect(await statuses(bench)).toEqual(["pending"]);
     await advanceWith(bench, host, MINUTE);
     expect(await statuses(bench)).toEqual(["failed"]);
+    const at = new Date(NOON + MINUTE).toISOString();
+    expect((await mesh.why("default", "report", { at })).why).toContain("reported: no mount");
   });
 
   it("keeps waiting if somebody asked for it", async () => {

@@ -54,10 +54,7 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
   const deadline = deadlineOf(job);
   const startDeadline = startDeadlineOf(state) ?? Infinity;
   if (at < Math.min(deadline ?? Infinity, startDeadline)) return stopAttempt(state, at);
-  const message =
-    at < startDeadline
-      ? undefined
-      : `no node started it within ${(startDeadline - job.createdAt) / 1000} s`;
+  const message = at < startDeadline ? undefined : whyUnstarted(state, startDeadline);
   const ended = end(state, { status: "failed", reason: "deadlineExceeded", message, at });
   // If the record is kept for 0 seconds, remove it now: a repeated event must change nothing more.
   return ended.wake !== undefined && ended.wake.at <= at ? removed(job) : ended;
@@ -149,4 +146,10 @@ function deletedJob<S extends JobPolicy>(job: Job<S>, at: Instant): Job<S> {
   deleted.deletedAt = at;
   deleted.updatedAt = at;
   return deleted;
+}
+
+function whyUnstarted({ job, tasks }: JobState<JobPolicy>, startDeadline: Instant): string {
+  const text = `no node started it within ${(startDeadline - job.createdAt) / 1000} s`;
+  const error = tasks.findLast(({ message }) => message !== undefined)?.message;
+  return error === undefined ? text : `${text}; the last attempt reported: ${error}`;
 }

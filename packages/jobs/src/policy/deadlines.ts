@@ -52,8 +52,8 @@ export function startLimitOf(schedule: {
 }
 
 /**
- * When a run fails for want of a node. `undefined` while a node has it, and once an attempt may
- * have run: only a node that could not start an attempt reports `engineError` without a start.
+ * When a run fails unless a node has taken it. `undefined` while a node has it, and once an attempt
+ * may have run: a node reports `engineError` without a start only if it could not start it.
  */
 export function startDeadlineOf(state: JobState<RunPolicy>): Instant | undefined {
   const { spec, budget, archived, createdAt } = state.job;

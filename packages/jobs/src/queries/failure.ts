@@ -10,7 +10,7 @@ const explanations: Readonly<Record<JobReason | FailureReason | IgnoredReason, s
   nodeLost: "the node was lost",
   outOfMemory: "the memory limit was exceeded",
   neverStarted: "the task never started",
-  engineError: "the container engine failed",
+  engineError: "the node or its engine failed",
   unknown: "the task's outcome is unknown",
   unknownTask: "the Job has no such task",
   taskOver: "the task has already ended",
