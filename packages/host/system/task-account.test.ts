@@ -39,8 +39,8 @@ describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
     ["a new one if the uid cannot write to the image's", APP, [], "/home/mesh /home/mesh"],
     ["a new one if the image's does not exist", "true", ["HOME=/none"], "/home/mesh /home/mesh"],
   ])("is %s", async (_, script, environment, expected) => {
-    const accounts = { host, folder: join(folder, "accounts") };
-    const options = { socketPath, version: "", clock: systemClock(), accounts };
+    const accountsFolder = join(folder, "accounts");
+    const options = { socketPath, version: "", clock: systemClock(), host, accountsFolder };
     const engine = dockerEngine({ kind: "docker", ...options });
     await engine.ensureImage(base);
     const line = "touch ~/new && echo $HOME $(eval echo ~$(id -un)) $(ls -A ~ | grep settings)";

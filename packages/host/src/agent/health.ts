@@ -8,7 +8,7 @@ import type { Log } from "../runtime/log.ts";
 import type { NodeHealth } from "../tasks/runner.ts";
 
 // Whether this node can run work: its engine responds and starts containers, and its disks have
-// room. Only the agent's own probes decide that, so a Job cannot take a node out.
+// room. Only the agent's own probes decide that, never the message of a Job's failed start.
 
 export interface Health extends NodeHealth {
   /** Why the node cannot run work now. */

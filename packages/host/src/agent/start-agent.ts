@@ -143,6 +143,6 @@ async function openEngine(config: AgentConfig, host: string, clock: Clock): Prom
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
-  const accounts = { host, folder: join(dataDir, "accounts") };
-  return { ...reached, engine: dockerEngine({ ...reached.known, clock, credentials, accounts }) };
+  const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
+  return { ...reached, engine: dockerEngine({ ...reached.known, ...own }) };
 }

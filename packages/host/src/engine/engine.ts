@@ -18,7 +18,7 @@ export interface Engine {
   create(spec: ContainerSpec): Promise<string>;
   /** Starts what is created or exited; one that runs is left as it is. */
   start(id: string): Promise<void>;
-  /** Rejects with the reason if the engine cannot start even a container that no Job has shaped. */
+  /** Rejects with the reason if the engine cannot start even a minimal container. */
   probeStart?(): Promise<void>;
   /** Whether the engine stopped this exited container, or may have, whatever its exit code. */
   wasInterrupted?(id: string): Promise<boolean>;

@@ -163,8 +163,10 @@ function createActiveTasks(context: TasksContext) {
       });
       const ended = supervised.end
         .then(async (end) => {
-          // The server must learn of a broken node before it places the retry.
-          if (end.end.kind === "failure" && end.end.reason === "engineError") {
+          // The server must learn of a broken node before it places the retry. Every failed start
+          // is checked, since an engine's message can blame the Job by mistake.
+          const reason = end.end.kind === "failure" ? end.end.reason : undefined;
+          if (reason === "engineError" || (reason === "neverStarted" && end.containerId)) {
             await context.health.recheck();
             signal.throwIfAborted();
           }

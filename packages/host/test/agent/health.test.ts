@@ -105,6 +105,16 @@ describe("an engine that refuses a start", () => {
     expect([probes, unhealthy(world)]).toEqual([9, undefined]);
   });
 
+  it("is probed even if its message blames the Job", async () => {
+    const world = createWorld({ now: "09:00:00" });
+    const start = () => Promise.reject(new EngineError("neverStarted", "cannot mount"));
+    Object.assign(world.engine, { start, probeStart: start });
+    await world.start();
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:01");
+    expect(unhealthy(world)).toBe("simulated cannot start containers: cannot mount");
+  });
+
   it("stays healthy if it starts the probe", async () => {
     expect(unhealthy(await refusing(async () => undefined))).toBeUndefined();
   });

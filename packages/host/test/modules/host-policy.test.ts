@@ -304,8 +304,12 @@ describe("no host command, by any way", () => {
           readFileSync(new URL(`../../src/${name}`, import.meta.url), "utf8"),
         ),
       );
-    const adapter = ["copier", "engine", "processes"].map((name) => `engine/raw-exec/${name}.ts`);
-    expect(sources).toEqual(adapter);
+    const adapter = ["copier", "engine", "processes", "start"];
+    // The probe runs a fixed script on a path from the host's own file, and nothing from the link.
+    expect(sources.toSorted()).toEqual([
+      ...adapter.map((name) => `engine/raw-exec/${name}.ts`),
+      "tasks/folder-probe.ts",
+    ]);
   });
 
   for (const word of ["rawExec", "raw-exec", "engine"]) {

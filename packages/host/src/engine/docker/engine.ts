@@ -1,7 +1,4 @@
-import { randomUUID } from "node:crypto";
 import { request } from "node:http";
-import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
 import type Dockerode from "dockerode";
 import type { Clock } from "../../runtime/clock.ts";
 import { pause } from "../../runtime/clock.ts";
@@ -22,26 +19,13 @@ import { dockerImageStore } from "./image-store.ts";
 import { wasInterrupted } from "./interruption.ts";
 import { followLog } from "./logs.ts";
 import { failureCodeOf } from "./start-failure.ts";
-import { type AccountOptions, taskAccounts } from "./task-account.ts";
+import { probeStart } from "./start-probe.ts";
+import { taskAccounts } from "./task-account.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
 const RECONNECT_MS = 2000;
 /** How many lines of output are asked for; the characters wanted are cut from them. */
 const TAIL_LINES = 200;
-/** An archive without files is two blocks of zeros. */
-const EMPTY_TAR_BYTES = 1024;
-/** It has limits, as a task has, so that its start needs the same cgroup controllers. */
-const PROBE_SPEC = {
-  labels: { "mesh.probe": "start" },
-  command: ["/absent"],
-  environment: {},
-  uid: 65534,
-  gid: 65534,
-  mounts: [],
-  memoryBytes: 64 * 1024 ** 2,
-  cpuMillicores: 500,
-  pids: 64,
-};
 
 /**
  * The adapter to the Docker Engine API, also as Podman serves it, on a local socket.
@@ -53,13 +37,18 @@ export function dockerEngine(options: {
   version: string;
   clock: Clock;
   credentials?: RegistryCredentials | undefined;
-  accounts?: AccountOptions | undefined;
+  /** Tells the agents of one engine apart. */
+  host?: string | undefined;
+  /** Where the files of tasks' accounts are kept. Without it, tasks get no account. */
+  accountsFolder?: string | undefined;
 }): Engine {
-  const { socketPath, clock, kind } = options;
+  const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const withAccount = options.accounts && taskAccounts(connection, options.accounts);
+  const withAccount = folder === undefined ? undefined : taskAccounts(connection, { host, folder });
+  const create = (spec: ContainerSpec): Promise<string> => createContainer(connection, kind, spec);
+  const start = (id: string): Promise<void> => startContainer(connection, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
     kind,
@@ -72,13 +61,17 @@ export function dockerEngine(options: {
       const whole = await withAccount?.(spec).catch((error: unknown) => {
         throw unavailable(error);
       });
-      const id = await createContainer(connection, kind, whole ?? spec);
+      const id = await create(whole ?? spec).catch((error: unknown) => {
+        // An agent in a container can have its data in a folder that the engine does not see.
+        if (folder === undefined || !messageOf(error).includes(folder)) throw error;
+        return create({ ...spec, ...whole, mounts: spec.mounts });
+      });
       await joinNetworks(connection, id, spec.networks?.slice(1) ?? []);
       return id;
     },
-    start: (id) => startContainer(connection, id),
+    start,
     wait: (id, signal) => waitForEnd(connection, id, signal),
-    probeStart: () => probeStart(connection, kind),
+    probeStart: () => probeStart(connection, { create, start }, host),
     inspect,
     wasInterrupted: async (id) => {
       // Podman has no daemon whose shutdown stops containers.
@@ -197,33 +190,6 @@ async function startContainer(connection: Connection, id: string): Promise<void>
     const isUnstarted = containerStateOf(found)?.phase === "created";
     const code = isUnstarted ? failureCodeOf({ call: "start", status, message }) : "neverStarted";
     throw new EngineError(code, withoutValues(message, found?.Config.Env ?? []));
-  }
-}
-
-/**
- * Starts a container of an empty image, which is imported and so needs no registry. An engine that
- * works gets as far as finding that the command does not exist.
- */
-async function probeStart(connection: Connection, kind: "docker" | "podman"): Promise<void> {
-  const { docker } = connection;
-  const name = `mesh-probe-${randomUUID()}`;
-  // Podman ignores the tag of an import.
-  const image = `localhost/${name}`;
-  try {
-    const archive = Readable.from([Buffer.alloc(EMPTY_TAR_BYTES)]);
-    const imported = docker.importImage(archive, { repo: image }).then(text);
-    await withTimeout(connection, imported);
-    const id = await createContainer(connection, kind, { ...PROBE_SPEC, name, image });
-    await startContainer(connection, id);
-  } catch (error) {
-    // A policy that forbids the import says nothing about the engine's state.
-    const isForbidden = (statusOf(error) ?? 500) < 500;
-    if (isForbidden || (isEngineError(error) && error.code === "neverStarted")) return;
-    throw unavailable(error);
-  } finally {
-    const removal = docker.getContainer(name).remove({ force: true });
-    await withTimeout(connection, removal).catch(() => undefined);
-    await withTimeout(connection, docker.getImage(image).remove()).catch(() => undefined);
   }
 }
 

@@ -73,7 +73,7 @@ async function readAccounts(
   }
 }
 
-/** `/` is what the engine sets for want of a home. */
+/** The engine sets `/` when the image has no home, so that counts as none. */
 function homeOf(environment: readonly string[], passwd: string, uid: number): string | undefined {
   const variable = environment.findLast((one) => one.startsWith("HOME="))?.slice("HOME=".length);
   const accounts = passwd.split("\n").map((line) => line.split(":"));

@@ -11,7 +11,7 @@ import { type ImageAccounts, type ImageUser, imageAccounts } from "./image-accou
 // Gives a task's uid an account and a home, which tools such as ssh and git need. Both are mounts,
 // so the root file system may be read-only. A module's container mounts only its volumes.
 
-export interface AccountOptions {
+interface AccountOptions {
   readonly host: string;
   /** Where the account files are kept. The engine must see it at the same path. */
   readonly folder: string;
@@ -40,7 +40,7 @@ export function taskAccounts(
     const home = given ?? privateHome ?? "/";
     const files = image === undefined ? {} : withAccount(image, { ...spec, home });
     const mounts = Object.entries<string>({ ...files })
-      .filter(([name]) => isFree(`/etc/${name}`))
+      .filter(([name, text]) => isFree(`/etc/${name}`) && text !== image?.[name as "passwd"])
       .map(([name, text]): Mount => {
         return { source: store(folder, text), target: `/etc/${name}`, readOnly: true };
       });

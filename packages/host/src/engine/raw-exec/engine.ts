@@ -1,47 +1,26 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import {
-  accessSync,
-  closeSync,
-  constants,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-} from "node:fs";
-import { dirname, isAbsolute, join } from "node:path";
+import type { ChildProcess } from "node:child_process";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { type Clock, pause } from "../../runtime/clock.ts";
-import {
-  type ContainerSpec,
-  type ContainerState,
-  type Engine,
-  type Labels,
-  type OwnedContainer,
-  SECRETS_VARIABLE,
-} from "../engine.ts";
-import { EngineError, messageOf } from "../errors.ts";
+import type { ContainerSpec, ContainerState, Engine, Labels, OwnedContainer } from "../engine.ts";
+import { EngineError } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
-import { createCgroup, moveToCgroup, removeCgroup } from "./cgroup.ts";
-import { isDrained, startCopier } from "./copier.ts";
+import { isDrained } from "./copier.ts";
 import { followOutput, lastOutput, trimOutput, trimOutputUntil } from "./logs.ts";
 import { kill, type LiveProcess, membersOf, type ProcessTree, terminate } from "./processes.ts";
+import { probeStart, startProcess } from "./start.ts";
 import {
-  bootId,
   type ContainerFolder,
-  chownTree,
-  clearRun,
   isSupervised,
   mustBeKilled,
   readProcess,
   readSpec,
   readState,
   readTree,
-  recordProcess,
   releaseRun,
+  wasSignalled,
   writeJson,
 } from "./state-files.ts";
-import { supervisorOf } from "./supervisor.ts";
 
 /**
  * Starts plain processes of the host in place of containers, for trying the system without a
@@ -51,6 +30,8 @@ import { supervisorOf } from "./supervisor.ts";
  */
 export function rawExecEngine(options: { directory: string; clock: Clock }): Engine {
   const children = new Map<string, ChildProcess>();
+  /** The containers that this agent has started. */
+  const started = new Set<string>();
   const followed = new Set<string>();
   const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
   /** The members of each run when they were last listed. */
@@ -121,8 +102,14 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     start: async (id) => {
       if (isRunning(id)) return;
       trimOutput(location(id));
-      await startProcess(location(id), id, children, options.clock);
+      const child = await startProcess(location(id), id, options.clock);
+      children.set(id, child);
+      child.once("exit", () => children.delete(id));
+      started.add(id);
     },
+    probeStart: async () => probeStart(options.directory),
+    // A shutdown signals the agent too. While it watches, the signal is the script's own `kill 0`.
+    wasInterrupted: async (id) => !started.has(id) && wasSignalled(location(id)),
     wait: (id, within) => {
       const output = { ...location(id), clock: options.clock, isFollowed: () => followed.has(id) };
       return trimOutputUntil(output, ended(id, within));
@@ -142,6 +129,7 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     remove: async (id) => {
       if (isRunning(id)) await forceEnd(id);
       releaseRun(location(id));
+      started.delete(id);
       rmSync(location(id).folder, { recursive: true, force: true });
     },
     list: async (labels) => listFolders(options.directory, labels),
@@ -164,85 +152,6 @@ function createFolder(directory: string, spec: ContainerSpec): string {
     throw new EngineError("neverStarted", `the name ${spec.name} belongs to another container`);
   }
   return spec.name;
-}
-
-async function startProcess(
-  location: ContainerFolder,
-  id: string,
-  children: Map<string, ChildProcess>,
-  clock: Clock,
-): Promise<void> {
-  const spec = readSpec(location);
-  if (spec === undefined) throw new EngineError("neverStarted", `there is no container ${id}`);
-  const work = join(location.folder, "work");
-  prepareWorkFolder(work, spec);
-  const secrets = spec.environment[SECRETS_VARIABLE];
-  const environment = {
-    PATH: process.env.PATH ?? "/usr/bin:/bin",
-    HOME: work,
-    MESH_ROOT: work,
-    ...spec.environment,
-    // Where the link to them is: nothing can be mounted at the path itself.
-    ...(secrets === undefined ? {} : { [SECRETS_VARIABLE]: join(work, secrets) }),
-  };
-  const words = [...(spec.entrypoint ?? []), ...(spec.command ?? [])];
-  const command = findCommand(words, { path: environment.PATH, work });
-  clearRun(location);
-  const owner = process.getuid?.() === 0 ? { uid: spec.uid, gid: spec.gid } : undefined;
-  const cgroup = createCgroup();
-  const files: number[] = [];
-  try {
-    files.push(startCopier(location, owner));
-    writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId(), cgroup });
-    for (const name of ["pid", "exit"])
-      files.push(openSync(join(location.folder, name), "a", 0o600));
-    const [output, pid, exit] = files as [number, number, number];
-    const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", cgroup ?? "", ...command], {
-      cwd: work,
-      env: environment,
-      detached: true,
-      stdio: ["pipe", output, output, pid, exit],
-      ...owner,
-    });
-    if (child.pid !== undefined) {
-      // The shell writes it too, but may be slow to do so on a busy machine.
-      recordProcess(pid, child.pid);
-      if (cgroup !== undefined) moveToCgroup(cgroup, child.pid);
-    }
-    child.stdin?.destroy();
-    await new Promise<void>((resolve, reject) => {
-      child.once("spawn", resolve);
-      child.once("error", reject);
-    });
-    children.set(id, child);
-    child.once("exit", () => children.delete(id));
-    child.unref();
-  } catch (error) {
-    if (cgroup !== undefined) removeCgroup(cgroup);
-    clearRun(location);
-    throw new EngineError("neverStarted", `the process cannot start: ${messageOf(error)}`);
-  } finally {
-    for (const file of files) closeSync(file);
-  }
-}
-
-/** Nothing is mounted: `/config` is the link `./config` in the folder that the command runs in. */
-function prepareWorkFolder(work: string, spec: ContainerSpec): void {
-  // What the last run left there may be links that lead anywhere.
-  rmSync(work, { recursive: true, force: true });
-  mkdirSync(work, { recursive: true, mode: 0o700 });
-  for (const mount of spec.mounts) {
-    const around = spec.mounts.find(({ target }) => mount.target.startsWith(`${target}/`));
-    if (around !== undefined) {
-      // It would be made through a link, into a folder that the module's own code can write.
-      throw new EngineError("neverStarted", `${mount.target} lies within ${around.target}`);
-    }
-    const link = join(work, mount.target);
-    mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
-    rmSync(link, { force: true });
-    symlinkSync(mount.source, link);
-  }
-  if (process.getuid?.() === 0) chownTree(work, spec);
 }
 
 /** The polling interval doubles from the first to the second. */
@@ -281,46 +190,4 @@ function listFolders(directory: string, labels: Labels): readonly OwnedContainer
 
 function hasLabels(found: Labels, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found[key] === value);
-}
-
-/**
- * The command with its program's full path, or a `neverStarted` that says why there is none:
- * a plain process has no image to take a default command from.
- */
-function findCommand(
-  command: readonly string[] | undefined,
-  where: { readonly path: string; readonly work: string },
-): readonly string[] {
-  const [program, ...rest] = command ?? [];
-  if (program === undefined || program === "") {
-    throw new EngineError(
-      "neverStarted",
-      "no command is given, and raw-exec has no image to provide a default",
-    );
-  }
-  for (const candidate of candidates(program, where)) {
-    if (isProgram(candidate)) return [candidate, ...rest];
-  }
-  throw new EngineError("neverStarted", `the command ${program} is not found or not executable`);
-}
-
-function candidates(
-  program: string,
-  where: { readonly path: string; readonly work: string },
-): readonly string[] {
-  if (isAbsolute(program)) return [program];
-  if (program.includes("/")) return [join(where.work, program)];
-  return where.path
-    .split(":")
-    .filter((folder) => folder !== "")
-    .map((folder) => join(folder, program));
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }

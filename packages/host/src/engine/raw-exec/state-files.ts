@@ -97,6 +97,11 @@ export function recordProcess(file: number, pid: number): void {
   }
 }
 
+/** Whether the supervisor got a signal to stop before it wrote the exit code. */
+export function wasSignalled(location: ContainerFolder): boolean {
+  return /^[0-9]+\n1\n/.test(readText(join(location.folder, "exit")) ?? "");
+}
+
 export function isSupervised(location: ContainerFolder): boolean {
   const supervisor = readProcess(location, "pid");
   return supervisor !== undefined && findProcess(supervisor) !== undefined;

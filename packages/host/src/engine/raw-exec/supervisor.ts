@@ -4,7 +4,8 @@ import { isService } from "../labels.ts";
 /**
  * The shell script that runs a command, as the leader of a session. Its arguments are its cgroup,
  * which may be empty, and the command. It writes its pid and start time to descriptor 3, survives
- * the signal that stops the command, and writes the exit code to descriptor 4.
+ * the signal that stops the command, and writes the exit code to descriptor 4. A second line, "1",
+ * records that signal.
  *
  * The code of a service or a failed command is written at once, and the agent kills what was left
  * running, as the end of a container would. Other work is waited for, since killing it would report
@@ -52,13 +53,13 @@ if [ "$code" = 0 ] || [ "$stopped" ]; then
   if [ "$code" = 0 ] && [ "$stopped" ]; then
     [ "$stopped_before" ] && [ "$rounds" = 0 ] || code=143
   fi
-  [ "$code" != 0 ] || { printf '0\n' >&4; exit; }
+  [ "$code" != 0 ] || { printf '%s\n' 0 $stopped >&4; exit; }
 fi
 `;
 
 /** The shell stays while the session has members, because the agent recognizes them by it. */
 const END = String.raw`
-printf '%s\n' "$code" >&4
+printf '%s\n' "$code" $stopped >&4
 while has_others; do command -p sleep 1; done
 kill -KILL 0
 `;

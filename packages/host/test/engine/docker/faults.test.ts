@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { runEndOfError } from "../../../src/containers/exit-status.ts";
 import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
+import { writeLabels } from "../../../src/engine/labels.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 type Reply = readonly [status: number, ...lines: unknown[]];
@@ -29,8 +30,10 @@ async function serve(replies: Record<string, Reply | ((url: string) => Reply)>) 
     rmSync(folder, { recursive: true, force: true });
   });
   const clock = virtualClock(0);
-  const engine = dockerEngine({ kind: "docker", socketPath, version: "29", clock });
-  return { engine, requests, socketPath };
+  const accountsFolder = join(folder, "accounts");
+  const own = { clock, host: "h", accountsFolder };
+  const engine = dockerEngine({ kind: "docker", socketPath, version: "29", ...own });
+  return { engine, requests, socketPath, accountsFolder };
 }
 
 it.each([
@@ -73,6 +76,8 @@ const RUNC = "OCI runtime create failed: runc create failed: unable to start con
 const NO_RUNTIME = 'failed to create task for container: exec: "runc": executable file not found';
 const NO_COMMAND = `${RUNC} exec: "nope": executable file not found in $PATH: unknown`;
 
+const NO_DISK = `${RUNC} error mounting "/var/lib/docker/resolv.conf": input/output error`;
+
 const failingStart = (status: number, message: string, State = {}) =>
   ({
     "/containers/create": [201, { Id: "c" }],
@@ -90,6 +95,7 @@ describe("a failed start", () => {
     ["neverStarted", 500, "uids and gids must be in range 0-2147483647"],
     ["neverStarted", 404, "network shop not found"],
     ["engineError", 400, NO_RUNTIME],
+    ["engineError", 500, 'fstype: overlay, data: "workdir=/w,upperdir=/u", err: invalid argument'],
     ["engineError", 500, `${RUNC} unable to apply cgroup configuration: read-only file system`],
     ["engineError", 500, "failed to create endpoint: adding interface to bridge docker0 failed"],
   ])("is %s for %i %s", async (reason, status, message) => {
@@ -103,14 +109,30 @@ describe("a failed start", () => {
   });
 });
 
+it("a task runs without an account if the engine cannot see the agent's data", async () => {
+  const replies: Reply[] = [];
+  const { engine, accountsFolder } = await serve({
+    "/containers/create": () => replies.shift() ?? [500, {}],
+    "/containers/reader/archive": [404, {}],
+  });
+  const message = `bind source path does not exist: ${accountsFolder}/1`;
+  replies.push([201, { Id: "reader" }], [400, { message }], [201, { Id: "task" }]);
+  const labels = writeLabels("h", { kind: "task", taskId: "one" });
+  const limits = { memoryBytes: 1, cpuMillicores: 1, pids: 1 };
+  const spec = { name: "one", image: "app", environment: {}, uid: 7, gid: 7, mounts: [] };
+  expect(await engine.create({ ...spec, labels, ...limits })).toBe("task");
+});
+
 describe("the start probe", () => {
   it.each([
     [NO_COMMAND, undefined],
+    ['error finding executable "/absent"', undefined],
     [NO_RUNTIME, NO_RUNTIME],
-  ])("removes its container and image after %s", async (message, problem) => {
+    [NO_DISK, NO_DISK],
+  ])("removes its container and image before and after %s", async (message, problem) => {
     const { engine, requests } = await serve(failingStart(400, message));
     expect(await engine.probeStart?.().catch((error) => error.message)).toBe(problem);
-    expect(requests.filter((request) => request.startsWith("DELETE"))).toHaveLength(2);
+    expect(requests.filter((request) => request.startsWith("DELETE"))).toHaveLength(4);
   });
 
   it("removes the image that Podman has imported, without a tag", async () => {

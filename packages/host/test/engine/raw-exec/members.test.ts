@@ -186,6 +186,50 @@ describe.runIf(isLinux)("a state folder without a cgroup or a copier, as of vers
   });
 });
 
+describe("an exit with code 0 after a signal", () => {
+  it("is an interruption if the agent was down too, as in a shutdown", async () => {
+    const id = await run("trap 'exit 0' TERM; echo $$; sleep 600 & wait");
+    await printedPid(id);
+    process.kill(-(readTree({ folder: fileOf() })?.leader.pid ?? Number.NaN), "SIGTERM");
+    const next = connect();
+    expect(await next.wait(id, forever)).toMatchObject({ exit: { exitCode: 0 } });
+    expect(await next.wasInterrupted?.(id)).toBe(true);
+  });
+
+  it("is none for a script that stops its own helpers", async () => {
+    const id = await run("trap '' TERM; kill 0");
+    expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 0 } });
+    expect(await engine.wasInterrupted?.(id)).toBe(false);
+  });
+});
+
+it("an exit without a signal is no interruption for the next agent", async () => {
+  const id = await run("true");
+  await engine.wait(id, forever);
+  expect(await connect().wasInterrupted?.(id)).toBe(false);
+});
+
+it("a host without mkfifo is to blame for a failed start, and fails the probe", async () => {
+  const id = await engine.create({ ...specOf(""), command: ["/bin/sh"] });
+  await expect(engine.probeStart?.()).resolves.toBeUndefined();
+  vi.stubEnv("PATH", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await expect(engine.start(id)).rejects.toMatchObject({ code: "refused" });
+  await expect(engine.probeStart?.()).rejects.toThrow("mkfifo");
+});
+
+it("a program whose lookup takes too long is not started", async () => {
+  const clock = { ...systemClock(), after: (_: number, run: () => void) => instantly(run) };
+  const impatient = rawExecEngine({ directory: folder, clock });
+  await expect(run("true", impatient)).rejects.toThrow("sh cannot be looked up: no response");
+  expect(await engine.inspect("one")).toEqual({ phase: "created" });
+});
+
+function instantly(run: () => void): () => void {
+  queueMicrotask(run);
+  return () => undefined;
+}
+
 describe("output", () => {
   it.each([
     ["echo b >/dev/stderr", "b\n"],
