@@ -65,7 +65,7 @@ export interface Request {
   readonly namespace: string;
   readonly job: EnqueuedJob;
   /** Set if the call has succeeded. */
-  stored?: { readonly id: string; readonly isNew: boolean };
+  stored?: { readonly id: string; readonly isNew: boolean; readonly status?: string };
 }
 
 export interface Fault extends Span {

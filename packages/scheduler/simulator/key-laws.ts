@@ -85,7 +85,11 @@ function* ids(journal: Journal): Iterable<string> {
     const mayBeHeld = [...journal.requests.values()].some(
       (one) => one.namespace === namespace && one.job.after?.includes(job.id as string),
     );
-    if (isExpired && !mayBeHeld && stored?.id === job.id && !stored?.isNew)
+    // A child may have taken the free id: it has either not succeeded, or has run.
+    const isChild =
+      stored?.status !== "succeeded" ||
+      journal.attempts.some((one) => one.call && one.runId === runId && one.from < call.to);
+    if (isExpired && !mayBeHeld && !isChild && stored?.id === job.id && !stored?.isNew)
       yield `${runId} outlived its retention`;
   }
 }
