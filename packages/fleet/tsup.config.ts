@@ -1,4 +1,7 @@
 import { defineConfig } from "tsup";
 import { appBuild } from "../config/tsup.ts";
 
-export default defineConfig(appBuild(["src/index.ts"]));
+export default defineConfig({
+  ...appBuild(["src/index.ts"]),
+  noExternal: ["@mesh/jobs/deadlines"],
+});

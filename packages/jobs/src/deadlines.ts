@@ -1,4 +1,4 @@
-// Not an entry of the published package: `@mesh/scheduler` bundles these functions.
+// Not an entry of the published package: the packages that use it bundle these functions.
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
 export {
@@ -7,6 +7,7 @@ export {
   deadlineStartAt,
   deadlineWithDelay,
   deadlineWithoutDelay,
+  isPastStartDeadline,
   postponedDeadline,
   type StartTimes,
   startLimitOf,

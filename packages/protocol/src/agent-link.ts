@@ -257,6 +257,8 @@ export const taskAssignmentSchema = v.strictObject({
   standsFor: v.optional(v.strictObject({ firstAt: instant, count })),
   /** The Job's own tolerance, which replaces that of the lease. Version 2. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
+  /** Its run's starting deadline has passed, so an agent must not begin it now. Version 4. */
+  isLate: v.optional(v.boolean()),
   desiredStatus: v.picklist(["running", "removed"]),
   work: v.strictObject({
     image: name,

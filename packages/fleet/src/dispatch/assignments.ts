@@ -1,4 +1,5 @@
 import type { JobSpec } from "@mesh/jobs";
+import { isPastStartDeadline } from "@mesh/jobs/deadlines";
 import type { TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";
@@ -53,8 +54,8 @@ export async function assignmentsOf(
     const assignment = assignmentOf(record, state, { spec, secrets });
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
     const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
-    const { user } = spec;
-    assignments.push(protocol >= 4 && user ? { ...third, work: { ...third.work, user } } : third);
+    const isLate = isPastStartDeadline(state, fleet.scheduler.now());
+    assignments.push(protocol >= 4 ? withVersion4(third, spec, isLate) : third);
   }
   return assignments;
 }
@@ -133,4 +134,16 @@ function withVersion3(
   const [hostFolders, networks] = [spec.hostFolders?.slice(), spec.networks?.slice()];
   const existingClaims = claimsWithData.length === 0 ? undefined : [...claimsWithData];
   return { ...assignment, work: { ...assignment.work, hostFolders, networks, existingClaims } };
+}
+
+function withVersion4(
+  assignment: TaskAssignment,
+  { user }: JobSpec,
+  isLate: boolean,
+): TaskAssignment {
+  return {
+    ...assignment,
+    ...(isLate && { isLate }),
+    work: { ...assignment.work, ...(user && { user }) },
+  };
 }

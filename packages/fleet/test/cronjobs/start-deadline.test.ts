@@ -4,6 +4,7 @@ import {
   type Bench,
   MINUTE,
   NOON,
+  nodeRequest,
   onlyTask,
   SECOND,
   withHost,
@@ -59,6 +60,21 @@ describe("a run that no node has taken", () => {
     await advanceWith(bench, host, 2 * MINUTE);
     await host.report(await onlyTask(host), { status: "stopped", exitCode: 0 });
     expect(await statuses(bench)).toEqual(["succeeded"]);
+  });
+
+  it.each([
+    [4, true],
+    [3, undefined],
+  ])("that an agent of protocol %i fetches again is marked as late: %s", async (protocol, mark) => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    await mesh.register({ ...nodeRequest(host.node), protocol });
+    await mesh.createCronJob("default", once);
+    await advanceWith(bench, host, MINUTE);
+    const marks = async () => (await host.tasks()).map(({ isLate }) => isLate);
+    expect(await marks()).toEqual([undefined]);
+    await advanceWith(bench, host, MINUTE);
+    expect(await marks()).toEqual([mark]);
   });
 
   it("also fails after a node was unable to start it", async () => {

@@ -73,6 +73,11 @@ export function createTasks(context: TasksContext): Tasks {
     noteTolerance(journal, assignment);
     if (!isFresh(taskId)) return true;
     if (!context.holdsLease()) return false;
+    if (assignment.isLate) {
+      const late = failure("engineError", "the node was away when it was given the run");
+      recordEnd(context, { taskId, phase: "starting" }, taskReportOf(late));
+      return true;
+    }
     journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds });
     active.track(taskId, (signal) => {
       context.log.info({ taskId, job: assignment.jobName }, "task");

@@ -120,6 +120,17 @@ describe("an engine that refuses a start", () => {
   });
 });
 
+it("a run that reaches its node too late is handed back, unless it has begun", async () => {
+  const world = await started();
+  const [begun, late] = [assignment({ taskId: "begun" }), assignment({ taskId: "late" })];
+  world.server.setTasks([begun]);
+  await world.until("09:00:01");
+  world.server.setTasks([begun, late].map((task) => ({ ...task, isLate: true })));
+  await world.until("09:00:02");
+  expect(reportsOf(world, "late")).toMatchObject(HANDED_BACK);
+  expect(reportsOf(world, "begun")).not.toContainEqual(expect.objectContaining(HANDED_BACK[0]));
+});
+
 describe("a full disk", () => {
   it("starts no task, and lets a running one finish", async () => {
     let problem: string | undefined;

@@ -6,6 +6,7 @@ import {
   type Job,
   type JobState,
   type JobStatus,
+  type TaskStatus,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
@@ -56,11 +57,20 @@ export function startLimitOf(schedule: {
  * may have run: a node reports `engineError` without a start only if it could not start it.
  */
 export function startDeadlineOf(state: JobState<RunPolicy>): Instant | undefined {
+  return startDeadlineWhile("pending", state);
+}
+
+/** Whether it is too late for the node of an assigned run, unless that node has begun it. */
+export function isPastStartDeadline(state: JobState<RunPolicy>, now: Instant): boolean {
+  return now >= (startDeadlineWhile("assigned", state) ?? Infinity);
+}
+
+function startDeadlineWhile(status: TaskStatus, state: JobState<RunPolicy>): Instant | undefined {
   const { spec, budget, archived, createdAt } = state.job;
   if (spec.startWithinSeconds === undefined || budget || archived) return undefined;
   const hasNeverRun = state.tasks.every(
     ({ actualStatus, failureReason, startedAt }) =>
-      startedAt === undefined && (actualStatus === "pending" || failureReason === "engineError"),
+      startedAt === undefined && (actualStatus === status || failureReason === "engineError"),
   );
   return hasNeverRun ? createdAt + spec.startWithinSeconds * 1000 : undefined;
 }
