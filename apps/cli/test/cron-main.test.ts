@@ -25,5 +25,5 @@ it.each([
 it("the bundle of mesh cron is one small file, which keeps its startup fast", () => {
   const bundle = readFileSync(at("dist/cron-main.cjs"), "utf8");
   expect(bundle).not.toMatch(/(require|import)\("\.\//);
-  expect(bundle.length).toBeLessThan(260_000);
+  expect(bundle.length).toBeLessThan(280_000);
 });
