@@ -32,7 +32,6 @@ interface Cluster {
  */
 export async function startPostgres({
   isDurable = false,
-  maxPreparedTransactions = 0,
   hasStatementStatistics = false,
 } = {}): Promise<Postgres> {
   const settings = [
@@ -41,7 +40,7 @@ export async function startPostgres({
       ? ["shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=none"]
       : []),
     "max_connections=250",
-    `max_prepared_transactions=${maxPreparedTransactions}`,
+    "max_prepared_transactions=1",
   ];
   const programs = await findPrograms();
   const folder = await temporaryFolder("postgres");

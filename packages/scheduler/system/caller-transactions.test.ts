@@ -2,7 +2,6 @@ import { once } from "node:events";
 import { drizzle } from "drizzle-orm/node-postgres";
 import pg from "pg";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { startPostgres } from "../../../apps/lab/src/postgres.ts";
 import { createScheduler, type JobContext, type Scheduler, type Store } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { TRANSACTION_CALLS, workWithSchema } from "../test/contracts/transaction-calls.ts";
@@ -156,9 +155,7 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
   );
 
   it("can be prepared, and notifies workers after the second phase", async () => {
-    const server = await startPostgres({ maxPreparedTransactions: 1 });
-    onTestFinished(server.stop);
-    const pool = new pg.Pool({ connectionString: server.url });
+    const pool = new pg.Pool({ connectionString: serverUrl });
     onTestFinished(() => pool.end());
     const scheduler = createScheduler({ store: postgresStore(pool) }) as Scheduler;
     onTestFinished(() => scheduler.stop());
