@@ -69,7 +69,8 @@ export async function compareSchedulers(
 
 /**
  * The scenario without what the manual leaves open: jitter, spread and searches, which depend on
- * generated ids, and which of several groups is first to get a start of their common rate limit.
+ * generated ids, which of several groups is first to get a start of their common rate limit, and
+ * how soon an expired Job is deleted once its dependents or its parent no longer need it.
  */
 function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   const { release, steps } = scenario;
@@ -80,7 +81,9 @@ function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   );
   const limits = [...Object.values({ ...release.work, ...release.queues }), ...overrides];
   const sharesRate = limits.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
+  const holdsJobs = /"(after|children)":/.test(JSON.stringify(steps));
   const replace = (key: string, value: number): number | undefined => {
+    if (holdsJobs && key.startsWith("ttlSeconds")) return undefined;
     if (["jitter", "spreadSeconds", "search"].includes(key) || (key === "group" && sharesRate))
       return undefined;
     return key === "perSeconds" ? value - marginSeconds : value;
@@ -119,8 +122,10 @@ async function play({ release, steps }: Scenario, create: Create): Promise<Journ
 
 /** As text, in an order and with names that depend on no generated id. */
 function observations({ calls, attempts }: Journal): readonly string[] {
+  // If two waits of a Job end at the same time, it may or may not wake in between.
+  const settled = attempts.filter(({ isWaiting, outcome }) => !isWaiting || outcome !== "snoozed");
   const entries = [
-    ...attempts.map(({ from, tag, work, scheduledAt = "", outcome }) => ({
+    ...settled.map(({ from, tag, work, scheduledAt = "", outcome }) => ({
       at: from,
       text: `an attempt of ${tag || `${work} ${scheduledAt}`} that ${outcome}`,
     })),
@@ -130,7 +135,14 @@ function observations({ calls, attempts }: Journal): readonly string[] {
     })),
   ];
   entries.sort((a, b) => a.at - b.at || a.text.localeCompare(b.text, "en", { numeric: true }));
-  return entries.map(({ at, text }) => `${text} at ${at / 1_000} s`);
+  // After a failure in a tree, its other Jobs may or may not start before they are cancelled.
+  const failures = attempts.filter(
+    ({ outcome, found, call }) => outcome === "threw" && (found || call),
+  );
+  const horizon = Math.min(...failures.map(({ from }) => from));
+  return entries
+    .filter(({ at }) => at < horizon)
+    .map(({ at, text }) => `${text} at ${at / 1_000} s`);
 }
 
 const codeOf = (error: unknown): string => String(Reflect.get(error as Error, "code"));
