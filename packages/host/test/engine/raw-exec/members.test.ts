@@ -188,7 +188,7 @@ describe.runIf(isLinux)("a state folder without a cgroup or a copier, as of vers
 
 describe("an exit with code 0 after a signal", () => {
   it("is an interruption if the agent was down too, as in a shutdown", async () => {
-    const id = await run("trap 'exit 0' TERM; echo $$; sleep 600 & wait");
+    const id = await run("trap 'exit 0' TERM; echo $$; while :; do :; done");
     await printedPid(id);
     process.kill(-(readTree({ folder: fileOf() })?.leader.pid ?? Number.NaN), "SIGTERM");
     const next = connect();
