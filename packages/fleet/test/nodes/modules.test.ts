@@ -225,13 +225,14 @@ describe("the link (A8)", () => {
   });
 
   it("a node's status is shown, and its changes become events", async () => {
-    const { mesh, host } = await withHost();
+    const { mesh, host, settle } = await withHost();
     await host.beat();
     const problem = { module: "kometa", key: "container:web", code: "gate", message: "exit 1" };
     const status = { generation: 1, applied: true, current: false, problems: [problem] };
     await mesh.heartbeat({ node: "a", status });
     await mesh.heartbeat({ node: "a", status });
     expect((await mesh.node("a")).status).toEqual(status);
+    await settle();
     const events = (await mesh.events({ after: 0 })).map(({ type, message }) => [type, message]);
     expect(events).toEqual([
       ["node.joined", "Node a joins, with simulated 1"],
