@@ -13,6 +13,7 @@ import {
   versioned,
   withTimeout,
 } from "./connection.ts";
+import { createWithAccount } from "./container-account.ts";
 import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
@@ -20,7 +21,6 @@ import { wasInterrupted } from "./interruption.ts";
 import { followLog } from "./logs.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
-import { taskAccounts } from "./task-account.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
 const RECONNECT_MS = 2000;
@@ -39,15 +39,16 @@ export function dockerEngine(options: {
   credentials?: RegistryCredentials | undefined;
   /** Tells the agents of one engine apart. */
   host?: string | undefined;
-  /** Where the files of tasks' accounts are kept. Without it, tasks get no account. */
+  /** Where the files of tasks' accounts are kept. Without it, no container gets an account. */
   accountsFolder?: string | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const withAccount = folder === undefined ? undefined : taskAccounts(connection, { host, folder });
   const create = (spec: ContainerSpec): Promise<string> => createContainer(connection, kind, spec);
+  const createForWork =
+    folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
@@ -58,13 +59,8 @@ export function dockerEngine(options: {
     hasImage: images.has,
     ensureImage: images.ensure,
     create: async (spec) => {
-      const whole = await withAccount?.(spec).catch((error: unknown) => {
+      const id = await createForWork(spec).catch((error: unknown) => {
         throw unavailable(error);
-      });
-      const id = await create(whole ?? spec).catch((error: unknown) => {
-        // An agent in a container can have its data in a folder that the engine does not see.
-        if (folder === undefined || !messageOf(error).includes(folder)) throw error;
-        return create({ ...spec, ...whole, mounts: spec.mounts });
       });
       await joinNetworks(connection, id, spec.networks?.slice(1) ?? []);
       return id;

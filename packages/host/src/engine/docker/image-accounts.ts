@@ -1,8 +1,10 @@
 import { randomUUID } from "node:crypto";
+import { constants } from "node:fs";
 import { posix } from "node:path";
 import type Dockerode from "dockerode";
 import { containerName, type Owner, writeLabels } from "../labels.ts";
 import { type Connection, withTimeout } from "./connection.ts";
+import { type Entry, firstEntry } from "./tar.ts";
 
 // The engine reads files only from containers, so this creates one that never starts. It has no
 // mounts, so a link in the image cannot lead to a file of the host.
@@ -17,14 +19,13 @@ export interface ImageAccounts {
 export interface ImageUser extends ImageAccounts {
   /** The image's variable `HOME`, or else the home of the uid's account. */
   readonly home: string | undefined;
-  /** Whether that folder exists and belongs to the uid. */
-  readonly ownsHome: boolean;
+  /** Whether that folder exists, and belongs to the uid or lets everyone write. */
+  readonly isHomeWritable: boolean;
 }
 
 const CACHED_IMAGES = 100;
 const MAX_ARCHIVE_BYTES = 4 * 1024 * 1024;
 const MAX_LINKS = 8;
-const BLOCK_BYTES = 512;
 
 /** Returns a function that reads the accounts of a local image, once per image id and uid. */
 export function imageAccounts(
@@ -67,7 +68,8 @@ async function readAccounts(
     const { text: group } = await withTimeout(connection, read("/etc/group"));
     const home = homeOf(image.Config?.Env ?? [], passwd, uid);
     const folder = home === undefined ? undefined : await withTimeout(connection, read(home));
-    return { passwd, group, home, ownsHome: folder?.uid === uid };
+    const isHomeWritable = folder?.uid === uid || ((folder?.mode ?? 0) & constants.S_IWOTH) !== 0;
+    return { passwd, group, home, isHomeWritable };
   } finally {
     await withTimeout(connection, container.remove({ force: true, v: true }));
   }
@@ -91,28 +93,4 @@ async function bytesOf(stream: AsyncIterable<string | Buffer> | readonly never[]
     if (size > MAX_ARCHIVE_BYTES) break;
   }
   return Buffer.concat(chunks);
-}
-
-interface Entry {
-  readonly text: string;
-  readonly link?: string;
-  readonly uid?: number;
-}
-
-/** The content and owner, or the link target, of a tar archive's first entry. */
-function firstEntry(archive: Buffer): Entry {
-  let extendedLink: string | undefined;
-  for (let at = 0; at + BLOCK_BYTES <= archive.length; ) {
-    const field = (offset: number, length: number): string =>
-      archive.toString("utf8", at + offset, at + offset + length).split("\0", 1)[0] ?? "";
-    const [size, type] = [Number.parseInt(field(124, 12), 8), field(156, 1)];
-    if (!(size >= 0)) break;
-    const text = archive.toString("latin1", at + BLOCK_BYTES, at + BLOCK_BYTES + size);
-    if (type === "2") return { text: "", link: extendedLink ?? field(157, 100) };
-    if (type !== "x") return { text, uid: Number.parseInt(field(108, 8), 8) };
-    // An extended header precedes an entry with attributes or a long target.
-    extendedLink = /^\d+ linkpath=(.*)$/m.exec(text)?.[1];
-    at += BLOCK_BYTES * (1 + Math.ceil(size / BLOCK_BYTES));
-  }
-  return { text: "" };
 }

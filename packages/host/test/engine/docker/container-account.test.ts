@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { withAccount } from "../../../src/engine/docker/task-account.ts";
+import { withAccount } from "../../../src/engine/docker/container-account.ts";
 
 const root = "root:x:0:0:root:/root:/bin/bash";
 

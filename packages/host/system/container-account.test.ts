@@ -12,7 +12,12 @@ const { MESH_TEST_DOCKER_SOCKET: socketPath = "", MESH_TEST_IMAGE: base = "" } =
 const host = `accounts-${process.pid}`;
 const APP = "echo app:x:7:7::/app:/bin/sh >>/etc/passwd; mkdir /app; touch /app/.settings";
 
-describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
+const OWNERS = [
+  { kind: "task", taskId: "one" },
+  { kind: "service", module: "shop", container: "web", hash: "1" },
+] as const;
+
+describe.skipIf(socketPath === "" || base === "").each(OWNERS)("the home of a $kind", (owner) => {
   const docker = socketClient({ socketPath });
   let folder: string;
 
@@ -35,8 +40,10 @@ describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
 
   it.each([
     ["the image's if the uid owns it", `${APP}; chown 7 /app`, [], "/app /app .settings"],
+    ["the image's if everyone can write to it", "mkdir -m 777 /any", ["HOME=/any"], "/any /any"],
     ["the image's if it is in a mount", "true", ["HOME=/data"], "/data /data"],
     ["a new one if the uid cannot write to the image's", APP, [], "/home/mesh /home/mesh"],
+    ["a new one if the image has no accounts", "rm -f /etc/passwd", [], "/home/mesh /home/mesh"],
     ["a new one if the image's does not exist", "true", ["HOME=/none"], "/home/mesh /home/mesh"],
   ])("is %s", async (_, script, environment, expected) => {
     const accountsFolder = join(folder, "accounts");
@@ -46,7 +53,7 @@ describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
     const line = "touch ~/new && echo $HOME $(eval echo ~$(id -un)) $(ls -A ~ | grep settings)";
     const id = await engine.create({
       name: `mesh-accounts-${randomUUID()}`,
-      labels: writeLabels(host, { kind: "task", taskId: "one" }),
+      labels: writeLabels(host, owner),
       image: await build(script, environment),
       command: ["sh", "-c", line],
       environment: {},
@@ -61,5 +68,8 @@ describe.skipIf(socketPath === "" || base === "")("the home of a Job", () => {
     await engine.start(id);
     await engine.wait(id, new AbortController().signal);
     expect((await engine.outputTail(id, 200)).trim()).toBe(expected);
+    if (owner.kind === "task") return;
+    const { Mounts } = await docker.getContainer(id).inspect();
+    expect(Mounts.map(({ Destination }) => Destination)).toEqual(["/data"]);
   });
 });
