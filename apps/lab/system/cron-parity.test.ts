@@ -14,7 +14,7 @@ const LINES = {
   identity: 'echo "$LOGNAME $HOME $SHELL $(pwd) $(id -un) $(umask) $(command -v ls)" >~/identity',
   input: "cat >input%first%50\\% off",
   nohup: "nohup sh -c 'sleep 2; echo done >nohup' >/dev/null 2>&1 &",
-  session: "setsid -f sh -c 'sleep 2; echo done >session' >/dev/null 2>&1",
+  failed: "sh -c \"sh -c 'sleep 2; echo done >failed' &\" >/dev/null 2>&1 & false",
   script: "./detach.sh",
   guard: "if [ -x /bin/ls ] && command -v tar; then echo ran >guard; fi; [ -x /none ] || true",
 };
@@ -57,7 +57,9 @@ const IDIOMS = {
   parallel: "(sleep 1; echo late) & echo early; wait",
   background: "(sleep 1; echo late) & exit 3",
   detached: "nohup sleep 1 >/dev/null 2>&1 &",
-  daemon: "setsid -f sleep 600 </dev/null >/dev/null 2>&1 7>&-; sleep 1",
+  daemon: "setsid -f sleep 600 </dev/null >/dev/null 2>&1; sleep 1",
+  daemonOfScript: "sh -c 'setsid nohup sleep 600 </dev/null >/dev/null 2>&1 &'",
+  daemonThenFailure: "setsid nohup sleep 600 >/dev/null 2>&1 & false",
   toStderr: "echo one; echo two >/dev/stderr; echo three",
   teeStdout: "echo one; echo two | tee /dev/stdout; echo three",
   timedOut: "timeout 1 sh -c 'echo began; sleep 600; true'",
@@ -196,7 +198,7 @@ onEngine("imported crontab lines", () => {
     const { names } = await importLines(crontab("0 0 29 2 *"), asAlice());
     const underMesh: Record<string, string> = {};
     const runs = FILES.map(async (file, index) => {
-      expect(await trigger(names[index]), file).toMatchObject({ code: 0 });
+      expect(await trigger(names[index]), file).toMatchObject({ code: file === "failed" ? 1 : 0 });
       Object.assign(underMesh, effects(meshHome, [file]));
     });
     await Promise.all(runs);
@@ -225,11 +227,18 @@ onEngine("imported crontab lines", () => {
   it("finish their background work in a container, and can clean up when cancelled", async () => {
     const home = createHome("image-home");
     const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
-    const line = `HOME=${home}\n0 0 29 2 * sh detach.sh 7>&-; echo $LOGNAME >identity\n`;
-    const { names, offers } = await importLines(line, flags);
+    // The run would never end if it waited for the agent, which gpg leaves behind.
+    fs.writeFileSync(join(home, "gpg-agent"), "#!/bin/sh\nread -r _ <>fifo\n", { mode: 0o755 });
+    const line = [
+      "sh detach.sh; echo $LOGNAME >identity",
+      "setsid sh -c 'sleep 4; echo done >session' & mkfifo fifo",
+      "setsid ./gpg-agent &",
+    ].join("; ");
+    const { names, offers } = await importLines(`HOME=${home}\n0 0 29 2 * ${line}\n`, flags);
     await world.addNode("ber", { offers, stopGraceSeconds: 30 });
     expect(await trigger(names[0])).toMatchObject({ code: 0 });
-    expect(effects(home)).toEqual({ script: "done\n", identity: "alice\n" });
+    const expected = { script: "done\n", session: "done\n", identity: "alice\n" };
+    expect(effects(home, Object.keys(expected))).toEqual(expected);
 
     const cleanUp = "trap 'echo cleaned >stopped; exit' TERM; touch began; sleep 600 & wait";
     const [name = ""] = (await importLines(`HOME=${home}\n0 0 29 2 * ${cleanUp}\n`, flags)).names;

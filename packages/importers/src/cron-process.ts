@@ -25,7 +25,9 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
     ...(hasImage || "PATH" in environment ? [] : ['PATH="/usr/bin:/bin:$PATH"']),
     "umask 022",
     ...homeSteps(line),
-    ...RUN_AND_WAIT,
+    "# Runs the line, and waits for what it starts in the background.",
+    ...RUN_ON_HOST,
+    ...RUN_IN_CONTAINER,
   ];
   return {
     entrypoint: ["/bin/sh", "-c", `${steps.join("\n")}\n`, "cron"],
@@ -36,16 +38,42 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
 /** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
 const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command -p id -u)";
 
+/** Tools such as gpg start these on demand and leave them running, without work. */
+const IDLE_DAEMONS = "gpg-agent|keyboxd|dirmngr|scdaemon|ssh-agent|dbus-daemon";
+
 /**
- * Every process that the line starts inherits descriptor 7, and `$(…)` reads it to its end. The
- * first process of a container can wait for daemons too, and must pass on a request to stop.
+ * On a host, daemons outlive the run. The agent waits for the rest of the session after a success,
+ * but would kill it after a failure. Two members are this shell and its parent, the session's
+ * leader. A process that is born after the list is made is missed, so the list is made twice.
  */
-const RUN_AND_WAIT = [
-  "# Runs the line, and waits for what it starts in the background.",
-  'if [ $$ != 1 ]; then exec 3>&1; exit "$("$@" 7>&1 >&3 3>&-; echo $?)"; fi',
+const RUN_ON_HOST = [
+  'if [ "$PPID" -gt 1 ]; then',
+  '  "$@" && exit; mesh_code=$?',
+  "  has_work() {",
+  "    set -- /proc/[0-9]*/stat",
+  '    [ "$(command -p cat "$@" | command -p grep -c ") [^Z] [0-9]* [0-9]* $PPID ")" -gt 2 ]',
+  "  } 2>/dev/null",
+  "  while has_work || has_work; do command -p sleep 1; done",
+  '  exit "$mesh_code"',
+  "fi",
+];
+
+/**
+ * Nothing outlives a container, so its first process waits for daemons too, and passes on a request
+ * to stop. A listed process that has ended counts once more, because it may have left a child.
+ */
+const RUN_IN_CONTAINER = [
+  "has_work() {",
+  "  for mesh_file in /proc/[0-9]*/comm; do",
+  '    read -r mesh_name <"$mesh_file" || return 0',
+  '    case $mesh_file in /proc/1/* | "/proc/$$/"*) continue; esac',
+  `    case $mesh_name in ${IDLE_DAEMONS}) ;; *) return 0; esac`,
+  "  done 2>/dev/null",
+  "  false",
+  "}",
   "trap 'mesh_code=143; kill -TERM -1' TERM",
   '"$@" & wait $!; mesh_code=$?',
-  "while kill -0 -1 2>/dev/null; do command -p sleep 1 || [ $? -gt 128 ] || break; done",
+  "while has_work; do command -p sleep 1 || [ $? -gt 128 ] || break; done",
   'exit "$mesh_code"',
 ];
 

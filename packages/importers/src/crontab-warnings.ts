@@ -53,16 +53,26 @@ interface Rule {
   readonly warning: string;
 }
 
+const BACKGROUND = anyOf(
+  // `&` ends a command; in an address, a name and `=` follow it.
+  String.raw`(?<![&<>|\\])&(?![&>]|[\w.%[\]-]+=)`,
+  program(`setsid|disown|daemon|daemonize|start-stop-daemon|ssh${OPTIONS}-[a-zA-Z]*f\\w*`),
+);
+
 const RULES: readonly Rule[] = [
   {
-    pattern: anyOf(
-      // `&` ends a command; in an address, a name and `=` follow it.
-      String.raw`(?<![&<>|\\])&(?![&>]|[\w.%[\]-]+=)`,
-      program(`setsid|disown|daemon|daemonize|start-stop-daemon|ssh${OPTIONS}-[a-zA-Z]*f\\w*`),
-    ),
+    pattern: BACKGROUND,
+    applies: ({ hasImage }) => !hasImage,
     warning:
-      "it starts work in the background: the run waits for it, but misses its exit code, and\n" +
-      "never ends if it is a daemon; run it in the foreground",
+      "it starts work in the background, whose exit code is lost; the run waits for it unless\n" +
+      "it has its own session: run work in the foreground, and start a daemon with setsid",
+  },
+  {
+    pattern: BACKGROUND,
+    applies: ({ hasImage }) => hasImage,
+    warning:
+      "it starts work in the background, whose exit code is lost; the run lasts as long as that\n" +
+      "work, because nothing outlives a container: run it in the foreground",
   },
   {
     pattern: anyOf(

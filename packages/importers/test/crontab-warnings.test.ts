@@ -80,6 +80,8 @@ describe("the warnings about a crontab line", () => {
     ["joe /a\n@daily ann /a", { userColumn: true, runAs: { uid: 1, gid: 1 } }, "several users"],
     ["root /a", { ...onHost, userColumn: true }, "--run-as 0:0 and --folder /root"],
     ["root /a", { user: "joe", userColumn: undefined }, "--system"],
+    ["/srv/a &", onHost, "start a daemon with setsid"],
+    ["setsid /srv/a", inImage, "nothing outlives a container"],
     ["/srv/a >b", inImage, "lead into the image"],
     ["/srv/a -o/tmp/b", inImage, "no --folder covers /tmp/b"],
     ["/srv/a /srv/../etc", inImage, "no --folder covers /etc"],
