@@ -3,10 +3,10 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { postponedDeadline } from "@mesh/jobs/deadlines";
 import { StoreError } from "../model/errors.ts";
-import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
-import { expiryOf, keptJobsOf, removal } from "../model/writes.ts";
+import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import { findKeyHolders, partsOf } from "../stores/optional.ts";
@@ -285,7 +285,7 @@ async function byDebounceKey(
   );
   const merged = [...newest]
     .filter(([waiting]) => !released.has(keyText(waiting)))
-    .map(([waiting, request]) => merge(waiting, request));
+    .map(([waiting, request]) => merge(withDeadlineOfSpec(waiting), request));
   if (merged.length === 0) return [];
   const written = new Set((await tx.replace(merged)).map(keyText));
   return matches.filter(([, waiting]) => written.has(keyText(waiting)));
@@ -315,6 +315,15 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   });
   const spec = JSON.stringify({ ...JSON.parse(request.spec), activeDeadlineSeconds });
   return { ...next, spec, wakeAt: countsFrom + activeDeadlineSeconds * 1000 };
+}
+
+/** A retry or a new start time can have given the Job a deadline that overrides its spec's. */
+function withDeadlineOfSpec(record: JobRecord): JobRecord {
+  const stored = storedState(record).job?.budget;
+  if (stored?.deadlineSeconds === undefined) return record;
+  const { deadlineSeconds: _, ...budget } = stored;
+  const state = readJob(record);
+  return { ...record, history: historyText({ ...state, job: { ...state.job, budget } }) };
 }
 
 function match(

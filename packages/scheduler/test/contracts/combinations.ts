@@ -365,13 +365,14 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       });
     });
 
-    it("takes the deadline of a request that is merged into it", async () => {
+    it.each([false, true])("takes a merged request's deadline; rescheduled: %s", async (moved) => {
       const { scheduler, runAt } = setUp();
       const job = { ...request(1), activeDeadlineSeconds: 30 };
       await scheduler.pauseWork("a");
       const { id } = await scheduler.enqueue(job);
       await runAt(100);
       await scheduler.retry(id);
+      if (moved) await scheduler.reschedule(id, { delaySeconds: 20 });
       await runAt(110);
       expect(await scheduler.enqueue(job)).toMatchObject({ id, isNew: false });
       await runAt(139);
