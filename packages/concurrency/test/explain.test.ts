@@ -232,11 +232,11 @@ describe("what a run waited for", () => {
     );
   });
 
-  it("created on time, and begun once capacity was free", () => {
+  it("created on time, and begun later", () => {
     const waited = { ...run, createdAt: at("12:02") + 40, startedAt: at("12:03:30") + 50 };
     expect(explainWait(waited)).toBe(
       "due at 2026-10-13T12:02Z, created at 2026-10-13T12:02Z, " +
-        "begun at 2026-10-13T12:03:30Z (1 min 30 s later, once capacity was free)",
+        "begun at 2026-10-13T12:03:30Z (1 min 30 s later, once a worker or node took it)",
     );
   });
 });

@@ -209,7 +209,7 @@ it("why reports what a late run waited for, and when it was due, created and beg
   expect(reported).toContain(
     "due at 2026-10-13T12:07Z, created at 2026-10-13T12:08:30Z (1 min 30 s later, because " +
       "queued-202610131206 was active until 2026-10-13T12:08:30Z), begun at " +
-      "2026-10-13T12:10Z (1 min 30 s later, once capacity was free)",
+      "2026-10-13T12:10Z (1 min 30 s later, once a worker or node took it)",
   );
   expect((await mesh("why queued")).join("\n")).toContain("queued-202610131206 was active until");
 });

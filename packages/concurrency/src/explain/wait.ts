@@ -45,7 +45,7 @@ export function explainWait(
   if (!isLate && !wasWaiting) return undefined;
   const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
   const queueTime = wasWaiting
-    ? ` (${formatDuration(startedAt - createdAt)} later, once capacity was free)`
+    ? ` (${formatDuration(startedAt - createdAt)} later, once a worker or node took it)`
     : "";
   const begun =
     startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${queueTime}`;
