@@ -141,7 +141,9 @@ async function start(
   const [adopted] = await engine.list(labels);
   if (adopted === undefined) await orAborted(engine.ensureImage(spec.image, { signal }), signal);
   signal.throwIfAborted();
-  const id = adopted?.id ?? (await engine.create(spec));
+  // Creating takes several steps, which may have been interrupted, and is safe to repeat.
+  const hasRun = adopted !== undefined && (await engine.inspect(adopted.id))?.phase !== "created";
+  const id = hasRun ? adopted.id : await engine.create(spec);
   try {
     signal.throwIfAborted();
     // One that runs is left alone: it is adopted.

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import type { ContainerSpec } from "../../src/engine/engine.ts";
 import {
   createWorld,
   IMAGE,
@@ -31,6 +32,24 @@ describe("the end of an agent", () => {
       expect(world.startsOf(name)).toHaveLength(1);
     expect(world.startsOf("kometa-web")[0]?.endedAt).toBeUndefined();
     expect(world.host().status()).toMatchObject({ applied: true, current: true });
+  });
+
+  it("finishes creating a service that never started, and no other", async () => {
+    const world = await busy();
+    const spec = world.startsOf("kometa-web")[0]?.spec as ContainerSpec;
+    const createsByNextAgent = async () => {
+      const before = world.engine.calls.length;
+      await world.start();
+      await world.clock.advance(5000);
+      return world.engine.calls.slice(before).filter(({ kind }) => kind === "create").length;
+    };
+    world.kill();
+    expect(await createsByNextAgent()).toBe(0);
+    world.kill();
+    await world.engine.remove(spec.name);
+    await world.engine.create(spec);
+    expect(await createsByNextAgent()).toBe(1);
+    expect(world.startsOf("kometa-web")).toHaveLength(2);
   });
 
   it("with stopWorkloads stops and removes everything, and reports the results", async () => {

@@ -1,4 +1,4 @@
-// The engine exchanges a container's files as tar archives. Texts have one character per byte.
+// The engine exchanges a container's files as tar archives. Their contents are Latin-1 strings.
 
 const BLOCK_BYTES = 512;
 
