@@ -25,9 +25,7 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
     ...(hasImage || "PATH" in environment ? [] : ['PATH="/usr/bin:/bin:$PATH"']),
     "umask 022",
     ...homeSteps(line),
-    "# Runs the line, and waits for what it starts in the background.",
-    ...RUN_ON_HOST,
-    ...RUN_IN_CONTAINER,
+    ...RUN_AND_WAIT,
   ];
   return {
     entrypoint: ["/bin/sh", "-c", `${steps.join("\n")}\n`, "cron"],
@@ -42,38 +40,45 @@ const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command 
 const IDLE_DAEMONS = "gpg-agent|keyboxd|dirmngr|scdaemon|ssh-agent|dbus-daemon";
 
 /**
- * On a host, daemons outlive the run. The agent waits for the rest of the session after a success,
- * but would kill it after a failure. Two members are this shell and its parent, the session's
- * leader. A process that is born after the list is made is missed, so the list is made twice.
+ * On a host, daemons outlive the run, so only the session counts. This shell and its parent, which
+ * leads the session, are two of its members.
  */
-const RUN_ON_HOST = [
-  'if [ "$PPID" -gt 1 ]; then',
-  '  "$@" && exit; mesh_code=$?',
+const HAS_WORK_ON_HOST = [
   "  has_work() {",
   "    set -- /proc/[0-9]*/stat",
   '    [ "$(command -p cat "$@" | command -p grep -c ") [^Z] [0-9]* [0-9]* $PPID ")" -gt 2 ]',
   "  } 2>/dev/null",
-  "  while has_work || has_work; do command -p sleep 1; done",
-  '  exit "$mesh_code"',
-  "fi",
+];
+
+/** Nothing outlives a container, so its daemons count too. */
+const HAS_WORK_IN_CONTAINER = [
+  "  has_work() {",
+  "    for mesh_file in /proc/[0-9]*/comm; do",
+  '      case $mesh_file in /proc/1/* | "/proc/$$/"*) continue; esac',
+  '      read -r mesh_name <"$mesh_file" || return 0',
+  `      case $mesh_name in ${IDLE_DAEMONS}) ;; *) return 0; esac`,
+  "    done",
+  "    false",
+  "  } 2>/dev/null",
 ];
 
 /**
- * Nothing outlives a container, so its first process waits for daemons too, and passes on a request
- * to stop. A listed process that has ended counts once more, because it may have left a child.
+ * The first process of a container must pass on a request to stop. The loop asks twice, because one
+ * scan can miss the child of a process that forks and exits.
  */
-const RUN_IN_CONTAINER = [
-  "has_work() {",
-  "  for mesh_file in /proc/[0-9]*/comm; do",
-  '    read -r mesh_name <"$mesh_file" || return 0',
-  '    case $mesh_file in /proc/1/* | "/proc/$$/"*) continue; esac',
-  `    case $mesh_name in ${IDLE_DAEMONS}) ;; *) return 0; esac`,
-  "  done 2>/dev/null",
-  "  false",
-  "}",
-  "trap 'mesh_code=143; kill -TERM -1' TERM",
-  '"$@" & wait $!; mesh_code=$?',
-  "while has_work; do command -p sleep 1 || [ $? -gt 128 ] || break; done",
+const RUN_AND_WAIT = [
+  "# Runs the line, and waits for what it starts in the background.",
+  'if [ "$PPID" -gt 1 ]; then',
+  ...HAS_WORK_ON_HOST,
+  "else",
+  ...HAS_WORK_IN_CONTAINER,
+  "fi",
+  `if [ $$ = 1 ]; then trap 'mesh_code=143; kill -TERM -1' TERM; "$@" & wait $!; else "$@"; fi`,
+  "mesh_code=$? mesh_waited=0",
+  "while has_work || has_work; do",
+  `  [ $((mesh_waited += 1)) != 10 ] || echo "mesh: waiting for the line's background work" >&2`,
+  "  command -p sleep 1 || [ $? -gt 128 ] || break",
+  "done",
   'exit "$mesh_code"',
 ];
 

@@ -80,7 +80,7 @@ export function whyText(
         return `its next attempt waits until ${utcText(live.notBefore)}`;
       return live?.nodeId === undefined
         ? `not assigned to a node yet: ${message}`
-        : `assigned to node ${live.nodeId} but not started; it may wait for its image or a mount`;
+        : `assigned to node ${live.nodeId} but not started; an image or a mount may be slow`;
     }
     case "running":
     case "succeeded":
