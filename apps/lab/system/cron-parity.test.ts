@@ -228,7 +228,8 @@ onEngine("imported crontab lines", () => {
     const home = createHome("image-home");
     const flags = `--user alice --image ${world.image} --folder ${home} --run-as ${ID}:${ID}`;
     // The run would never end if it waited for the agent, which gpg leaves behind.
-    fs.writeFileSync(join(home, "gpg-agent"), "#!/bin/sh\nread -r _ <>fifo\n", { mode: 0o755 });
+    const helper = "#!/bin/sh\ntrap 'echo stopped >helper; exit' TERM; read -r _ <>fifo\n";
+    fs.writeFileSync(join(home, "gpg-agent"), helper, { mode: 0o755 });
     const line = [
       "sh detach.sh; echo $LOGNAME >identity",
       "setsid sh -c 'sleep 4; echo done >session' & mkfifo fifo",
@@ -237,7 +238,12 @@ onEngine("imported crontab lines", () => {
     const { names, offers } = await importLines(`HOME=${home}\n0 0 29 2 * ${line}\n`, flags);
     await world.addNode("ber", { offers, stopGraceSeconds: 30 });
     expect(await trigger(names[0])).toMatchObject({ code: 0 });
-    const expected = { script: "done\n", session: "done\n", identity: "alice\n" };
+    const expected = {
+      script: "done\n",
+      session: "done\n",
+      helper: "stopped\n",
+      identity: "alice\n",
+    };
     expect(effects(home, Object.keys(expected))).toEqual(expected);
 
     const cleanUp = "trap 'echo cleaned >stopped; exit' TERM; touch began; sleep 600 & wait";

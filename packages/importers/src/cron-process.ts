@@ -63,8 +63,9 @@ const HAS_WORK_IN_CONTAINER = [
 ];
 
 /**
- * The first process of a container must pass on a request to stop. The loop asks twice, because one
- * scan can miss the child of a process that forks and exits.
+ * The first process of a container passes on a request to stop, and at the end lets idle daemons
+ * remove their sockets. The loop asks twice, because one scan can miss the child of a process that
+ * forks and exits.
  */
 const RUN_AND_WAIT = [
   "# Runs the line, and waits for what it starts in the background.",
@@ -79,6 +80,7 @@ const RUN_AND_WAIT = [
   `  [ $((mesh_waited += 1)) != 10 ] || echo "mesh: waiting for the line's background work" >&2`,
   "  command -p sleep 1 || [ $? -gt 128 ] || break",
   "done",
+  "[ $$ = 1 ] && kill -TERM -1 2>/dev/null && command -p sleep 1",
   'exit "$mesh_code"',
 ];
 

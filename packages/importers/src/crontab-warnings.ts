@@ -100,6 +100,20 @@ const RULES: readonly Rule[] = [
       "user; remove the guard, so that a missing program or file fails the run",
   },
   {
+    pattern: new RegExp(program("ps|pgrep|pidof|pkill|killall")),
+    applies: ({ hasImage }) => hasImage,
+    warning:
+      "it looks for processes, but sees only its own container, so a watchdog starts another\n" +
+      "server in every run; declare the server as a module's service, or run it on the host",
+  },
+  {
+    pattern: new RegExp(
+      String.raw`${program("timeout|kill|trap")}[^|&]{0,200}?(?:\b|SIG|-s)(?:INT|QUIT)\b`,
+    ),
+    applies: ({ hasImage }) => hasImage,
+    warning: "in an image, its shell and most programs ignore SIGINT and SIGQUIT: use SIGTERM",
+  },
+  {
     pattern: /\\\\/,
     warning:
       "the shell gets both backslashes of \\\\, as under cronie; Debian's cron passed only one:\n" +

@@ -48,7 +48,8 @@ export function isKnownProgram(word: string): boolean {
 }
 
 const TOOLS = new RegExp(
-  "^(?:for|echo|printf|date|cat|find|rm|cp|mv|tar|touch|mkdir|chmod|chown|rsync|rclone|" +
+  "^(?:for|while|until|case|eval|trap|ulimit|grep|sed|awk|pgrep|pidof|pkill|killall|ssh|scp|" +
+    "echo|printf|date|cat|find|rm|cp|mv|tar|touch|mkdir|chmod|chown|rsync|rclone|" +
     "curl|wget|docker|systemctl|service|certbot|logrotate|npm|bundle|pg_dump|mysqldump)$",
 );
 

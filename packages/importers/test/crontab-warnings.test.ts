@@ -69,6 +69,7 @@ describe("the warnings about a crontab line", () => {
     "find /srv -mtime +7 -delete",
     "find /srv -name '*.gz' -delete",
     "echo hello",
+    "timeout -s INT 60 /a",
   ])("%s has none on its host", (command) => {
     expect(warnings(command)).toBe("");
   });
@@ -82,12 +83,19 @@ describe("the warnings about a crontab line", () => {
     ["root /a", { user: "joe", userColumn: undefined }, "--system"],
     ["/srv/a &", onHost, "start a daemon with setsid"],
     ["setsid /srv/a", inImage, "nothing outlives a container"],
+    ["pgrep -x a || /srv/a", inImage, "only its own container"],
+    ["timeout -s INT 60 /srv/a", inImage, "use SIGTERM"],
+    ["trap 'cd /; /srv/b' SIGINT; /srv/a", inImage, "use SIGTERM"],
     ["/srv/a >b", inImage, "lead into the image"],
     ["/srv/a -o/tmp/b", inImage, "no --folder covers /tmp/b"],
     ["/srv/a /srv/../etc", inImage, "no --folder covers /etc"],
     ["/srv/a $(date)", inImage, "time of the image"],
   ])("%s with %j: %s", (command, options, text) => {
     expect(warnings(command, options)).toContain(text);
+  });
+
+  it.each(["eval /a", "trap /a EXIT", "grep a /b"])("%s names no user", (command) => {
+    expect(warnings(command, { ...onHost, userColumn: undefined })).toBe("");
   });
 
   it("has none once the user, the ids and the folders are known", () => {
