@@ -246,6 +246,11 @@ onEngine("imported crontab lines", () => {
     };
     expect(effects(home, Object.keys(expected))).toEqual(expected);
 
+    const interrupted = "timeout -s INT 1 sleep 60 || { sleep 20 & exit 7; }";
+    const timed = await importLines(`HOME=${home}\n0 0 29 2 * ${interrupted}\n`, flags);
+    const stdout = "mesh: waiting for the line's background work\n";
+    expect(await trigger(timed.names[0])).toMatchObject({ code: 7, stdout });
+
     const cleanUp = "trap 'echo cleaned >stopped; exit' TERM; touch began; sleep 600 & wait";
     const [name = ""] = (await importLines(`HOME=${home}\n0 0 29 2 * ${cleanUp}\n`, flags)).names;
     await world.mesh("trigger", name);

@@ -36,8 +36,11 @@ export function processOf(line: CronCommand): Pick<JobTemplate, "entrypoint" | "
 /** A namespace's account has no name, and an empty one would turn `/srv/$LOGNAME` into `/srv`. */
 const OWN_USER = "LOGNAME=$(command -p id -un 2>/dev/null) || LOGNAME=$(command -p id -u)";
 
-/** Tools such as gpg start these on demand and leave them running, without work. */
-const IDLE_DAEMONS = "gpg-agent|keyboxd|dirmngr|scdaemon|ssh-agent|dbus-daemon";
+/**
+ * Tools such as gpg start these on demand and leave them running, without work. The brackets keep
+ * `pkill -f ssh-agent` from matching this script.
+ */
+const IDLE_DAEMONS = "[g]pg-agent|[k]eyboxd|[d]irmngr|[s]cdaemon|[s]sh-agent|[d]bus-daemon";
 
 /**
  * On a host, daemons outlive the run, so only the session counts. This shell and its parent, which
@@ -63,9 +66,22 @@ const HAS_WORK_IN_CONTAINER = [
 ];
 
 /**
- * The first process of a container passes on a request to stop, and at the end lets idle daemons
- * remove their sockets. The loop asks twice, because one scan can miss the child of a process that
- * forks and exits.
+ * The first process of a container must pass on a request to stop, which a shell does only in
+ * `wait`. After `&` the line would ignore SIGINT, so it runs in a subshell that ends its parent,
+ * and the shell waits for the reader of its exit code.
+ */
+const RUN = [
+  "if [ $$ = 1 ] && command -p mkfifo /dev/shm/mesh-code 2>/dev/null; then",
+  "  trap 'mesh_code=143; kill -TERM -1' TERM",
+  '  (read -r code || exit; read -r _; exit "$code") </dev/shm/mesh-code &',
+  `  /bin/sh -c '(kill -PIPE $$; "$@" 3>&-; echo $? >&3); :' cron "$@" 3>/dev/shm/mesh-code`,
+  "  wait $!",
+  'else "$@"; fi',
+];
+
+/**
+ * The loop asks twice, because one scan can miss the child of a process that forks and exits. At
+ * the end, a container's idle daemons get a second to remove their sockets.
  */
 const RUN_AND_WAIT = [
   "# Runs the line, and waits for what it starts in the background.",
@@ -74,7 +90,7 @@ const RUN_AND_WAIT = [
   "else",
   ...HAS_WORK_IN_CONTAINER,
   "fi",
-  `if [ $$ = 1 ]; then trap 'mesh_code=143; kill -TERM -1' TERM; "$@" & wait $!; else "$@"; fi`,
+  ...RUN,
   "mesh_code=$? mesh_waited=0",
   "while has_work || has_work; do",
   `  [ $((mesh_waited += 1)) != 10 ] || echo "mesh: waiting for the line's background work" >&2`,

@@ -53,6 +53,8 @@ interface Rule {
   readonly warning: string;
 }
 
+export const FINDS_PROCESSES: RegExp = anyOf(program("ps|pgrep|pidof"));
+
 const BACKGROUND = anyOf(
   // `&` ends a command; in an address, a name and `=` follow it.
   String.raw`(?<![&<>|\\])&(?![&>]|[\w.%[\]-]+=)`,
@@ -100,18 +102,9 @@ const RULES: readonly Rule[] = [
       "user; remove the guard, so that a missing program or file fails the run",
   },
   {
-    pattern: new RegExp(program("ps|pgrep|pidof|pkill|killall")),
+    pattern: anyOf(FINDS_PROCESSES.source, program("pkill|killall")),
     applies: ({ hasImage }) => hasImage,
-    warning:
-      "it looks for processes, but sees only its own container, so a watchdog starts another\n" +
-      "server in every run; declare the server as a module's service, or run it on the host",
-  },
-  {
-    pattern: new RegExp(
-      String.raw`${program("timeout|kill|trap")}[^|&]{0,200}?(?:\b|SIG|-s)(?:INT|QUIT)\b`,
-    ),
-    applies: ({ hasImage }) => hasImage,
-    warning: "in an image, its shell and most programs ignore SIGINT and SIGQUIT: use SIGTERM",
+    warning: "it looks for processes, but sees only its own container; run it on the host instead",
   },
   {
     pattern: /\\\\/,

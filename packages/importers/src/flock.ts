@@ -1,8 +1,14 @@
 // `flock` keeps runs apart through a file that they share. Each run in an image has its own files,
 // so a concurrency policy takes over where the lock covers one line, and a warning where not.
+// A watchdog, which looks for the process of an earlier run, gets a policy for the same reason.
 import type { CronJobManifest } from "@mesh/declaration";
 import { normalizeMountPath } from "@mesh/kubernetes";
-import { type Destination, MAX_COMMAND, withSettings } from "./crontab-warnings.ts";
+import {
+  type Destination,
+  FINDS_PROCESSES,
+  MAX_COMMAND,
+  withSettings,
+} from "./crontab-warnings.ts";
 import { isWithin } from "./offers.ts";
 
 interface Line {
@@ -43,6 +49,9 @@ export function exclusionsOf(lines: readonly Line[], to: Destination): (line: Li
     const own = locks.get(line) ?? [];
     const lock = own.find((one) => !isOnHost(one));
     if (lock === undefined) {
+      if (to.imageGiven && FINDS_PROCESSES.test(line.command?.slice(0, MAX_COMMAND) ?? "")) {
+        return { concurrencyPolicy: "Skip", notes: [WATCHDOG], warnings: [] };
+      }
       return { notes: own.some(({ waits }) => !waits) ? [STILL_FAILS] : [], warnings: [] };
     }
     if (own.length > 1 || lock.file === undefined || !lock.coversLine) {
@@ -60,6 +69,8 @@ const STILL_FAILS =
   "skips such a run instead";
 const SKIPPED =
   "flock locks nothing across containers, so concurrencyPolicy: Skip keeps its runs apart";
+const WATCHDOG =
+  "it cannot see an earlier run's processes, so concurrencyPolicy: Skip keeps its runs apart";
 const QUEUED =
   "flock locks nothing across containers, so concurrencyPolicy: Queue keeps its runs apart;\n" +
   "a run waits for a minute at most: to let it wait longer, set missed: All, and raise\n" +

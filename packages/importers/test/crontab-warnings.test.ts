@@ -69,7 +69,6 @@ describe("the warnings about a crontab line", () => {
     "find /srv -mtime +7 -delete",
     "find /srv -name '*.gz' -delete",
     "echo hello",
-    "timeout -s INT 60 /a",
   ])("%s has none on its host", (command) => {
     expect(warnings(command)).toBe("");
   });
@@ -84,8 +83,6 @@ describe("the warnings about a crontab line", () => {
     ["/srv/a &", onHost, "start a daemon with setsid"],
     ["setsid /srv/a", inImage, "nothing outlives a container"],
     ["pgrep -x a || /srv/a", inImage, "only its own container"],
-    ["timeout -s INT 60 /srv/a", inImage, "use SIGTERM"],
-    ["trap 'cd /; /srv/b' SIGINT; /srv/a", inImage, "use SIGTERM"],
     ["/srv/a >b", inImage, "lead into the image"],
     ["/srv/a -o/tmp/b", inImage, "no --folder covers /tmp/b"],
     ["/srv/a /srv/../etc", inImage, "no --folder covers /etc"],

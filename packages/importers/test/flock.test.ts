@@ -10,6 +10,17 @@ function imported(text: string, options: object = {}) {
   }));
 }
 
+it.each([
+  ["pgrep -x httpd >/dev/null 2>&1 || httpd", "Skip"],
+  ["ps aux | grep -q '[h]ttpd' || httpd", "Skip"],
+  ["if ! /bin/pidof httpd; then httpd; fi", "Skip"],
+  ["pgrep httpd && exit; httpd", "Skip"],
+  ["docker ps || alert", undefined],
+])("the watchdog %s has the policy %s in an image, and none on a host", (command, policy) => {
+  expect(imported(`@daily ${command}`)).toMatchObject([{ policy }]);
+  expect(imported(`@daily ${command}`, { imageGiven: false })[0]?.policy).toBeUndefined();
+});
+
 describe("flock in an image", () => {
   it.each([
     ["flock -n /tmp/a sync", "Skip"],
