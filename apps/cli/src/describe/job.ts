@@ -71,8 +71,11 @@ export function whyText(
         failedStart(last) ?? (last?.failureReason && explainJobReason(last.failureReason));
       return [...new Set([why, cause])].filter(Boolean).join(": ") || undefined;
     }
-    case "cancelled":
-      return job.deletedAt === undefined ? "it was cancelled" : "it was deleted";
+    case "cancelled": {
+      if (job.deletedAt !== undefined) return "it was deleted";
+      const last = tasks.at(-1);
+      return (last?.nodeId === undefined && last?.message) || "it was cancelled";
+    }
     case "pending": {
       if (job.suspendedAt !== undefined) return "it is suspended";
       const live = tasks.at(-1);

@@ -69,7 +69,8 @@ async function ledgerRows(
   const rows: KeyedRun<ScheduledRunView>[] = [];
   for (const run of runs) {
     const { row, job } = run;
-    const mayHaveFailed = job !== undefined || row.finalStatus === "failed";
+    const mayHaveFailed =
+      row.outcome === "create" && (job !== undefined || row.finalStatus === "failed");
     const failureReason = mayHaveFailed ? await runFailureReason(fleet, row, job) : undefined;
     rows.push({
       key: { at: row.lastAt, ledger: [row.scheduleUid, row.origin] },
@@ -85,6 +86,7 @@ function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRu
   const node = tasks.at(-1)?.nodeId;
   const status = state?.status ?? (row.finalStatus as ScheduledRunView["jobStatus"]);
   const exitCode = state?.lastExitCode ?? row.finalExitCode;
+  const hasRun = outcome === "create";
   return {
     kind: "cronjob",
     namespace,
@@ -100,8 +102,8 @@ function scheduledRun({ row, namespace, schedule, job }: StoredRun): ScheduledRu
       ? {}
       : { runName: jobId, jobId: job === undefined ? jobId : jobIdOf(job) }),
     ...(job === undefined ? {} : { createdAt: job.createdAt }),
-    ...(status === undefined ? {} : { jobStatus: status }),
-    ...(exitCode === undefined ? {} : { lastExitCode: exitCode }),
+    ...(status === undefined || !hasRun ? {} : { jobStatus: status }),
+    ...(exitCode === undefined || !hasRun ? {} : { lastExitCode: exitCode }),
     ...(node === undefined ? {} : { node }),
   };
 }

@@ -167,7 +167,8 @@ async function otherNotices(
     if ((kind !== "expire" && kind !== "skip") || reason === "excluded") continue;
     if (kind === "skip" && !(await isThirdSkip(fleet, one))) continue;
     if (kind === "skip" && (await wasNotifiedAsBlocked(fleet, one))) continue;
-    const why = explainReason(reason as OutcomeReason, specOf(one));
+    const why =
+      (await whyUnstarted(fleet, one)) ?? explainReason(reason as OutcomeReason, specOf(one));
     const what = count === 1 ? `its occurrence of ${at}` : `${count} occurrences up to ${at}`;
     const predicate =
       kind === "expire"
@@ -176,6 +177,15 @@ async function otherNotices(
     notices.push(noticeOf(one, "missed", predicate, { occurrence: at, reason: why }));
   }
   return notices;
+}
+
+/** An expired occurrence has a Job if no node started its run in time, and the Job says why. */
+async function whyUnstarted(fleet: Fleet, one: Happening): Promise<string | undefined> {
+  if (one.reason !== "deadline") return undefined;
+  const { scheduleUid, lastAt: until } = one;
+  const filter = { scheduleUid, origin: "schedule", until, limit: 1 };
+  const [run] = await fleet.scheduler.schedules.runs(filter);
+  return run?.job && (await failureOf(fleet, jobView(run.job).state)).reason;
 }
 
 function noticeOf(

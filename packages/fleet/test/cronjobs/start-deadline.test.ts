@@ -1,18 +1,23 @@
 import { describe, expect, it } from "vitest";
+import { listProblems } from "../../src/problems/list.ts";
 import {
   advanceWith,
   type Bench,
+  hostOf,
   MINUTE,
   NOON,
   nodeRequest,
   onlyTask,
   SECOND,
+  startBench,
   withHost,
 } from "../support/harness.ts";
+import { openInbox } from "../support/receiver.ts";
 import { minutely } from "../support/schedules.ts";
 
 const neverLate = { missed: "None", startingDeadlineSeconds: 60 } as const;
 const once = { ...minutely, ...neverLate, schedule: "1 12 * * *" };
+const at = new Date(NOON + MINUTE).toISOString();
 
 async function statuses({ mesh }: Bench): Promise<string[]> {
   return (await mesh.jobs("default")).map(({ state }) => state.job.status).sort();
@@ -32,17 +37,77 @@ describe("a run that no node has taken", () => {
     expect(await host.tasks()).toHaveLength(count);
   });
 
-  it("fails with a reason, and its manifest is as it was written", async () => {
+  it("is recorded as not run, and its manifest is as it was written", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createCronJob("default", once);
     await advanceWith(bench, host, 2 * MINUTE);
-    const at = new Date(NOON + MINUTE).toISOString();
     expect((await mesh.why("default", "report", { at })).why).toContain(
-      "failed after 0 attempts, because the deadline has passed: no node started it within 60 s",
+      "it did not run, because no node started it within 60 s",
     );
+    const [run] = await mesh.runs({ only: "missed" });
+    expect(run).toMatchObject({ outcome: "expire", reason: "deadline", lastAt: NOON + MINUTE });
+    expect(run).not.toHaveProperty("jobStatus");
+    expect(await mesh.runs({ only: "failed" })).toEqual([]);
+    expect(await listProblems(bench.fleet, { isFresh: true })).toMatchObject([
+      { kind: "missed", schedule: "report", message: "no node started it within 60 s" },
+    ]);
     const views = [await mesh.cronJob("default", "report"), await mesh.jobs("default")];
     expect(JSON.stringify(views)).not.toContain("startWithinSeconds");
+  });
+
+  it.each([{ ttlSecondsAfterFinished: 0 }, { ttlSecondsAfterFinished: 30 }])(
+    "stays recorded so after its Job is deleted, with %j",
+    async (ttl) => {
+      const bench = await withHost();
+      const { mesh, host } = bench;
+      const jobTemplate = { ...once.jobTemplate, ...ttl };
+      await mesh.createCronJob("default", { ...once, jobTemplate });
+      await advanceWith(bench, host, 10 * MINUTE);
+      expect(await statuses(bench)).toEqual([]);
+      expect(await mesh.runs({})).toMatchObject([{ outcome: "expire", reason: "deadline" }]);
+      expect((await mesh.why("default", "report", { at })).why).toContain(
+        "it did not run, because no node started it in time",
+      );
+    },
+  );
+
+  it("is notified once as missed, and the next success is no recovery", async () => {
+    const inbox = await openInbox();
+    const on = ["failed", "missed", "recovered"] as const;
+    const bench = await startBench({ notify: [{ url: inbox.url, on, headers: {} }] });
+    const host = hostOf(bench);
+    await host.join();
+    await bench.mesh.createCronJob("default", { ...once, schedule: "1,9 12 * * *" });
+    await advanceWith(bench, host, 9 * MINUTE);
+    await host.report(await onlyTask(host), { status: "stopped", exitCode: 0 });
+    await advanceWith(bench, host, 10 * MINUTE);
+    expect(inbox.got).toMatchObject([
+      { type: "missed", occurrence: at, reason: "no node started it within 60 s" },
+    ]);
+  });
+
+  it("can be backfilled", async () => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    await mesh.createCronJob("default", once);
+    await advanceWith(bench, host, 3 * MINUTE);
+    await mesh.backfill("default", "report", { from: at, to: at, only: "missed" });
+    await advanceWith(bench, host, 3 * MINUTE);
+    await host.report(await onlyTask(host), { status: "stopped", exitCode: 0 });
+    expect(await statuses(bench)).toEqual(["cancelled", "succeeded"]);
+    expect(await listProblems(bench.fleet, { isFresh: true })).toEqual([]);
+  });
+
+  it("is recorded as cancelled if somebody cancels it in time", async () => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    await mesh.createCronJob("default", once);
+    await advanceWith(bench, host, MINUTE);
+    const [job] = await mesh.jobs("default");
+    await mesh.cancelJob("default", job?.state.job.spec.name as string);
+    await advanceWith(bench, host, 2 * MINUTE);
+    expect(await mesh.runs({})).toMatchObject([{ outcome: "create", jobStatus: "cancelled" }]);
   });
 
   it("is not cut short once a node has it, nor is its retry", async () => {
@@ -77,7 +142,7 @@ describe("a run that no node has taken", () => {
     expect(await marks()).toEqual([mark]);
   });
 
-  it("also fails after a node was unable to start it", async () => {
+  it("is also dropped after a node was unable to start it", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createCronJob("default", once);
@@ -86,8 +151,7 @@ describe("a run that no node has taken", () => {
     await host.report(await onlyTask(host), failure);
     expect(await statuses(bench)).toEqual(["pending"]);
     await advanceWith(bench, host, MINUTE);
-    expect(await statuses(bench)).toEqual(["failed"]);
-    const at = new Date(NOON + MINUTE).toISOString();
+    expect(await statuses(bench)).toEqual(["cancelled"]);
     expect((await mesh.why("default", "report", { at })).why).toContain("reported: no mount");
   });
 

@@ -54,8 +54,10 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
   const deadline = deadlineOf(job);
   const startDeadline = startDeadlineOf(state) ?? Infinity;
   if (at < Math.min(deadline ?? Infinity, startDeadline)) return stopAttempt(state, at);
-  const message = at < startDeadline ? undefined : whyUnstarted(state, startDeadline);
-  const ended = end(state, { status: "failed", reason: "deadlineExceeded", message, at });
+  const ended =
+    at < startDeadline
+      ? end(state, { status: "failed", reason: "deadlineExceeded", at })
+      : cancel(state, at, whyUnstarted(state, startDeadline));
   // If the record is kept for 0 seconds, remove it now: a repeated event must change nothing more.
   return ended.wake !== undefined && ended.wake.at <= at ? removed(job) : ended;
 }

@@ -53,8 +53,8 @@ export function startLimitOf(schedule: {
 }
 
 /**
- * When a run fails unless a node has taken it. `undefined` while a node has it, and once an attempt
- * may have run: a node reports `engineError` without a start only if it could not start it.
+ * When a run is cancelled unless a node has taken it. `undefined` while a node has it, and once an
+ * attempt may have run: a node reports `engineError` without a start only if it could not start it.
  */
 export function startDeadlineOf(state: JobState<RunPolicy>): Instant | undefined {
   return startDeadlineWhile("pending", state);

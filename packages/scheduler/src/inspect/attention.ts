@@ -12,7 +12,7 @@ import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
-import { summaryOf } from "./views.ts";
+import { summaryOf, whyNotRun } from "./views.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 
@@ -147,7 +147,7 @@ async function missedOf(
     lastAt: isoText(lastAt),
     count: left,
     countIsExact: isComplete && runs.every(({ row }) => row.countIsExact),
-    message: explainReason(newest.row.reason as OutcomeReason),
+    message: whyNotRun(newest),
   };
 }
 

@@ -1,4 +1,10 @@
-import { nextOccurrenceOf, type ScheduleSpec, type ScheduleState } from "@mesh/concurrency";
+import {
+  explainReason,
+  nextOccurrenceOf,
+  type OutcomeReason,
+  type ScheduleSpec,
+  type ScheduleState,
+} from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
@@ -109,8 +115,15 @@ export function runView({ row, namespace, schedule, declaredName, key, job }: Li
     firstAt: new Date(firstAt),
     lastAt: new Date(lastAt),
     decidedAt: new Date(decidedAt),
-    ...present(result),
+    // The Job of an occurrence that did not run tells only why.
+    ...present(row.outcome === "create" ? result : { message: job && summaryOf(job).message }),
   };
+}
+
+/** Why an occurrence did not run. It has a Job only if that waited for a node for too long. */
+export function whyNotRun({ row, job }: ListedRun): string {
+  if (row.jobId === undefined) return explainReason(row.reason as OutcomeReason);
+  return (job && summaryOf(job).message?.split("\n")[0]) ?? "no node started it in time";
 }
 
 function resultOfRun(job: JobRecord) {

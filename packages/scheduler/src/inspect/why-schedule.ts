@@ -23,7 +23,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
-import { summaryOf } from "./views.ts";
+import { summaryOf, whyNotRun } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 
 /** How a requested run was created. */
@@ -72,7 +72,7 @@ export async function whyFacts(
     return `${one.row.jobId} ${ORIGIN_VERBS[kind] ?? "reran it"}: ${end}`;
   });
   const runs = await Promise.all([
-    ...(isCreated ? [explainRun(runtime, run, works)] : []),
+    ...(run?.row.jobId === undefined ? [] : [explainRun(runtime, run, works)]),
     ...requested,
   ]);
   return [
@@ -112,8 +112,8 @@ function awaitsDecision({ outcomes }: Decision, minute: Instant): boolean {
 
 /** What the ledger says by itself: of an edit, or when the evidence is no longer kept. */
 function explainRow({ row }: ListedRun, minute: Instant): string {
-  const { outcome, jobId, reason, firstAt, lastAt, count, countIsExact } = row;
-  if (outcome === "create") return `${utc(minute)}: created ${jobId}`;
+  const { jobId, reason, firstAt, lastAt, count, countIsExact } = row;
+  if (jobId !== undefined) return `${utc(minute)}: created ${jobId}`;
   const why = `because ${explainReason(reason as OutcomeReason)}`;
   if (minute === firstAt || minute === lastAt) return `${utc(minute)}: nothing, ${why}`;
   const all = `${countIsExact ? "the" : "over"} ${count} from ${utc(firstAt)} to ${utc(lastAt)}`;
@@ -185,9 +185,11 @@ const PLAIN_WAITS: readonly string[] = ["ready", "backoff", "noWorker"];
 /** What became of a run; `works` are the handlers of this process, if it has any. */
 async function explainRun(
   { store }: Runtime,
-  { row, job }: ListedRun,
+  run: ListedRun,
   works?: readonly string[],
 ): Promise<string> {
+  const { row, job } = run;
+  if (row.outcome !== "create") return `it did not run, because ${whyNotRun(run)}`;
   if (job === undefined) {
     const { finalStatus = "is no longer kept" } = row;
     return finalStatus === "cancelled" ? "it was cancelled" : `it ${finalStatus}`;

@@ -70,7 +70,7 @@ export interface JobWrite {
   readonly endsRun?: boolean | undefined;
   /** It ends a reservation that has expired, so the Job may have crashed that worker. */
   readonly isAbandoned?: boolean | undefined;
-  /** What the ledger keeps of a run that failed, or whose record is removed. */
+  /** What the ledger keeps of a run that failed or was missed, or whose record is removed. */
   readonly final?: FinalResult | undefined;
   /** A new Job that is stored if and only if this write is, by a store with `storesFollowUps`. */
   readonly followUp?: JobRecord | undefined;
@@ -82,6 +82,8 @@ export interface FinalResult {
   readonly lastAt: Instant;
   readonly finalStatus: string;
   readonly finalExitCode?: number | undefined;
+  /** The new row of an occurrence whose run no node started in time. */
+  readonly replacement?: LedgerRecord;
 }
 
 /** A schedule as a store keeps it. */

@@ -77,6 +77,7 @@ export function advanceByAll(
   const steps: Transition<WorkSpec>[] = [];
   let state = first;
   let last: Transition<WorkSpec> | undefined;
+  let isMissed = false;
   for (const event of events) {
     // Events after the Job's removal are ignored.
     const isGone = last !== undefined && last.state === undefined;
@@ -86,11 +87,13 @@ export function advanceByAll(
     steps.push(step);
     if (step.outcome === "ignored") continue;
     last = step;
+    // Time cancels only a run that no node has started by its starting deadline.
+    isMissed ||= event.type === "timeReached" && step.state?.job.status === "cancelled";
     state = step.state ?? state;
   }
   if (last === undefined) return { steps };
   if (last.state === undefined) {
-    return { steps, write: { before: record, ...finalOf(record, state) } };
+    return { steps, write: { before: record, ...finalOf(record, state, isMissed) } };
   }
   const [only, ...more] = events;
   const isAlone = only !== undefined && more.length === 0;
@@ -99,15 +102,15 @@ export function advanceByAll(
   const until = event?.type === "taskSnoozed" ? event.until : undefined;
   const now = event?.at ?? 0;
   const next = nextRecord(record, last.state, { step: last, isPlain, retention, now, until });
-  // Failures are searched, so the ledger gets them at once, and other results at deletion.
+  // Failures and misses are searched, so the ledger gets them at once, and the rest at deletion.
   const failed = next.status === "failed" && record.status !== "failed";
-  const final = failed ? finalOf(record, last.state) : {};
+  const final = failed || isMissed ? finalOf(record, last.state, isMissed) : {};
   return { steps, write: { before: record, next, endsRun: isOver(last.state), ...final } };
 }
 
 /**
- * With a TTL of 0, one transition both fails a waiting Job at its deadline and removes it. The
- * failure is stored first here, so that events and the ledger report it.
+ * With a TTL of 0, one transition both ends a waiting Job at its deadline and removes it. The end
+ * is stored first here, so that events and the ledger report it.
  */
 function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
   const step = transitionJob(state, event);
@@ -210,7 +213,7 @@ export function removal(record: JobRecord): JobWrite {
   return { before: record, ...finalOf(record, readJob(record)) };
 }
 
-function finalOf(record: JobRecord, { job }: WorkState): Pick<JobWrite, "final"> {
+function finalOf(record: JobRecord, { job }: WorkState, isMissed = false): Pick<JobWrite, "final"> {
   const { origin, scheduledAt } = factsOf(record);
   const { scheduleUid } = record;
   if (scheduleUid === undefined || origin === undefined) return {};
@@ -218,7 +221,11 @@ function finalOf(record: JobRecord, { job }: WorkState): Pick<JobWrite, "final">
   // Deleting a Job that has not ended cancels it.
   const finalStatus = isTerminalJob(status) ? status : "cancelled";
   const lastAt = scheduledAt ?? createdAt;
-  return { final: { scheduleUid, origin, lastAt, finalStatus, finalExitCode } };
+  const final = { scheduleUid, origin, lastAt, finalStatus, finalExitCode };
+  if (!isMissed) return { final };
+  const occurrence = { firstAt: lastAt, count: 1, countIsExact: true, decidedAt: createdAt };
+  const outcome = { outcome: "expire", reason: "deadline", jobId: record.id } as const;
+  return { final: { ...final, replacement: { ...final, ...occurrence, ...outcome } } };
 }
 
 function isPlainSuccess(event: TransitionEvent): boolean {

@@ -182,7 +182,8 @@ export async function backfill(
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
     // A concurrent call may have backfilled the same occurrences.
-    const begun = new Set(facts.runs.map((run) => factsOf(run).scheduledAt));
+    const requested = facts.runs.map(factsOf).filter(({ origin }) => origin !== "schedule");
+    const begun = new Set(requested.map(({ scheduledAt }) => scheduledAt));
     const left = missed.filter((at) => !begun.has(at));
     if (left.length === 0) return { answer: [] };
     const runs = left.map((at) => requestedRun("backfill", key.name, { id, at, hasSeconds: true }));

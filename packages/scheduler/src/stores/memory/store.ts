@@ -158,7 +158,7 @@ function writeJob(tables: Tables, { before, next, final, followUp }: JobWrite): 
     removeJobData(tables, before);
   }
   const row = final && ledger.get(rowKey(final));
-  if (row !== undefined) ledger.set(rowKey(row), { ...row, ...final });
+  if (row !== undefined) ledger.set(rowKey(row), final?.replacement ?? { ...row, ...final });
   return true;
 }
 

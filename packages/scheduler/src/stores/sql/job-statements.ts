@@ -1,5 +1,5 @@
 import type { Dialect } from "../database.ts";
-import { INDEX_ORDER, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import { INDEX_ORDER, LEDGER, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
@@ -155,6 +155,14 @@ export function jobStatements(dialect: SqlDialect) {
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"
       from ${rows([...RUN_KEY, ...RUN_RESULT])} i
       where l.schedule_uid = i."scheduleUid" and l.last_at = i."lastAt" and l.origin = i."origin"`,
+
+    /** A row is replaced in two steps, because a control plane is notified of inserted rows. */
+    removeRuns: `delete from ${table("ledger")} where (schedule_uid, last_at, origin) in (
+      select i."scheduleUid", i."lastAt", i."origin" from ${rows(RUN_KEY)} i)`,
+
+    insertRuns: `insert into ${table("ledger")} (${LEDGER.map(([, column]) => column)})
+      select ${LEDGER.map(([field]) => `i."${field}"`)} from ${rows(LEDGER)} i
+      where exists (select 1 from ${table("schedules")} s where s.uid = i."scheduleUid")`,
 
     /** Waits for a decision, but not for an edit in a caller's open transaction. */
     lockSchedules: `select uid from ${table("schedules")}

@@ -8,7 +8,7 @@ import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
-import { firstInstant, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
+import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { JOB_STATUS } from "./job-data-statements.ts";
 import {
@@ -203,11 +203,14 @@ function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonl
     .map(({ before }) => ({ ...keyOf(before), status: statusAfterRemoval(before) }));
   const removed = { columns: JOB_STATUS, items };
   const finals = writes.flatMap(({ final }) => final ?? []);
+  const replacements = finals.flatMap(({ replacement }) => replacement ?? []);
   const statements: readonly (readonly [string, Rows])[] = [
     [sql.data.removeData, removed],
     [sql.data.removeEdges, removed],
     [sql.data.setState, removed],
     [sql.recordFinalResults, { columns: [...RUN_KEY, ...RUN_RESULT], items: finals }],
+    [sql.removeRuns, { columns: RUN_KEY, items: replacements }],
+    [sql.insertRuns, { columns: LEDGER, items: replacements }],
     [sql.insert, insertRows(writes.flatMap(({ followUp }) => followUp ?? []))],
   ];
   return statements
