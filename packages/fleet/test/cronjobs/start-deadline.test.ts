@@ -74,8 +74,9 @@ describe("a run that no node has taken", () => {
 
   it("is notified once as missed, and the next success is no recovery", async () => {
     const inbox = await openInbox();
-    const on = ["failed", "missed", "recovered"] as const;
-    const bench = await startBench({ notify: [{ url: inbox.url, on, headers: {} }] });
+    const bench = await startBench({
+      notify: [{ url: inbox.url, on: ["failed", "missed", "recovered"], headers: {} }],
+    });
     const host = hostOf(bench);
     await host.join();
     await bench.mesh.createCronJob("default", { ...once, schedule: "1,9 12 * * *" });

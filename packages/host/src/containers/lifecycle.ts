@@ -34,7 +34,7 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
 };
 
 const INTERRUPTED_TEXT =
-  "it was stopped from outside, or the engine restarted before its end was seen, " +
+  "it was stopped from outside, or the engine or machine restarted before its end was seen, " +
   "so exit code 0 does not show that it finished";
 
 export interface ContainerResult {

@@ -80,6 +80,12 @@ export function read(
   });
 }
 
+/** The objects of a response, which has one on each line; none if the engine refuses. */
+export async function query<T>(connection: Connection, path: string): Promise<T[]> {
+  const body = (await read(connection, path)) ?? "";
+  return body.split("\n").flatMap((line) => (line.trim() === "" ? [] : [JSON.parse(line)]));
+}
+
 /** The HTTP status of a failed call; `undefined` if there was no response. */
 export function statusOf(error: unknown): number | undefined {
   const status = (error as { statusCode?: unknown }).statusCode;

@@ -19,6 +19,7 @@ import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterrupted } from "./interruption.ts";
 import { followLog } from "./logs.ts";
+import { isStopping, type PodmanStops, podmanStops } from "./podman-stops.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -29,7 +30,7 @@ const TAIL_LINES = 200;
 
 /**
  * The adapter to the Docker Engine API, also as Podman serves it, on a local socket.
- * It keeps no state: names and labels are the engine's, so a new process finds everything again.
+ * Names and labels are the engine's, so a new process finds everything again.
  */
 export function dockerEngine(options: {
   kind: "docker" | "podman";
@@ -46,7 +47,9 @@ export function dockerEngine(options: {
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const create = (spec: ContainerSpec): Promise<string> => createContainer(connection, kind, spec);
+  const podman = kind === "podman" ? podmanStops(connection, host, options.version) : undefined;
+  const create = (spec: ContainerSpec): Promise<string> =>
+    createContainer(connection, kind, podman?.withPlaceholder(spec) ?? spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, id);
@@ -66,25 +69,28 @@ export function dockerEngine(options: {
       return id;
     },
     start,
-    wait: (id, signal) => waitForEnd(connection, id, signal),
+    wait: (id, signal) => waitForEnd(connection, id, signal, podman),
     probeStart: () => probeStart(connection, { create, start }, host),
     inspect,
     wasInterrupted: async (id) => {
-      // Podman has no daemon whose shutdown stops containers.
-      const found = kind === "docker" ? await inspectContainer(connection, id) : undefined;
+      const found = await inspectContainer(connection, id);
       if (found === undefined) return false;
-      return wasInterrupted(connection, id, found).catch((error: unknown) => {
+      const asking = podman?.wasInterrupted(found) ?? wasInterrupted(connection, id, found);
+      return asking.catch((error: unknown) => {
         throw unavailable(error);
       });
     },
-    stop: (id, graceSeconds) => {
+    stop: async (id, graceSeconds) => {
+      const found = podman && (await inspectContainer(connection, id));
+      if (podman && found?.State.Running) await ignoreAbsent(podman.sendSignal(found));
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
       return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
     },
-    remove: (id) =>
-      ignoreAbsent(
-        withTimeout(connection, docker.getContainer(id).remove({ force: true, v: true })),
-      ),
+    remove: async (id) => {
+      const call = docker.getContainer(id).remove({ force: true, v: true });
+      await ignoreAbsent(withTimeout(connection, call));
+      podman?.forget(id);
+    },
     list: (labels) => listContainers(connection, labels),
     follow: (id, take, position) =>
       followLog({ ...connection, inspect: () => inspect(id) }, id, take, position),
@@ -113,7 +119,7 @@ function containerStateOf(
   if (found === undefined) return undefined;
   const { State } = found;
   const startedAt = instantOf(State.StartedAt);
-  if (State.Running || State.Paused || State.Restarting) {
+  if (State.Running || State.Paused || State.Restarting || isStopping(found)) {
     return { phase: "running", ...(startedAt === undefined ? {} : { startedAt }) };
   }
   if (startedAt === undefined) return { phase: "created" };
@@ -197,16 +203,19 @@ async function waitForEnd(
   connection: Connection,
   id: string,
   signal: AbortSignal,
+  podman: PodmanStops | undefined,
 ): Promise<ContainerState> {
   const { clock } = connection;
   for (let failures = 0; ; failures += 1) {
     signal.throwIfAborted();
     try {
-      const state = containerStateOf(await inspectContainer(connection, id));
-      if (state === undefined) return gone();
+      const found = await inspectContainer(connection, id);
+      const state = containerStateOf(found);
+      if (found === undefined || state === undefined) return gone();
       if (state.phase !== "running") return state;
       const since = clock.elapsed();
-      await hangingWait(connection, id, signal);
+      const path = versioned(connection, `/containers/${encodeURIComponent(id)}/wait`);
+      await hangingWait(connection, (await podman?.watch(found)) ?? path, signal);
       if (clock.elapsed() - since > RECONNECT_MS) failures = 0;
     } catch {
       signal.throwIfAborted();
@@ -219,10 +228,8 @@ async function waitForEnd(
  * Resolves when the engine responds or the connection breaks. It bypasses the client library, which
  * never settles when a response is cut off.
  */
-function hangingWait(connection: Connection, id: string, signal: AbortSignal): Promise<void> {
-  const { socketPath } = connection;
+function hangingWait({ socketPath }: Connection, path: string, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    const path = versioned(connection, `/containers/${encodeURIComponent(id)}/wait`);
     const call = request({ socketPath, path, method: "POST", signal }, (response) => {
       response.on("error", () => undefined);
       response.on("close", resolve);

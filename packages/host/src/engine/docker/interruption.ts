@@ -1,6 +1,6 @@
 import { stat } from "node:fs/promises";
 import type Dockerode from "dockerode";
-import { type Connection, read, versioned } from "./connection.ts";
+import { type Connection, query, versioned } from "./connection.ts";
 
 // A container that Docker stopped looks like one that finished, if its program exits with 0 on the
 // signal. Only Docker's events tell them apart, and it keeps just the latest, in memory.
@@ -31,7 +31,7 @@ export async function wasInterrupted(
   if (events.some(isStop)) return true;
   if (events.some(({ Action }) => Action === "die")) return false;
   if ((await engineStartedAt(connection)) <= Date.parse(State.StartedAt)) return false;
-  const [info] = await query<{ LiveRestoreEnabled?: boolean }>(connection, "/info");
+  const [info] = await queryApi<{ LiveRestoreEnabled?: boolean }>(connection, "/info");
   return info?.LiveRestoreEnabled !== true;
 }
 
@@ -44,7 +44,7 @@ function eventsOf(
   const sinceEndMs = Math.max(0, Math.min(connection.clock.now() - finishedAt, EVENT_DELAY_MS));
   const until = ((finishedAt + sinceEndMs + 1) / 1000).toFixed(3);
   const filters = JSON.stringify({ container: [id], event: ["kill", "die"] });
-  return query(connection, `/events?${new URLSearchParams({ since: "1", until, filters })}`);
+  return queryApi(connection, `/events?${new URLSearchParams({ since: "1", until, filters })}`);
 }
 
 /**
@@ -52,13 +52,10 @@ function eventsOf(
  * Either can be missing: the network can be disabled, and systemd can hold the socket.
  */
 async function engineStartedAt(connection: Connection): Promise<number> {
-  const [bridge] = await query<{ Created?: string }>(connection, "/networks/bridge");
+  const [bridge] = await queryApi<{ Created?: string }>(connection, "/networks/bridge");
   const socket = await stat(connection.socketPath).catch(() => undefined);
   return Math.max(Date.parse(bridge?.Created ?? "") || 0, Math.floor(socket?.mtimeMs ?? 0));
 }
 
-/** The objects of a response, which has one on each line; none if the engine refuses. */
-async function query<T>(connection: Connection, path: string): Promise<T[]> {
-  const body = (await read(connection, versioned(connection, path))) ?? "";
-  return body.split("\n").flatMap((line) => (line.trim() === "" ? [] : [JSON.parse(line)]));
-}
+const queryApi = <T>(connection: Connection, path: string): Promise<T[]> =>
+  query(connection, versioned(connection, path));

@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
+import { tmpdir, uptime } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { runEndOfError } from "../../../src/containers/exit-status.ts";
@@ -12,7 +12,10 @@ import { virtualClock } from "../../support/virtual-clock.ts";
 type Reply = readonly [status: number, ...lines: unknown[]];
 
 /** An engine that replies by path, without its version and query, and otherwise with `{}`. */
-async function serve(replies: Record<string, Reply | ((url: string) => Reply)>) {
+async function serve(
+  replies: Record<string, Reply | ((url: string) => Reply)>,
+  { kind = "docker" as "docker" | "podman", now = 0 } = {},
+) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-faults-"));
   const socketPath = join(folder, "socket");
   const requests: string[] = [];
@@ -29,10 +32,10 @@ async function serve(replies: Record<string, Reply | ((url: string) => Reply)>) 
     server.close().closeAllConnections();
     rmSync(folder, { recursive: true, force: true });
   });
-  const clock = virtualClock(0);
+  const clock = virtualClock(now);
   const accountsFolder = join(folder, "accounts");
   const own = { clock, host: "h", accountsFolder };
-  const engine = dockerEngine({ kind: "docker", socketPath, version: "29", ...own });
+  const engine = dockerEngine({ kind, socketPath, version: "29", ...own });
   return { engine, requests, socketPath, accountsFolder };
 }
 
@@ -179,6 +182,25 @@ describe("an exit with code 0", () => {
       "/info": [200, { LiveRestoreEnabled: facts.LiveRestoreEnabled }],
     });
     utimesSync(socketPath, facts.socketAt, facts.socketAt);
+    expect(await engine.wasInterrupted?.("c")).toBe(expected);
+  });
+
+  it.each([
+    ["by itself", false, {}],
+    ["before the machine's boot", true, { secondsAgo: uptime() + 3600 }],
+    ["at a power failure", true, { FinishedAt: "0001-01-01T00:00:00Z" }],
+    ["after a signal that only its state shows", true, { StoppedByUser: true }],
+    ["after a signal that only its events show", true, { events: [{ Status: "kill" }] }],
+  ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
+    const { events, secondsAgo, ...state } = { events: [], secondsAgo: 1, ...given };
+    const now = Date.UTC(2026, 0);
+    const State = { FinishedAt: at(now / 1000 - secondsAgo), ExitCode: 0, ...state };
+    const replies = {
+      "/containers/c/json": [200, { Id: "c", State }],
+      "/v4.0.0/libpod/containers/c/json": [200, { State }],
+      "/v4.0.0/libpod/events": [200, ...events],
+    } as const;
+    const { engine } = await serve(replies, { kind: "podman", now });
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
 });

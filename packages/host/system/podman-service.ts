@@ -1,0 +1,93 @@
+import { execFile, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { expect, vi } from "vitest";
+import { queryVersion } from "../src/engine/docker/detect.ts";
+
+export const IMAGE = "localhost/busybox:1";
+const TIMEOUT = { timeout: 30_000 };
+
+/** A Podman service with its own storage, mounts and network, and the image `IMAGE`. */
+export async function startPodman(program: string) {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
+  const socketPath = join(folder, "socket");
+  const [run, state] = [join(folder, "run"), join(folder, "state")];
+  const env = {
+    PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
+    CONTAINERS_CONF: join(folder, "containers.conf"),
+  };
+  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder));
+  const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
+  let pid = 0;
+  const serve = async () => {
+    const command = [program, ...storage, "system", "service", "-t0", `unix://${socketPath}`];
+    // Its containers end with its PID namespace, as they do with a machine.
+    const own = ["--net", "--pid", "--mount-proc", "--kill-child", "--propagation", "private"];
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...own, ...command], {
+      env,
+      stdio: "ignore",
+    });
+    await vi.waitFor(() => queryVersion(socketPath), TIMEOUT);
+    pid = Number(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8"));
+    return async () => {
+      child.kill("SIGKILL");
+      await once(child, "exit");
+      await vi.waitFor(() => expect(queryVersion(socketPath)).rejects.toThrow(), TIMEOUT);
+    };
+  };
+  let stop = await serve();
+  const podman = async (...args: string[]) => {
+    const namespaces = [`--target=${pid}`, "--net", "--pid", "--mount"];
+    const command = [...namespaces, program, ...storage, ...args];
+    return (await promisify(execFile)("nsenter", command, { env })).stdout;
+  };
+  const archive = busyboxArchive(folder);
+  await podman("import", archive, IMAGE);
+  return {
+    found: await queryVersion(socketPath),
+    podman,
+    /** Imports the image again with one Dockerfile instruction, and returns its name. */
+    async imageWith(change: string) {
+      await podman("import", "--change", change, archive, `${IMAGE}-changed`);
+      return `${IMAGE}-changed`;
+    },
+    /** Cuts the power, which also empties the folders that a machine keeps in memory. */
+    async crash() {
+      await stop();
+      for (const path of [run, state, socketPath]) rmSync(path, { recursive: true, force: true });
+      stop = await serve();
+    },
+    async stop() {
+      await stop();
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    },
+  };
+}
+
+function settingsOf(bin: string, folder: string): string {
+  const helpers = [bin, join(bin, "../lib/podman"), join(bin, "../libexec/podman")];
+  return `[containers]
+netns = "none"
+default_ulimits = []
+[engine]
+runtime = "runc"
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+lock_type = "file"
+conmon_path = ${JSON.stringify([join(bin, "conmon")])}
+helper_binaries_dir = ${JSON.stringify(helpers)}
+[network]
+network_config_dir = ${JSON.stringify(join(folder, "networks"))}
+`;
+}
+
+function busyboxArchive(folder: string): string {
+  const [root, archive] = [join(folder, "image"), join(folder, "image.tar")];
+  mkdirSync(join(root, "bin"), { recursive: true });
+  cpSync("/bin/busybox", join(root, "bin/sh"));
+  execFileSync("tar", ["-cf", archive, "-C", root, "."]);
+  return archive;
+}
