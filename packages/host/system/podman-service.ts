@@ -11,7 +11,7 @@ export const IMAGE = "localhost/busybox:1";
 const TIMEOUT = { timeout: 30_000 };
 
 /** A Podman service with its own storage, mounts and network, and the image `IMAGE`. */
-export async function startPodman(program: string) {
+export async function startPodman(program: string, events: "file" | "none") {
   const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
   const socketPath = join(folder, "socket");
   const [run, state] = [join(folder, "run"), join(folder, "state")];
@@ -19,7 +19,7 @@ export async function startPodman(program: string) {
     PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
     CONTAINERS_CONF: join(folder, "containers.conf"),
   };
-  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder));
+  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder, events));
   const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
   let pid = 0;
   const serve = async () => {
@@ -67,7 +67,7 @@ export async function startPodman(program: string) {
   };
 }
 
-function settingsOf(bin: string, folder: string): string {
+function settingsOf(bin: string, folder: string, events: string): string {
   const helpers = [bin, join(bin, "../lib/podman"), join(bin, "../libexec/podman")];
   return `[containers]
 netns = "none"
@@ -75,7 +75,7 @@ default_ulimits = []
 [engine]
 runtime = "runc"
 cgroup_manager = "cgroupfs"
-events_logger = "file"
+events_logger = "${events}"
 lock_type = "file"
 conmon_path = ${JSON.stringify([join(bin, "conmon")])}
 helper_binaries_dir = ${JSON.stringify(helpers)}

@@ -16,10 +16,15 @@ const HOST = "podman-test-host";
 const POLITE = `for name in TERM USR1; do trap "echo $name; left=20" $name; done
   echo ready; while [ "$left" != 0 ]; do sleep 0.05; left=\${left:+$((left - 1))}; done`;
 
-describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s, from MESH_TEST_PODMAN", (program) => {
+const setups = programs.flatMap((program) => [
+  [program, "file"] as const,
+  [program, "none"] as const,
+]);
+
+describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, events) => {
   let service: Awaited<ReturnType<typeof startPodman>>;
   beforeAll(async () => {
-    service = await startPodman(program);
+    service = await startPodman(program, events);
     return service.stop;
   });
 
@@ -66,11 +71,17 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s, from MESH_TEST_PODMAN", (
     expect(await endOf(engine, id)).toEqual({ code: 0, isInterrupted: false, signals: "" });
   });
 
-  it.each([["stop"], ["kill --signal TERM"]])("podman %s interrupts it gently", async (command) => {
+  it("podman stop interrupts it gently", async () => {
     const { engine, id } = await run(POLITE);
-    const [end] = await Promise.all([endOf(engine, id), service.podman(...command.split(" "), id)]);
+    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", id)]);
     expect(end).toEqual({ code: 0, isInterrupted: true, signals: "TERM" });
-    expect(await connect().wasInterrupted?.(id)).toBe(true);
+  });
+
+  // Before version 4.7, only an event shows a kill.
+  it.skipIf(events === "none")("podman kill interrupts it, also if no agent waits", async () => {
+    const { id } = await run(POLITE);
+    await service.podman("kill", "--signal", "TERM", id);
+    expect(await endOf(connect(), id)).toEqual({ code: 0, isInterrupted: true, signals: "TERM" });
   });
 
   it("a program that exits at once on podman stop is interrupted too", async () => {

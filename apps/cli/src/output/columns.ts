@@ -191,7 +191,8 @@ function runExit(run: RunView): string | number | undefined {
 
 function runReason(run: RunView): string | undefined {
   if (run.kind === "cronjob") {
-    return run.outcome === "create" ? originText(run.origin) : reasonText(run.reason);
+    if (run.outcome === "create") return originText(run.origin);
+    return run.jobId === undefined ? reasonText(run.reason) : "no node started it in time";
   }
   return "reason" in run.record ? run.record.reason : undefined;
 }

@@ -74,4 +74,12 @@ describe("the outcome of a run that there was not", () => {
     const column = runColumns.find(({ title }) => title === "OUTCOME");
     expect(column?.text(run as unknown as RunView)).toBe(word);
   });
+
+  it.each([
+    [undefined, "it is older than its starting deadline"],
+    ["report-202610131201", "no node started it in time"],
+  ])("an expired occurrence with the Job %s says: %s", (jobId, text) => {
+    const run = { ...ofCronJob, ...at, outcome: "expire", reason: "deadline", jobId };
+    expect(runColumns.map((column) => column.text(run as unknown as RunView))).toContain(text);
+  });
 });

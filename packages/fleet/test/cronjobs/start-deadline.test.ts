@@ -88,6 +88,18 @@ describe("a run that no node has taken", () => {
     ]);
   });
 
+  it("is not decided again after the clock is set back", async () => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    await mesh.createCronJob("default", { ...once, schedule: "20 12 * * *" });
+    await advanceWith(bench, host, 25 * MINUTE);
+    const before = await mesh.runs({});
+    bench.clock.step(-20 * MINUTE);
+    await advanceWith(bench, host, 25 * MINUTE);
+    expect(before).toHaveLength(1);
+    expect(await mesh.runs({})).toEqual(before);
+  });
+
   it("can be backfilled", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;

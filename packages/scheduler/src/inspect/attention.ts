@@ -1,4 +1,3 @@
-import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
@@ -189,7 +188,7 @@ async function findStrips(
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
-    const why = outcome === "create" ? {} : { why: explainReason(reason as OutcomeReason) };
+    const why = outcome === "create" ? {} : { why: whyNotRun({ row: { jobId, reason } }) };
     const summary = known.get(keyText({ namespace, id: jobId ?? "" }));
     const { startedAt, endedAt } = summary
       ? { ...summary, startedAt: summary.firstStartedAt }

@@ -121,7 +121,11 @@ export function runView({ row, namespace, schedule, declaredName, key, job }: Li
 }
 
 /** Why an occurrence did not run. It has a Job only if that waited for a node for too long. */
-export function whyNotRun({ row, job }: ListedRun): string {
+export function whyNotRun(run: {
+  readonly row: Pick<ListedRun["row"], "jobId" | "reason">;
+  readonly job?: JobRecord | undefined;
+}): string {
+  const { row, job } = run;
   if (row.jobId === undefined) return explainReason(row.reason as OutcomeReason);
   return (job && summaryOf(job).message?.split("\n")[0]) ?? "no node started it in time";
 }

@@ -83,7 +83,7 @@ export function advanceByAll(
     const isGone = last !== undefined && last.state === undefined;
     const step = isGone
       ? ({ outcome: "ignored", effects: [] } as const)
-      : transitionKeepingFailure(state, event);
+      : transitionKeepingEnd(state, event);
     steps.push(step);
     if (step.outcome === "ignored") continue;
     last = step;
@@ -112,7 +112,7 @@ export function advanceByAll(
  * With a TTL of 0, one transition both ends a waiting Job at its deadline and removes it. The end
  * is stored first here, so that events and the ledger report it.
  */
-function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
+function transitionKeepingEnd(state: WorkState, event: TransitionEvent): Transition<WorkSpec> {
   const step = transitionJob(state, event);
   const { job } = state;
   if (step.state !== undefined || event.type !== "timeReached" || isTerminalJob(job.status))
@@ -123,8 +123,8 @@ function transitionKeepingFailure(state: WorkState, event: TransitionEvent): Tra
     ttlSecondsAfterFailed: undefined,
   };
   const kept = transitionJob<WorkSpec>({ ...state, job: { ...job, spec } }, event);
-  const failed = kept.state ?? state;
-  return { ...kept, state: { ...failed, job: { ...failed.job, spec: job.spec } } };
+  const ended = kept.state ?? state;
+  return { ...kept, state: { ...ended, job: { ...ended.job, spec: job.spec } } };
 }
 
 /** The write that `advanceJob` returns for the success of a first attempt, without the state. */

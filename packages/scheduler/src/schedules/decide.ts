@@ -218,9 +218,9 @@ function ledgerRow(
   ];
 }
 
-/** A row as `recoverClock` takes it. */
-function rowOf({ outcome, firstAt, lastAt, count, countIsExact }: LedgerRecord) {
-  return outcome === "create"
-    ? ({ outcome, at: lastAt } as const)
+/** A row as `recoverClock` takes it. A run that expired has its name, so it is not created again. */
+function rowOf({ outcome, jobId, firstAt, lastAt, count, countIsExact }: LedgerRecord) {
+  return outcome === "create" || jobId !== undefined
+    ? ({ outcome: "create", at: lastAt } as const)
     : ({ outcome, firstAt, lastAt, count, countIsExact } as const);
 }

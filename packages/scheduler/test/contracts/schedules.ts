@@ -4,6 +4,7 @@ import { explainWhy } from "../../src/inspect/why-schedule.ts";
 import { applySchedule, removeSchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
+import type { ListedRun } from "../../src/stores/listing.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { waitUntil } from "../support/time.ts";
 import { type StoreUnderTest, starterOf } from "./jobs.ts";
@@ -63,6 +64,24 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       const rows = await store.listRuns({ until: Date.parse("2026-10-14T12:01Z"), limit: 100 });
       const gone = rows.find(({ row }) => row.jobId === "newest-202610141201");
       expect(gone?.row.finalStatus).toBe("cancelled");
+    });
+
+    it("a Job's write can replace its row of the ledger, unless the write is stale", async () => {
+      const store = under.store;
+      const at = (time: string) =>
+        runtimeOf({ store: { ...store, now: () => Date.parse(`2026-10-15T${time}Z`) } });
+      const job: CronJob = { name: "late", schedule: "* * * * *", jobTemplate: { work: "none" } };
+      await applySchedule(at("12:00:30"), job, "default");
+      onTestFinished(() => removeSchedule(at("12:02:00"), { namespace: "default", name: "late" }));
+      await decideDue(at("12:01:00"));
+      const runs = () => store.listRuns({ schedule: "late", limit: 10 });
+      const [{ row, job: before }] = (await runs()) as [Required<ListedRun>];
+      const replacement = { ...row, outcome: "expire", reason: "deadline" } as const;
+      const final = { ...row, finalStatus: "cancelled", replacement };
+      await store.saveJobs([{ before: { ...before, version: before.version + 1 }, final }]);
+      expect((await runs()).map((run) => run.row)).toEqual([row]);
+      await store.saveJobs([{ before, final }]);
+      expect((await runs()).map((run) => run.row)).toEqual([replacement]);
     });
 
     it("several decisions of the same millisecond can all be explained", async () => {

@@ -62,18 +62,28 @@ export function versioned({ docker }: Pick<Connection, "docker">, path: string):
   return version ? `/${version}${path}` : path;
 }
 
+interface ReadOptions {
+  readonly socketPath: string;
+  readonly timeout?: number;
+  /** Whether a status from 500 rejects, instead of counting as a refusal. */
+  readonly rejectsServerErrors?: boolean;
+}
+
 /**
  * The body of a GET, or `undefined` if the engine refuses it. Unlike the client library, it rejects
  * when the response is cut off.
  */
 export function read(
-  { socketPath, timeout = TIMEOUT_MS }: { socketPath: string; timeout?: number },
+  { socketPath, timeout = TIMEOUT_MS, rejectsServerErrors }: ReadOptions,
   path: string,
 ): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const call = get({ socketPath, path, timeout }, (response) => {
-      const isOk = response.statusCode === 200;
-      text(response).then((body) => resolve(isOk ? body : undefined), reject);
+      const { statusCode = 0 } = response;
+      text(response).then((body) => {
+        if (rejectsServerErrors && statusCode >= 500) reject(new Error(body));
+        else resolve(statusCode === 200 ? body : undefined);
+      }, reject);
     });
     call.on("timeout", () => call.destroy(new Error(`no response in ${timeout / 1000} s`)));
     call.on("error", reject);
@@ -81,8 +91,8 @@ export function read(
 }
 
 /** The objects of a response, which has one on each line; none if the engine refuses. */
-export async function query<T>(connection: Connection, path: string): Promise<T[]> {
-  const body = (await read(connection, path)) ?? "";
+export async function query<T>(options: ReadOptions, path: string): Promise<T[]> {
+  const body = (await read(options, path)) ?? "";
   return body.split("\n").flatMap((line) => (line.trim() === "" ? [] : [JSON.parse(line)]));
 }
 

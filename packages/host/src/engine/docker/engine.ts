@@ -82,7 +82,8 @@ export function dockerEngine(options: {
     },
     stop: async (id, graceSeconds) => {
       const found = podman && (await inspectContainer(connection, id));
-      if (podman && found?.State.Running) await ignoreAbsent(podman.sendSignal(found));
+      // If the signal fails, the stop still ends the container, and `wait` tries again meanwhile.
+      if (found?.State.Running) await podman?.sendSignal(found).catch(() => undefined);
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
       return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
     },

@@ -2,7 +2,7 @@ import { constants, uptime } from "node:os";
 import type Dockerode from "dockerode";
 import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
-import { type Connection, query, statusOf, withTimeout } from "./connection.ts";
+import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
@@ -15,6 +15,7 @@ const PLACEHOLDER = "SIGCONT";
 const PLACEHOLDER_NUMBER = String(constants.signals[PLACEHOLDER]);
 /** Podman's own API, which every version since 4 serves under this prefix. */
 const LIBPOD = "/v4.0.0/libpod";
+const STOP_EVENTS = ["kill", "stop"];
 
 type Inspected = Dockerode.ContainerInspectInfo;
 
@@ -34,7 +35,7 @@ export interface PodmanStops {
 
 export function podmanStops(connection: Connection, host: string, version: string): PodmanStops {
   const recordsStops = !/^([0-3]|4\.[0-6])\./.test(version);
-  /** Podman's events, which also show these, can be switched off. */
+  /** The containers that got their signal from this agent. */
   const signalled = new Set<string>();
   const needsSignal = ({ Id, Config }: Inspected): boolean =>
     stopSignalOf(Config) === PLACEHOLDER_NUMBER && !signalled.has(Id);
@@ -42,8 +43,6 @@ export function podmanStops(connection: Connection, host: string, version: strin
     if (!needsSignal(found)) return;
     signalled.add(found.Id);
     await withTimeout(connection, kill(connection, found)).catch((error: unknown) => {
-      // Podman refuses if the container has ended.
-      if (statusOf(error) !== undefined) return;
       signalled.delete(found.Id);
       throw error;
     });
@@ -79,8 +78,9 @@ const stopSignalOf = (config: object | undefined): string | undefined =>
   (config as { StopSignal?: string } | undefined)?.StopSignal;
 
 async function kill({ docker }: Connection, { Id, Image }: Inspected): Promise<void> {
-  const image = await docker.getImage(Image).inspect();
-  await docker.getContainer(Id).kill({ signal: stopSignalOf(image.Config) || "SIGTERM" });
+  const inspecting = docker.getImage(Image).inspect();
+  const image = await inspecting.catch(() => undefined);
+  await docker.getContainer(Id).kill({ signal: stopSignalOf(image?.Config) || "SIGTERM" });
 }
 
 /**
@@ -94,9 +94,12 @@ function hasEndedSinceBoot({ clock }: Connection, { State }: Inspected): boolean
 /** Neither the flag nor the events say which signal Podman sent. */
 async function wasSignalled(connection: Connection, { Id }: Inspected): Promise<boolean> {
   type Details = { readonly State?: { readonly StoppedByUser?: boolean } };
-  const [details] = await query<Details>(connection, `${LIBPOD}/containers/${Id}/json`);
+  const path = `${LIBPOD}/containers/${Id}/json`;
+  const [details] = await query<Details>({ ...connection, rejectsServerErrors: true }, path);
   if (details?.State?.StoppedByUser) return true;
-  const filters = JSON.stringify({ container: [Id], event: ["kill", "stop"] });
+  const filters = JSON.stringify({ container: [Id], event: STOP_EVENTS });
   const search = new URLSearchParams({ since: "1", stream: "false", filters });
-  return (await query(connection, `${LIBPOD}/events?${search}`)).length > 0;
+  // If events are switched off, the response can be an error with status 200.
+  const events = await query<{ Action?: string }>(connection, `${LIBPOD}/events?${search}`);
+  return events.some(({ Action = "" }) => STOP_EVENTS.includes(Action));
 }

@@ -190,7 +190,8 @@ describe("an exit with code 0", () => {
     ["before the machine's boot", true, { secondsAgo: uptime() + 3600 }],
     ["at a power failure", true, { FinishedAt: "0001-01-01T00:00:00Z" }],
     ["after a signal that only its state shows", true, { StoppedByUser: true }],
-    ["after a signal that only its events show", true, { events: [{ Status: "kill" }] }],
+    ["after a signal that only its events show", true, { events: [{ Action: "kill" }] }],
+    ["with events switched off", false, { events: [{ message: "not available", response: 500 }] }],
   ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
     const { events, secondsAgo, ...state } = { events: [], secondsAgo: 1, ...given };
     const now = Date.UTC(2026, 0);
@@ -202,6 +203,37 @@ describe("an exit with code 0", () => {
     } as const;
     const { engine } = await serve(replies, { kind: "podman", now });
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
+  });
+});
+
+describe("a failed call to Podman", () => {
+  const now = Date.UTC(2026, 0);
+  const podman = { kind: "podman", now } as const;
+
+  it("does not show that a container finished", async () => {
+    const State = { FinishedAt: new Date(now), ExitCode: 0 };
+    const replies = {
+      "/containers/c/json": [200, { Id: "c", State }],
+      "/v4.0.0/libpod/containers/c/json": [500, { message: "database is locked" }],
+    } as const;
+    const { engine } = await serve(replies, podman);
+    await expect(engine.wasInterrupted?.("c")).rejects.toMatchObject({ code: "unavailable" });
+  });
+
+  it("does not lose the stop signal", async () => {
+    const found = { Id: "c", Image: "i", State: { Running: true }, Config: { StopSignal: "18" } };
+    const kills: string[] = [];
+    const { engine } = await serve(
+      {
+        "/containers/c/json": [200, found],
+        "/images/i/json": [500, {}],
+        "/containers/c/kill": (url) => [kills.push(url) === 1 ? 500 : 204],
+        "/containers/c/stop": [204],
+      },
+      podman,
+    );
+    for (let i = 0; i < 3; i += 1) await engine.stop("c", 1);
+    expect(kills).toEqual(Array(2).fill("/containers/c/kill?signal=SIGTERM"));
   });
 });
 
