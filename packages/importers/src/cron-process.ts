@@ -72,7 +72,7 @@ const HAS_WORK_IN_CONTAINER = [
  */
 const RUN = [
   "if [ $$ = 1 ] && command -p mkfifo /dev/shm/mesh-code 2>/dev/null; then",
-  "  trap 'mesh_code=143; kill -TERM -1' TERM",
+  "  trap 'mesh_code=143; kill -TERM -1 2>/dev/null' TERM",
   '  (read -r code || exit; read -r _; exit "$code") </dev/shm/mesh-code &',
   `  /bin/sh -c '(kill -PIPE $$; "$@" 3>&-; echo $? >&3); :' cron "$@" 3>/dev/shm/mesh-code`,
   "  wait $!",
