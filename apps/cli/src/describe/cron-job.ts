@@ -41,6 +41,7 @@ export function cronJobLines(
         ["policy", spec.concurrencyPolicy ?? "Allow"],
         ["missed runs", spec.missed],
         ["missed limit", spec.missedScheduleLimit],
+        ["start deadline", spec.startingDeadlineSeconds?.toString().concat(" s")],
         ["suspended", spec.suspended === true ? "yes" : "no"],
         ["all schedules", pause && `paused ${pauseText(context, pause)}`],
         ["problem", view.problem],

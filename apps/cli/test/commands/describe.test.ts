@@ -238,6 +238,14 @@ describe("mesh and schedules", () => {
     for (const [, after] of clocks) expect(after).toMatch(/^(Z| [+-]\d\d:\d\d)/);
   });
 
+  it("shows a starting deadline", async () => {
+    const timing = 'schedule: "0 0 1 1 *"\nstartingDeadlineSeconds: 60';
+    await apply(`kind: CronJob\nname: strict\n${timing}\njobTemplate: {image: "${image}"}\n`);
+    const { out } = await server.mesh(["describe", "cronjob", "strict"]);
+    await server.mesh(["delete", "cronjob", "strict"]);
+    expect(out).toMatch(/^start deadline +60 s$/m);
+  });
+
   it("why reports that nothing has been decided yet, as nothing has come due", async () => {
     const { out } = await server.mesh(["why", "report"]);
     expect(out.split("\n")).toEqual([

@@ -112,6 +112,17 @@ describe("a run that no node has taken", () => {
     expect(await listProblems(bench.fleet, { isFresh: true })).toEqual([]);
   });
 
+  it("is no longer listed among the missed ones after a rerun", async () => {
+    const bench = await withHost();
+    const { mesh, host } = bench;
+    await mesh.createCronJob("default", { ...once, schedule: "1-3 12 * * *" });
+    await advanceWith(bench, host, 5 * MINUTE);
+    await mesh.rerun("default", "report-202610131201");
+    expect(await listProblems(bench.fleet, { isFresh: true })).toMatchObject([
+      { kind: "missed", count: 2, firstAt: new Date(NOON + 2 * MINUTE).toISOString() },
+    ]);
+  });
+
   it("is recorded as cancelled if somebody cancels it in time", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;

@@ -136,17 +136,19 @@ async function missedOf(
   const isIn = (at: Instant): boolean =>
     runs.some(({ row }) => row.firstAt <= at && at <= row.lastAt);
   const left = count - [...done].filter(isIn).length;
-  if (left <= 0) return undefined;
+  const open = runs.filter(({ row }) => row.count > 1 || !done.has(row.lastAt));
+  const [last, first] = [open[0], open.at(-1)];
+  if (left <= 0 || last === undefined || first === undefined) return undefined;
   return {
     kind: "missed",
     namespace: newest.namespace,
     schedule: newest.schedule,
     work: "",
-    firstAt: isoText(oldest.row.firstAt),
-    lastAt: isoText(lastAt),
+    firstAt: isoText(first.row.firstAt),
+    lastAt: isoText(last.row.lastAt),
     count: left,
     countIsExact: isComplete && runs.every(({ row }) => row.countIsExact),
-    message: whyNotRun(newest),
+    message: whyNotRun(last),
   };
 }
 
