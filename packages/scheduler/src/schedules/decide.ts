@@ -218,7 +218,7 @@ function ledgerRow(
   ];
 }
 
-/** A row as `recoverClock` takes it. A run that expired has its name, so it is not created again. */
+/** A row as `recoverClock` takes it. An expired run keeps its name, so it counts as created. */
 function rowOf({ outcome, jobId, firstAt, lastAt, count, countIsExact }: LedgerRecord) {
   return outcome === "create" || jobId !== undefined
     ? ({ outcome: "create", at: lastAt } as const)

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { CronJob, SchedulerEvent } from "../../src/index.ts";
 import { explainWhy } from "../../src/inspect/why-schedule.ts";
+import type { JobRecord } from "../../src/model/records.ts";
 import { applySchedule, removeSchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
@@ -75,7 +76,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       onTestFinished(() => removeSchedule(at("12:02:00"), { namespace: "default", name: "late" }));
       await decideDue(at("12:01:00"));
       const runs = () => store.listRuns({ schedule: "late", limit: 10 });
-      const [{ row, job: before }] = (await runs()) as [Required<ListedRun>];
+      const [{ row, job: before }] = (await runs()) as [ListedRun & { job: JobRecord }];
       const replacement = { ...row, outcome: "expire", reason: "deadline" } as const;
       const final = { ...row, finalStatus: "cancelled", replacement };
       await store.saveJobs([{ before: { ...before, version: before.version + 1 }, final }]);
