@@ -4,7 +4,6 @@ import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
-import { unitStoppedAt } from "./podman-unit.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
 // signal. Before version 4.7, Podman keeps no reliable record of a stop. There, a container that
@@ -60,8 +59,7 @@ export function podmanStops(connection: Connection, host: string, version: strin
     wasInterrupted: async (found) =>
       signalled.has(found.Id) ||
       !hasEndedSinceBoot(connection, found) ||
-      (await wasSignalled(connection, found)) ||
-      ((await unitStoppedAt(connection.socketPath)) ?? 0) > Date.parse(found.State.StartedAt),
+      (await wasSignalled(connection, found)),
     forget: (id) => void signalled.delete(id),
   };
 }

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir, uptime } from "node:os";
-import { dirname, join } from "node:path";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { runEndOfError } from "../../../src/containers/exit-status.ts";
 import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
@@ -160,10 +160,6 @@ describe("an exit with code 0", () => {
   const at = (seconds: number) => new Date(seconds * 1000);
   const kill = (signal: string) => ({ Action: "kill", Actor: { Attributes: { signal } } });
   const die = { Action: "die" };
-  /** What `systemctl show` prints about Podman's unit. */
-  const unit = (command: string, stoppedAt?: string) =>
-    `ExecStop={ path=/usr/bin/podman ; argv[]=/usr/bin/podman $LOGGING ${command} ; pid=0 }\n` +
-    `ActiveExitTimestamp=${stoppedAt ? `Wed 2025-12-31 ${stoppedAt}:00.622555 UTC` : ""}`;
 
   it.each([
     ["by itself", false, { events: [die] }],
@@ -196,31 +192,16 @@ describe("an exit with code 0", () => {
     ["after a signal that only its state shows", true, { StoppedByUser: true }],
     ["after a signal that only its events show", true, { events: [{ Action: "kill" }] }],
     ["with events switched off", false, { events: [{ message: "not available", response: 500 }] }],
-    ["after its unit began to stop", true, { unit: unit("stop --service --all", "23:30") }],
-    ["started after its unit's stop", false, { unit: unit("stop --service --all", "22:30") }],
-    ["under a unit that spares it", false, { unit: unit("stop --all --filter x", "23:30") }],
-    ["under a unit that never stopped", false, { unit: unit("stop --service --all") }],
   ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
-    const { events, secondsAgo, unit, ...state } = {
-      events: [],
-      secondsAgo: 1,
-      unit: "",
-      ...given,
-    };
+    const { events, secondsAgo, ...state } = { events: [], secondsAgo: 1, ...given };
     const now = Date.UTC(2026, 0);
-    const times = { StartedAt: at(now / 1000 - 3600), FinishedAt: at(now / 1000 - secondsAgo) };
-    const State = { ...times, ExitCode: 0, ...state };
+    const State = { FinishedAt: at(now / 1000 - secondsAgo), ExitCode: 0, ...state };
     const replies = {
       "/containers/c/json": [200, { Id: "c", State }],
       "/v4.0.0/libpod/containers/c/json": [200, { State }],
       "/v4.0.0/libpod/events": [200, ...events],
     } as const;
-    const { engine, socketPath } = await serve(replies, { kind: "podman", now });
-    const folder = dirname(socketPath);
-    if (unit)
-      writeFileSync(join(folder, "systemctl"), `#!/bin/sh\necho '${unit}'`, { mode: 0o755 });
-    vi.stubEnv("PATH", folder);
-    onTestFinished(() => void vi.unstubAllEnvs());
+    const { engine } = await serve(replies, { kind: "podman", now });
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
 });
