@@ -1,5 +1,13 @@
 import type { Dialect } from "../database.ts";
-import { INDEX_ORDER, LEDGER, nameWithin, RUN_KEY, RUN_RESULT, SCHEDULE_KEY } from "./builder.ts";
+import {
+  INDEX_ORDER,
+  insert as insertInto,
+  LEDGER,
+  nameWithin,
+  RUN_KEY,
+  RUN_RESULT,
+  SCHEDULE_KEY,
+} from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
@@ -160,9 +168,12 @@ export function jobStatements(dialect: SqlDialect) {
     removeRuns: `delete from ${table("ledger")} where (schedule_uid, last_at, origin) in (
       select i."scheduleUid", i."lastAt", i."origin" from ${rows(RUN_KEY)} i)`,
 
-    insertRuns: `insert into ${table("ledger")} (${LEDGER.map(([, column]) => column)})
-      select ${LEDGER.map(([field]) => `i."${field}"`)} from ${rows(LEDGER)} i
-      where exists (select 1 from ${table("schedules")} s where s.uid = i."scheduleUid")`,
+    insertRuns: insertInto(
+      dialect,
+      table("ledger"),
+      LEDGER,
+      ` join ${table("schedules")} s on s.uid = i."scheduleUid"`,
+    ),
 
     /** Waits for a decision, but not for an edit in a caller's open transaction. */
     lockSchedules: `select uid from ${table("schedules")}
