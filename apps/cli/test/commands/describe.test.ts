@@ -1,4 +1,6 @@
+import type { JobView } from "@mesh/protocol";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { whyText } from "../../src/describe/job.ts";
 import { mesh } from "../support/mesh.ts";
 import {
   eventually,
@@ -236,6 +238,14 @@ describe("mesh and schedules", () => {
     const clocks = [...described.out.matchAll(/\d-\d\d[ T]\d\d:\d\d(?::\d\d)?(.{0,7})/g)];
     expect(clocks.length).toBeGreaterThan(5);
     for (const [, after] of clocks) expect(after).toMatch(/^(Z| [+-]\d\d:\d\d)/);
+  });
+
+  it("says why a run was cancelled that no node took", () => {
+    const message = "no node started it within 60 s";
+    const why = (task: object) =>
+      whyText({ state: { job: { status: "cancelled" }, tasks: [task] } } as unknown as JobView);
+    expect(why({ message })).toBe(message);
+    expect(why({ message: "exit code 143", nodeId: "n1" })).toBe("it was cancelled");
   });
 
   it("shows a starting deadline", async () => {
