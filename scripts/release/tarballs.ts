@@ -1,7 +1,6 @@
 // Packs each public workspace from a temporary copy, to which its pages and notices are added.
 import {
   cpSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -113,9 +112,10 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
 }
 
 function licenseOf(folder: string): string {
-  const file = ["LICENSE", "LICENSE.md"].map((name) => join(folder, name)).find(existsSync);
-  if (file === undefined) throw new Error(`${folder} is bundled, but has no LICENSE file`);
-  return `# ${withSlashes(folder).split("node_modules/").at(-1)}\n\n${readFileSync(file, "utf8")}`;
+  const files = readdirSync(folder).filter((name) => /^LICEN[CS]E(\.\w+)?$/.test(name));
+  if (files.length === 0) throw new Error(`${folder} is bundled, but has no LICENSE file`);
+  const texts = files.sort().map((name) => readFileSync(join(folder, name), "utf8"));
+  return `# ${withSlashes(folder).split("node_modules/").at(-1)}\n\n${texts.join("\n")}`;
 }
 
 function withSlashes(path: string): string {
