@@ -11,6 +11,7 @@ import {
   OPERATOR_TOKEN,
   SERVER_NAME,
 } from "./installation.ts";
+import { installPodman, podmanMounts, podmanPrefix } from "./podman-machine.ts";
 import { services, untilExists } from "./scenario.ts";
 
 const socket = services.MESH_TEST_DOCKER_SOCKET;
@@ -58,7 +59,7 @@ async function bootMachines(prefix: string): Promise<void> {
   const image = await importMachineImage(socket as string, archive as string);
   cleanups.push(image.stop);
   const busybox = await needProgram("busybox", "busybox-static");
-  const mounts = { "/usr/local": prefix, "/opt/image/bin/busybox": busybox };
+  const mounts = { "/usr/local": prefix, "/opt/image/bin/busybox": busybox, ...podmanMounts };
   const boot = async (hostname: string): Promise<Machine> => {
     const machine = await startMachine(image, { hostname, mounts });
     cleanups.push(machine.stop);
@@ -202,5 +203,65 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       systemctl restart mesh-server`);
     await until("mesh version --with-server");
     expect(await web1.run("systemctl show --value --property=NRestarts mesh-server")).toBe("0\n");
+  });
+
+  describe.skipIf(podmanPrefix === undefined)("on Podman", () => {
+    beforeAll(async () => {
+      await installPodman(web2, "/opt/image", IMAGE);
+      const settings = "engine: {kind: podman, socket: /run/podman/podman.sock}";
+      await web2.run(`echo '${settings}' >>/etc/mesh/agent.yaml; systemctl restart mesh-agent`);
+      await until("mesh describe node web-2 | grep podman");
+    });
+
+    /** Starts a Job that exits with 0 on SIGTERM, and returns its container's id. */
+    async function startPolite(name: string): Promise<string> {
+      const script = `trap "exit 0" TERM; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
+      const options = `--detach --name ${name} --retries 0 --on mesh/engine=podman`;
+      await operate(`mesh run ${options} ${IMAGE} -- sh -c '${script}'`);
+      const find = `id=$(podman ps -qf name=${name}); podman exec $id test -e /dev/shm/up; echo $id`;
+      return (await eventually(name, () => web2.run(find), { everyMs: 500 })).trim();
+    }
+
+    const finish = (id: string) => web2.run(`podman exec --detach ${id} touch /dev/shm/done`);
+
+    const outcomeOf = (name: string): Promise<string> =>
+      eventually(`the end of ${name}`, async () => {
+        const { job, tasks } = JSON.parse(await operate(`mesh describe job ${name} -o json`)).state;
+        return job.completedAt && (tasks[0].failureReason ?? job.status);
+      });
+
+    it("fails a Job that a restart of Podman's unit stops, but not the next one", async () => {
+      await startPolite("upgraded");
+      await web2.run("systemctl restart podman-restart");
+      expect(await outcomeOf("upgraded")).toBe("unknown");
+      await finish(await startPolite("next"));
+      expect(await outcomeOf("next")).toBe("succeeded");
+    });
+
+    it("fails a Job while the unit is still stopping, but not one that outlasts that", async () => {
+      await web2.run(`podman run --detach --name slow --stop-timeout 600 ${IMAGE} sleep 600`);
+      await startPolite("first");
+      await web2.run("systemctl restart --no-block podman-restart");
+      expect(await outcomeOf("first")).toBe("unknown");
+      const id = await startPolite("retried");
+      await web2.run(`
+        test $(systemctl is-active podman-restart) = deactivating
+        podman kill slow
+        until systemctl is-active podman-restart; do sleep 0.1; done`);
+      await finish(id);
+      expect(await outcomeOf("retried")).toBe("succeeded");
+    });
+
+    it("ends the agent before the unit at a shutdown, and fails the Job afterwards", async () => {
+      await startPolite("shut-down");
+      // Both stops are requested at once, and the second waits only if the units are ordered.
+      await web2.run("systemctl stop mesh-agent podman-restart");
+      const time = async (unit: string, name: string): Promise<number> =>
+        Number(await web2.run(`systemctl show ${unit} --value -p ${name}TimestampMonotonic`));
+      const agentEnd = await time("mesh-agent", "InactiveEnter");
+      expect(await time("podman-restart", "ActiveExit")).toBeGreaterThan(agentEnd);
+      await web2.run("systemctl start podman-restart mesh-agent");
+      expect(await outcomeOf("shut-down")).toBe("unknown");
+    });
   });
 });

@@ -4,6 +4,7 @@ import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
+import { wasStoppedByUnit } from "./podman-unit.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
 // signal. Before version 4.7, Podman keeps no reliable record of a stop. There, a container that
@@ -59,7 +60,8 @@ export function podmanStops(connection: Connection, host: string, version: strin
     wasInterrupted: async (found) =>
       signalled.has(found.Id) ||
       !hasEndedSinceBoot(connection, found) ||
-      (await wasSignalled(connection, found)),
+      (await wasSignalled(connection, found)) ||
+      (await wasStoppedByUnit(connection, found.State)),
     forget: (id) => void signalled.delete(id),
   };
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, utimesSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir, uptime } from "node:os";
 import { join } from "node:path";
@@ -17,7 +17,9 @@ async function serve(
   { kind = "docker" as "docker" | "podman", now = 0 } = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-faults-"));
-  const socketPath = join(folder, "socket");
+  // The agent looks for systemd in the same `run` folder, and so leaves this machine's alone.
+  mkdirSync(join(folder, "run"));
+  const socketPath = join(folder, "run", "socket");
   const requests: string[] = [];
   const server = createServer((request, response) => {
     const { url = "", method } = request;
