@@ -247,7 +247,8 @@ function scheduleState({ problem, schedule, active }: CronJobView, isPaused: boo
 export function currentText({ status, generation }: NodeView): string {
   if (status === undefined) return "unknown";
   if (status.generation !== generation) return `no (${status.generation} of ${generation})`;
-  return status.current ? "yes" : `no (${status.problems.length} problems)`;
+  const { length } = status.problems;
+  return status.current ? "yes" : `no (${length} ${length === 1 ? "problem" : "problems"})`;
 }
 
 export function cpuText(

@@ -116,7 +116,9 @@ export function createServices(context: ServicesContext): Services {
         .map(({ container, failures }) => ({
           module: container.module,
           container: container.resource.name,
-          message: `it has ended ${failures} times in a row, each within a minute of its start`,
+          message:
+            `the service ${container.resource.name} has ended ${failures} times in a row, ` +
+            "each within a minute of its start",
         })),
   };
 }

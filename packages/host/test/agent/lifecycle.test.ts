@@ -192,6 +192,7 @@ describe("a service", () => {
       current: false,
       problems: [{ module: "kometa", key: "container:kometa-web", code: "service.keeps-ending" }],
     });
+    expect(world.host().status().problems[0]?.message).toMatch(/^the service kometa-web has ended/);
     await world.until("12:03:00");
     expect(world.startsOf("kometa-web")).toHaveLength(5);
     expect(world.host().status()).toMatchObject({ applied: true, current: true, problems: [] });
