@@ -29,12 +29,17 @@ const UNITS = {
   "podman-restart.service": `[Service]
 Type=oneshot
 RemainAfterExit=true
+TimeoutStopSec=infinity
 ExecStart=true
 ExecStop=podman stop --service --all`,
 };
 
 /** Installs Podman with units like those of version 5.8, and imports `folder` as `image`. */
-export async function installPodman(machine: Machine, folder: string, image: string) {
+export async function installPodman(
+  machine: Machine,
+  folder: string,
+  image: string,
+): Promise<void> {
   await machine.write("/etc/podman.conf", SETTINGS);
   await machine.write("/usr/bin/podman", WRAPPER);
   for (const [name, text] of Object.entries(UNITS)) {

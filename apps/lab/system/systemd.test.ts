@@ -246,10 +246,19 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       const id = await startPolite("retried");
       await web2.run(`
         test $(systemctl is-active podman-restart) = deactivating
-        podman kill slow
-        until systemctl is-active podman-restart; do sleep 0.1; done`);
+        podman kill slow`);
+      await eventually("the unit's start", () => web2.run("systemctl is-active podman-restart"));
       await finish(id);
       expect(await outcomeOf("retried")).toBe("succeeded");
+    });
+
+    it("waits for a stopped D-Bus instead of trusting the exit code", async () => {
+      await startPolite("no-bus");
+      await web2.run("systemctl stop dbus.socket dbus; systemctl restart podman-restart");
+      const warning = "journalctl -u mesh-agent | grep 'systemd does not answer'";
+      await eventually("the warning", () => web2.run(warning), { everyMs: 500 });
+      await web2.run("systemctl start dbus");
+      expect(await outcomeOf("no-bus")).toBe("unknown");
     });
 
     it("ends the agent before the unit at a shutdown, and fails the Job afterwards", async () => {

@@ -1,5 +1,5 @@
 import type { ContainerSpec, ContainerState, Engine } from "../engine/engine.ts";
-import { EngineError, isEngineError } from "../engine/errors.ts";
+import { EngineError, isEngineError, messageOf } from "../engine/errors.ts";
 import { retry } from "../engine/retry.ts";
 import { type Clock, orAborted } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
@@ -130,7 +130,8 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       const state = await engine.wait(id, signal);
       finishedAt = state.phase === "exited" ? state.finishedAt : undefined;
       end = state.phase === "exited" ? runEndOf(state.exit) : failure("unknown", "it did not end");
-      if (isSuccess(end) && stopReason === undefined && (await wasInterrupted(context, id))) {
+      const mayCount = isSuccess(end) && stopReason === undefined;
+      if (mayCount && (await wasInterrupted(context, id, unwanted.signal))) {
         end = failure("unknown", INTERRUPTED_TEXT);
       }
     } catch (error) {
@@ -198,8 +199,23 @@ async function ensureRunning(
   }
 }
 
-function wasInterrupted({ engine, clock, signal }: SupervisorContext, id: string) {
-  const ask = async () => (await engine.wasInterrupted?.(id)) === true;
+/** Asks until there is an answer, or a request to stop, which counts as an interruption. */
+function wasInterrupted(
+  { engine, clock, log, signal }: SupervisorContext,
+  containerId: string,
+  unwanted: AbortSignal,
+): Promise<boolean> {
+  let hasWarned = false;
+  const ask = async (): Promise<boolean> => {
+    try {
+      return unwanted.aborted || (await engine.wasInterrupted?.(containerId)) === true;
+    } catch (error) {
+      const fields = { containerId, reason: messageOf(error) };
+      if (!hasWarned) log.warn(fields, "cannot tell yet whether the container finished its work");
+      hasWarned = true;
+      throw error;
+    }
+  };
   return orAborted(retry(clock, signal, ask), signal);
 }
 

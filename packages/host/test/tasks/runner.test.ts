@@ -2,7 +2,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import type { TaskAssignment } from "@mesh/protocol";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { EngineError } from "../../src/engine/errors.ts";
+import { silentLog } from "../../src/runtime/log.ts";
 import { secretFiles } from "../../src/tasks/secrets.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
@@ -45,6 +47,24 @@ describe("a task", () => {
     await world.until("09:02:00");
     expect(world.journal.tasks()).toEqual([]);
     expect(world.engine.stretches).toHaveLength(1);
+  });
+
+  it.each([
+    ["the answer", { status: "stopped", exitCode: 0 }],
+    ["its cancellation", { status: "removed" }],
+  ])("whose exit cannot be checked yet waits for %s, and warns once", async (event, report) => {
+    const world = await worldWith({ afterMs: 5000, exitCode: 0 });
+    const warn = vi.spyOn(silentLog, "warn");
+    onTestFinished(() => warn.mockRestore());
+    world.engine.wasInterrupted = () => Promise.reject(new EngineError("unavailable", "busy"));
+    world.server.setTasks([assignment()]);
+    await world.until("09:01:00");
+    expect(reportsOf(world)).toEqual([{ status: "running", containerId: "c1" }]);
+    expect(warn.mock.calls).toEqual([[{ containerId: "c1", reason: "busy" }, expect.any(String)]]);
+    if (event === "the answer") world.engine.wasInterrupted = async () => false;
+    else world.server.setTasks([assignment({ desiredStatus: "removed" })]);
+    await world.until("09:01:30");
+    expect(reportsOf(world).at(-1)).toEqual(report);
   });
 
   it("[C31-15] gets its environment, secrets and volumes as a service does (J1, S6)", async () => {

@@ -29,7 +29,7 @@ export interface PodmanStops {
    * it needs no signal any more. Sends the signal if the stop has begun.
    */
   watch(found: Inspected): Promise<string | undefined>;
-  /** Whether this exited container got a signal through Podman, or may have ended at a shutdown. */
+  /** Whether Podman, its unit or a shutdown may have ended this exited container. */
   wasInterrupted(found: Inspected): Promise<boolean>;
   forget(id: string): void;
 }

@@ -7,6 +7,7 @@ import { runEndOfError } from "../../../src/containers/exit-status.ts";
 import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
 import { writeLabels } from "../../../src/engine/labels.ts";
+import { errorReply, replying, serveBus, unitReplies } from "../../support/dbus.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 type Reply = readonly [status: number, ...lines: unknown[]];
@@ -206,6 +207,17 @@ describe("an exit with code 0", () => {
     const { engine } = await serve(replies, { kind: "podman", now });
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
+});
+
+it.each([
+  ["has stopped", unitReplies(20_000, 21_000), true],
+  ["cannot be asked now", () => errorReply("NoReply"), "unavailable"],
+])("an exit on a Podman whose unit %s is no success", async (_, reply, expected) => {
+  const State = { StartedAt: new Date(10_000), FinishedAt: new Date(20_500), ExitCode: 0 };
+  const replies = { "/containers/c/json": [200, { Id: "c", State }] } as const;
+  const { engine, socketPath } = await serve(replies, { kind: "podman", now: 21_000 });
+  await serveBus(join(socketPath, "../dbus/system_bus_socket"), replying(reply));
+  expect(await engine.wasInterrupted?.("c").catch(({ code }) => code)).toBe(expected);
 });
 
 describe("a failed call to Podman", () => {

@@ -1,64 +1,41 @@
-import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { wasStoppedByUnit } from "../../../src/engine/docker/podman-unit.ts";
+import { type Bus, errorReply, replying, serveBus, unitReplies } from "../../support/dbus.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
-const require = createRequire(import.meta.url);
-const { marshall, unmarshalMessages } = require("@homebridge/dbus-native/lib/message");
-
-const SYSTEM = { podman: "run/podman/podman.sock", bus: "run/dbus/system_bus_socket" };
-const START = Date.UTC(2026, 0);
-/** The container runs from second 10 to second 20. */
+const at = (second: number): number => second && Date.UTC(2026, 0, 1, 0, 0, second);
 const STATE = {
-  StartedAt: new Date(START + 10_000).toISOString(),
-  FinishedAt: new Date(START + 20_000).toISOString(),
+  StartedAt: new Date(at(10)).toISOString(),
+  FinishedAt: new Date(at(20)).toISOString(),
 };
 
-/** Asks about the container on a machine whose bus treats each connection in this way. */
-async function ask(onConnection: (socket: Socket) => void, paths = SYSTEM, clock = virtualClock()) {
+/** Asks about a container that ran from second 10 to second 20, on a machine with this bus. */
+async function ask(
+  bus: Bus,
+  {
+    podmanPath = "run/podman/podman.sock",
+    busPath = "run/dbus/system_bus_socket",
+    hasSystemd = true,
+    clock = virtualClock(0),
+  } = {},
+) {
   const root = mkdtempSync(join(tmpdir(), "mesh-bus-"));
-  const server = createServer((socket) => onConnection(socket.on("error", () => undefined)));
-  onTestFinished(async () => {
-    // This waits until the agent has closed its connection.
-    await once(server.close(), "close");
-    rmSync(root, { recursive: true });
-  });
-  mkdirSync(dirname(join(root, paths.bus)), { recursive: true });
-  await once(server.listen(join(root, paths.bus)), "listening");
-  return wasStoppedByUnit({ clock, socketPath: join(root, paths.podman) }, STATE);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  if (hasSystemd) mkdirSync(join(root, "run/systemd/system"), { recursive: true });
+  await serveBus(join(root, busPath), bus);
+  return wasStoppedByUnit({ clock, socketPath: join(root, podmanPath) }, STATE);
 }
 
-/** A bus that admits the client, and has this reply to the request for a property. */
-const bus = (reply: (property: string) => object) => async (socket: Socket) => {
-  socket.write("OK 1\r\n");
-  for (let text = ""; !text.endsWith("BEGIN\r\n"); ) {
-    text += socket.read(1) ?? (await once(socket, "readable").then(() => ""));
-  }
-  unmarshalMessages(socket, ({ serial, member, body }: Record<string, never>) => {
-    const rest = member === "Hello" ? { signature: "s", body: [":1.1"] } : reply(body?.[1] ?? "");
-    socket.write(marshall({ type: 2, serial, replySerial: serial, ...rest }));
-  });
-};
-
-/** The seconds at which the unit last began and ended a stop; 0 is never. */
-function systemd(began: number, ended: number, command = "podman stop --service --all") {
-  const time = (second: number) => ["t", String(second && (START + second * 1000) * 1000)];
-  const commands = command ? [["/usr/bin/podman", command.split(" "), false]] : [];
-  const properties: Record<string, unknown> = {
-    ExecStop: ["a(sasb)", commands],
-    ActiveExitTimestamp: time(began),
-    InactiveEnterTimestamp: time(ended),
-  };
-  return bus((name) => ({ signature: "v", body: [properties[name]] }));
-}
-
-const failing = (name: string) =>
-  bus(() => ({ type: 3, errorName: `org.freedesktop.DBus.Error.${name}` }));
+const systemd = (began: number, ended: number, command?: string) =>
+  replying(unitReplies(at(began), at(ended), command));
+const failing = (name: string) => replying(() => errorReply(name));
+/** Shows that the unit stops all containers, and then gives this reply. */
+const afterCommand = (reply?: object) =>
+  replying((name) => (name === "ExecStop" ? unitReplies(0, 0)(name) : reply));
 
 it.each([
   ["never stopped", false, systemd(0, 0)],
@@ -71,35 +48,42 @@ it.each([
   ["is still in its first stop", true, systemd(9, 0)],
   ["is still in a later stop", true, systemd(9, 5)],
   ["stopped after the exit, which hides an earlier stop", true, systemd(30, 31)],
-  ["spares our containers", false, systemd(15, 21, "podman stop --all --filter x=y")],
+  ["is older than Podman 5.8", false, systemd(15, 21, "stop --all --filter restart-policy=always")],
   ["does not exist", false, systemd(0, 0, "")],
-])("a unit that %s counts as an interruption: %s", async (_, expected, machine) => {
-  expect(await ask(machine)).toBe(expected);
+])("a unit that %s counts as an interruption: %s", async (_, expected, bus) => {
+  expect(await ask(bus)).toBe(expected);
 });
 
 it.each([
   ["var/run/docker.sock", "var/run/dbus/system_bus_socket"],
   ["run/user/1000/podman/podman.sock", "run/user/1000/bus"],
-])("the Podman at /%s has its unit on /%s", async (podman, bus) => {
-  expect(await ask(systemd(15, 21), { podman, bus })).toBe(true);
+])("the Podman at /%s has its unit on /%s", async (podmanPath, busPath) => {
+  expect(await ask(systemd(15, 21), { podmanPath, busPath })).toBe(true);
 });
 
 it.each([
-  ["has no bus", systemd(15, 21), { ...SYSTEM, bus: "other" }],
-  ["has a bus without systemd", failing("ServiceUnknown"), SYSTEM],
-  ["denies the request", failing("AccessDenied"), SYSTEM],
-  ["rejects the user", (socket: Socket) => void socket.resume().write("REJECTED\r\n"), SYSTEM],
-  ["closes the connection", (socket: Socket) => void socket.resume().end("OK 1\r\n"), SYSTEM],
-])("the exit code counts on a machine that %s", async (_, machine, paths) => {
-  expect(await ask(machine, paths)).toBe(false);
+  ["has no bus", systemd(15, 21), { busPath: "other" }],
+  ["has a bus but no systemd", failing("ServiceUnknown"), { hasSystemd: false }],
+  ["denies the request", failing("AccessDenied"), {}],
+  ["rejects the user", (socket: Socket) => socket.resume().write("REJECTED\r\n"), {}],
+  ["closes the connection", (socket: Socket) => socket.resume().end("OK 1\r\n"), {}],
+  ["replies without a value", replying(() => ({})), {}],
+])("the exit code counts on a machine that %s", async (_, bus, options) => {
+  expect(await ask(bus, options)).toBe(false);
 });
 
-it.each(["LimitsExceeded", "NoReply"])("the error %s decides nothing", async (name) => {
-  await expect(ask(failing(name))).rejects.toThrow(name);
+it.each([
+  ...["LimitsExceeded", "NoMemory", "NoReply", "TimedOut", "NameHasNoOwner", "ServiceUnknown"].map(
+    (name) => [name, failing(name)] as const,
+  ),
+  ["any error after the first answer", afterCommand(errorReply("Failed"))] as const,
+  ["a bus that closes after the first answer", afterCommand()] as const,
+])("%s rejects, so that the check is retried", async (_, bus) => {
+  await expect(ask(bus)).rejects.toThrow("systemd does not answer");
 });
 
-it("a bus that does not respond decides nothing", async () => {
-  const clock = virtualClock();
-  const hang = (socket: Socket) => void socket.on("data", () => clock.advance(10_000));
-  await expect(ask(hang, SYSTEM, clock)).rejects.toMatchObject({ code: "unavailable" });
+it("a bus that does not respond rejects after a timeout", async () => {
+  const clock = virtualClock(0);
+  const hang = (socket: Socket) => socket.on("data", () => clock.advance(10_000));
+  await expect(ask(hang, { clock })).rejects.toThrow("Timeout");
 });
