@@ -127,7 +127,11 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       let [reads, writes] = [0, 0];
       const counted = withFlow(store, {
         handlers: () => flow.handlers().finally(() => reads++),
-        saveHandlers: (records) => flow.saveHandlers(records).finally(() => writes++),
+        saveHandlers: (records) => {
+          // Another connection can see a write before its call returns.
+          writes++;
+          return flow.saveHandlers(records);
+        },
       });
       const start = (global: number) =>
         started(
