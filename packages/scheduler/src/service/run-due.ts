@@ -2,12 +2,17 @@ import type { Instant } from "@mesh/input";
 import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
 import type { SchedulerEvent } from "../model/events.ts";
+import type { Handler } from "../model/handler.ts";
+import { inNeutralContext } from "../model/neutral-context.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
 import { durationMs } from "../validation/durations.ts";
+import { enlist } from "../worker/presence.ts";
 import type { Worker } from "../worker/worker.ts";
+import { GRACE_SECONDS, startEnlisted, withinGrace, workerOptions } from "./background.ts";
 import { nextStartAt, nextWorkAt } from "./next-due.ts";
+import type { SchedulerOptions } from "./options.ts";
 
 /** The options of `runDue`. */
 export interface RunDueOptions {
@@ -40,12 +45,69 @@ export function withNextDueAt(result: RunDueResult, at: Instant | undefined): Ru
   });
 }
 
+export interface DueRunner {
+  /** Runs one `runDue` call, once `turn` has resolved. */
+  run(turn: Promise<void>, settings: RunDueOptions): Promise<RunDueResult>;
+  /** Ends the calls in progress, and waits for them within the drain and the grace period. */
+  stop(drainMs: number): Promise<unknown>;
+}
+
+interface DueCall {
+  isStopped: boolean;
+  worker?: Worker;
+}
+
+export function dueRunner(
+  { store }: Runtime,
+  open: () => Promise<Runtime>,
+  handlers: ReadonlyMap<string, Handler>,
+  options: Pick<SchedulerOptions, "leaseSeconds" | "graceSeconds">,
+): DueRunner {
+  const { graceSeconds = GRACE_SECONDS } = options;
+  const calls = new Map<DueCall, Promise<RunDueResult>>();
+  /** Returns `undefined` if the call is stopped before its worker starts. */
+  const work = async (call: DueCall, { concurrency = 10, maxSeconds }: RunDueOptions) => {
+    if (call.isStopped) return undefined;
+    const ready = await open();
+    if (call.isStopped) return undefined;
+    const own = workerOptions(ready, handlers, { ...options, concurrency });
+    const leave = await enlist(ready, own);
+    if (call.isStopped) return leave().then(() => undefined);
+    const worker = inNeutralContext(() => startEnlisted(ready, own));
+    call.worker = worker;
+    try {
+      return await runUntilIdle(ready, worker, maxSeconds);
+    } finally {
+      await withinGrace(worker.stop(0), graceSeconds);
+    }
+  };
+  return {
+    run(turn, settings) {
+      const call: DueCall = { isStopped: false };
+      const result = turn
+        .then(() => work(call, settings))
+        .then((found) => found ?? withNextDueAt({ count: 0, timedOut: false }, store.now()))
+        .finally(() => calls.delete(call));
+      calls.set(call, result);
+      return result;
+    },
+    stop(drainMs) {
+      const ends = Array.from(calls, ([call, result]) => {
+        call.isStopped = true;
+        // The caller of `runDue` gets its error.
+        return Promise.all([call.worker?.stop(drainMs), result.catch(() => undefined)]);
+      });
+      return withinGrace(Promise.all(ends), graceSeconds + drainMs / 1000);
+    },
+  };
+}
+
 const PASS_MS = 1_000;
 /** A deadline or a lost lease ends an attempt or a Job without this worker starting anything. */
 const ENDINGS: readonly SchedulerEvent["type"][] = ["job.failed", "job.cancelled", "job.retried"];
 
 /** Decides due schedules and runs Jobs until none may start. The caller stops the worker. */
-export async function runUntilIdle(
+async function runUntilIdle(
   runtime: Runtime,
   worker: Worker,
   maxSeconds = Infinity,
@@ -96,6 +158,7 @@ export async function runUntilIdle(
     for (;;) {
       await waitAtMost(done, PASS_MS);
       if (isIdle || isOver) return;
+      if (worker.isStopped()) return done;
       await pass();
       worker.wake();
     }

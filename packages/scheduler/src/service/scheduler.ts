@@ -15,19 +15,17 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
 import { turns } from "../runtime/turns.ts";
 import { enlist } from "../worker/presence.ts";
-import type { Worker } from "../worker/worker.ts";
 import {
   type Background,
   GRACE_SECONDS,
   startBackground,
-  startEnlisted,
   withinGrace,
   workerOptions,
 } from "./background.ts";
 import { serviceHandler } from "./dashboard.ts";
 import type { SchedulerOptions, StopOptions } from "./options.ts";
 import { checkOptions, checkRunDue, checkStart, drainMsOf } from "./options.ts";
-import { type RunDueOptions, type RunDueResult, runUntilIdle } from "./run-due.ts";
+import { dueRunner, type RunDueOptions, type RunDueResult } from "./run-due.ts";
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
 
 /** Schedules and Jobs over one database. */
@@ -71,8 +69,6 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   let stops = 0;
   /** When the drain of the `stop` calls in progress ends at the latest, in monotonic time. */
   let drainEndsAt = Infinity;
-  /** The workers of `runDue` calls in progress. */
-  const temporary = new Set<Worker>();
 
   /** Serializes `start` and `stop`. */
   const inTurn = turns();
@@ -80,6 +76,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const runtime = withRecorder({ ...runtimeOf(options, definitions), calls: () => scheduler });
   const { open, openNow, abandonOpening, close } = storeOpener(runtime);
   const waiter = jobWaiter(open);
+  const runner = dueRunner(runtime, open, handlers, options);
   const works = (): readonly string[] => [...handlers.keys()];
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
@@ -134,18 +131,9 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
     },
     async runDue(settings = {}) {
       checkRunDue(settings);
-      const { concurrency = 10, maxSeconds } = settings;
-      const ready = await open();
-      const own = workerOptions(ready, handlers, { ...options, concurrency });
-      await enlist(ready, own);
-      const worker = inNeutralContext(() => startEnlisted(ready, own));
-      temporary.add(worker);
-      try {
-        return await runUntilIdle(ready, worker, maxSeconds);
-      } finally {
-        await withinGrace(worker.stop(0), options.graceSeconds);
-        temporary.delete(worker);
-      }
+      // Like `start`, it waits for an earlier `stop`, which closes the store.
+      const turn = inTurn(async () => undefined);
+      return runner.run(turn, settings);
     },
     async stop(settings: StopOptions = {}) {
       const drainMs = drainMsOf(settings);
@@ -154,15 +142,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
       // A `start` that waits for the store would delay this call's turn.
       void abandonOpening();
       // Not in turn, so that a later call can cut the drain of an earlier one short.
-      const stopping = Promise.all([
-        running?.stop(drainMs),
-        ...Array.from(temporary, (worker) =>
-          withinGrace(
-            worker.stop(drainMs),
-            (options.graceSeconds ?? GRACE_SECONDS) + drainMs / 1000,
-          ),
-        ),
-      ]);
+      const stopping = Promise.all([running?.stop(drainMs), runner.stop(drainMs)]);
       await inTurn(
         async () => {
           stops += 1;

@@ -1,0 +1,111 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type JobContext } from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { gate } from "../support/started.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
+
+const CALL_MS = 10;
+const JOB_MS = 2_500;
+
+/** A script with one Job, on a store whose calls take time and are logged as they end. */
+async function script(handler?: (context: JobContext) => unknown) {
+  const log: string[] = [];
+  const delayed = <T extends object>(target: T): T =>
+    new Proxy(target, {
+      get(_, name) {
+        const value = Reflect.get(target, name);
+        if (["flow", "queues", "schedules", "jobs"].includes(String(name))) return delayed(value);
+        if (typeof value !== "function") return value;
+        return (...values: unknown[]) => {
+          const result = value.apply(target, values);
+          if (!(result instanceof Promise)) return result;
+          return result.finally(() => sleep(CALL_MS).then(() => log.push(String(name))));
+        };
+      },
+    });
+  const store = memoryStore(Date.now);
+  const w = async ({ signal }: JobContext) => {
+    log.push("started");
+    await sleep(JOB_MS, undefined, { signal });
+  };
+  const work = { w: handler ?? w };
+  const scheduler = createScheduler({ store: delayed(store), work, graceSeconds: 1 });
+  onTestFinished(() => scheduler.stop());
+  const reader = createScheduler({ store });
+  await reader.enqueue({ work: "w", id: "a" });
+  const run = (options?: { maxSeconds: number }) =>
+    scheduler.runDue(options).finally(() => log.push("runDue"));
+  return { scheduler, reader, log, run };
+}
+
+const MOMENTS = [0, JOB_MS].flatMap((from) =>
+  Array.from({ length: 25 }, (_, step) => from + step * CALL_MS),
+);
+
+it.each([0, 60])("stop with a drain of %i s ends a runDue at any moment", async (drainSeconds) => {
+  for (const ms of MOMENTS) {
+    const { scheduler, reader, log, run } = await script();
+    const running = run();
+    if (ms > 0) await sleep(ms);
+    await scheduler.stop({ drainSeconds });
+    const atStop = [...log];
+    const { count } = await running;
+    await sleep(2 * JOB_MS);
+    expect(atStop, `after ${ms} ms`).toContain("runDue");
+    expect(log, `after ${ms} ms`).toEqual(atStop);
+    if (drainSeconds === 0) continue;
+    const status = count === 0 ? "pending" : "succeeded";
+    expect(await reader.job("a"), `after ${ms} ms`).toMatchObject({ status });
+  }
+});
+
+it("a runDue that is stopped before it begins runs nothing, and is due again at once", async () => {
+  const { scheduler, log, run } = await script();
+  const [result] = await Promise.all([run(), scheduler.stop()]);
+  expect(result).toEqual({ count: 0, timedOut: false });
+  expect(result.nextDueAt?.getTime()).toBeLessThanOrEqual(Date.now());
+  expect(log).not.toContain("started");
+});
+
+it("a runDue during a stop begins after it", async () => {
+  const { scheduler, reader, log, run } = await script();
+  await scheduler.job("a");
+  await Promise.all([scheduler.stop(), run()]);
+  expect(log.slice(log.indexOf("close"))).toContain("open");
+  expect(await reader.job("a")).toMatchObject({ status: "succeeded" });
+});
+
+it("a runDue decides no schedule during a drain", async () => {
+  const { scheduler, reader, run } = await script(() => sleep(120_000));
+  await reader.apply({ name: "s", schedule: "* * * * *", jobTemplate: { work: "w" } });
+  const running = run();
+  await sleep(500);
+  await scheduler.stop({ drainSeconds: 600 });
+  await running;
+  expect(await reader.runs()).toEqual([]);
+});
+
+it("maxSeconds cuts a drain short", async () => {
+  const { scheduler, reader, run } = await script();
+  const running = run({ maxSeconds: 1 });
+  await sleep(500);
+  await scheduler.stop({ drainSeconds: 60 });
+  expect(await running).toEqual({ count: 1, timedOut: true });
+  expect(await reader.job("a")).toMatchObject({ status: "pending" });
+});
+
+it.each(["ignores its signal", "awaits stop"])("stop outlasts a handler that %s", async (kind) => {
+  const { opened, open } = gate();
+  onTestFinished(open);
+  const { scheduler, log, run } = await script(() =>
+    kind === "awaits stop" ? scheduler.stop() : opened,
+  );
+  const running = run();
+  await sleep(500);
+  await scheduler.stop();
+  expect(log).toContain("runDue");
+  expect(await running).toEqual({ count: 1, timedOut: false });
+});
