@@ -208,8 +208,8 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
   describe.skipIf(podmanPrefix === undefined)("on Podman", () => {
     beforeAll(async () => {
       await installPodman(web2, "/opt/image", IMAGE);
-      const settings = "engine: {kind: podman, socket: /run/podman/podman.sock}";
-      await web2.run(`echo '${settings}' >>/etc/mesh/agent.yaml; systemctl restart mesh-agent`);
+      const settings = "MESH_ENGINE_SOCKET=/run/podman/podman.sock";
+      await web2.run(`echo ${settings} >>/etc/mesh/agent.env; systemctl restart mesh-agent`);
       await until("mesh describe node web-2 | grep podman");
     });
 
@@ -252,15 +252,6 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       expect(await outcomeOf("retried")).toBe("succeeded");
     });
 
-    it("waits for a stopped D-Bus instead of trusting the exit code", async () => {
-      await startPolite("no-bus");
-      await web2.run("systemctl stop dbus.socket dbus; systemctl restart podman-restart");
-      const warning = "journalctl -u mesh-agent | grep 'systemd does not answer'";
-      await eventually("the warning", () => web2.run(warning), { everyMs: 500 });
-      await web2.run("systemctl start dbus");
-      expect(await outcomeOf("no-bus")).toBe("unknown");
-    });
-
     it("ends the agent before the unit at a shutdown, and fails the Job afterwards", async () => {
       await startPolite("shut-down");
       // Both stops are requested at once, and the second waits only if the units are ordered.
@@ -271,6 +262,29 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       expect(await time("podman-restart", "ActiveExit")).toBeGreaterThan(agentEnd);
       await web2.run("systemctl start podman-restart mesh-agent");
       expect(await outcomeOf("shut-down")).toBe("unknown");
+    });
+
+    /** The output of another agent, which runs as joe until it has failed or tried its server. */
+    const startAsJoe = (): Promise<string> =>
+      web2.run(`
+        cd /home/joe; echo {} >agent.yaml; rm -f log
+        runuser -u joe -- env MESH_NODE=joe MESH_SERVER=http://127.0.0.1:7399 \\
+          MESH_AGENT_DATA_DIR=data MESH_ENGINE_SOCKET=/run/podman/podman.sock \\
+          sh -c 'mesh-agent --config agent.yaml >log 2>&1 & echo $! >pid'
+        until grep -qE 'mesh-agent:|127.0.0.1|fetch failed' log; do sleep 0.2; done
+        kill $(cat pid) || true
+        cat log`);
+
+    it("needs D-Bus only for an agent that is not root", async () => {
+      expect(await startAsJoe()).not.toContain("mesh-agent:");
+      const id = await startPolite("no-bus-finished");
+      await startPolite("no-bus-stopped");
+      await web2.run("systemctl stop dbus.socket dbus; rm -f /run/dbus/system_bus_socket");
+      await finish(id);
+      expect(await outcomeOf("no-bus-finished")).toBe("succeeded");
+      await web2.run("systemctl restart podman-restart");
+      expect(await outcomeOf("no-bus-stopped")).toBe("unknown");
+      expect(await startAsJoe()).toContain("cannot ask systemd");
     });
   });
 });

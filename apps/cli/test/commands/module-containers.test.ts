@@ -78,6 +78,7 @@ describe("the output of a run-once step", () => {
     const [, command = ""] = /view logs +mesh (.*)/.exec((await cli("status")).out) ?? [];
     expect((await cli(command)).out).toBe("no table");
     expect((await cli("next")).out).toContain("module has a problem");
+    expect((await cli("get nodes")).out).toContain("no (1 problem)");
     expect((await cli("why sweep")).out).toContain("node n1 has a problem: exit code 4");
   });
 

@@ -2,7 +2,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
+import { isUnitHidden, UNIT_ACCESS_HELP } from "../engine/docker/podman-unit.ts";
 import { messageOf } from "../engine/errors.ts";
+import type { Clock } from "../runtime/clock.ts";
 import { StartError } from "../runtime/start-error.ts";
 
 // An agent remembers its container engine, so that it can start while that engine is down and tell
@@ -31,20 +33,23 @@ export function lastEngine(dataDir: string): KnownEngine | undefined {
   }
 }
 
-/** Asks the engine about itself. If it is down, returns what is remembered, with the `problem`. */
+/**
+ * Asks the engine about itself, including its kind: Podman also serves Docker's socket. If it is
+ * down, returns what is remembered, with the `problem`.
+ */
 export async function reachEngine(
-  { kind, socketPath }: EngineAddress,
+  { socketPath }: EngineAddress,
   dataDir: string,
 ): Promise<{ readonly known: KnownEngine; readonly problem?: string }> {
   try {
-    const { version } = await queryVersion(socketPath);
+    const { kind, version } = await queryVersion(socketPath);
     const storageFolders = [...(await queryStorageFolder(socketPath))];
     return { known: { kind, socketPath, version, storageFolders } };
   } catch (error) {
     const last = lastEngine(dataDir);
     if (last?.socketPath === socketPath) {
-      const problem = `${kind} is not available: ${messageOf(error).slice(0, 500)}`;
-      return { known: { ...last, kind }, problem };
+      const problem = `${last.kind} is not available: ${messageOf(error).slice(0, 500)}`;
+      return { known: last, problem };
     }
     throw new StartError(
       "engine.unreachable",
@@ -53,6 +58,21 @@ export async function reachEngine(
       error,
     );
   }
+}
+
+/** Refuses a Podman on which the agent could not tell a stopped container from a finished one. */
+export async function checkPodmanUnit(
+  { kind, socketPath }: EngineAddress,
+  clock: Clock,
+): Promise<void> {
+  // A systemd that is only busy or restarting is asked again at each exit.
+  if (kind !== "podman" || !(await isUnitHidden({ socketPath, clock }).catch(() => false))) return;
+  throw new StartError(
+    "engine.systemd",
+    "cannot ask systemd when podman-restart.service stops containers, " +
+      "so a stopped Job could count as a success",
+    UNIT_ACCESS_HELP,
+  );
 }
 
 /** Stores the engine for later starts, if it has changed. */

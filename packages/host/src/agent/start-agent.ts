@@ -19,7 +19,7 @@ import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
 import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
-import { type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
+import { checkPodmanUnit, type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
 import { exposedFolder } from "./offers.ts";
 
 export interface RunningAgent {
@@ -51,6 +51,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
   const { engine, known, problem: engineProblem } = await openEngine(config, settings.host, clock);
+  if (engine.kind !== config.engine.kind) log.info({}, `the socket belongs to ${engine.kind}`);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -143,6 +144,7 @@ async function openEngine(config: AgentConfig, host: string, clock: Clock): Prom
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
+  if (reached.problem === undefined) await checkPodmanUnit(reached.known, clock);
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
   return { ...reached, engine: dockerEngine({ ...reached.known, ...own }) };
 }

@@ -34,7 +34,8 @@ export function replying(reply: (property: string) => object | undefined): Bus {
     unmarshalMessages(socket, ({ serial, member, body }: Record<string, never>) => {
       const rest = member === "Hello" ? { signature: "s", body: [":1.1"] } : reply(body?.[1] ?? "");
       if (rest === undefined) socket.end();
-      else socket.write(marshall({ type: 2, serial, replySerial: serial, ...rest }));
+      else if (socket.writable)
+        socket.write(marshall({ type: 2, serial, replySerial: serial, ...rest }));
     });
   };
 }

@@ -1,8 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { createServer } from "node:http";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { checkPodmanUnit } from "../../../src/agent/known-engine.ts";
 import { wasStoppedByUnit } from "../../../src/engine/docker/podman-unit.ts";
 import { type Bus, errorReply, replying, serveBus, unitReplies } from "../../support/dbus.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
@@ -13,22 +15,32 @@ const STATE = {
   FinishedAt: new Date(at(20)).toISOString(),
 };
 
-/** Asks about a container that ran from second 10 to second 20, on a machine with this bus. */
-async function ask(
+/** A machine with this bus, and a Podman that reports `info`. */
+async function machine(
   bus: Bus,
   {
     podmanPath = "run/podman/podman.sock",
     busPath = "run/dbus/system_bus_socket",
     hasSystemd = true,
     clock = virtualClock(0),
+    info = { ServerVersion: "5.8.0" } as object,
   } = {},
 ) {
   const root = mkdtempSync(join(tmpdir(), "mesh-bus-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   if (hasSystemd) mkdirSync(join(root, "run/systemd/system"), { recursive: true });
   await serveBus(join(root, busPath), bus);
-  return wasStoppedByUnit({ clock, socketPath: join(root, podmanPath) }, STATE);
+  const socketPath = join(root, podmanPath);
+  const podman = createServer((_, response) => {
+    response.setHeader("connection", "close").end(JSON.stringify(info));
+  });
+  await serveBus(socketPath, (socket) => podman.emit("connection", socket));
+  return { clock, socketPath, root };
 }
+
+/** Asks about a container that ran from second 10 to second 20. */
+const ask = async (...given: Parameters<typeof machine>) =>
+  wasStoppedByUnit(await machine(...given), STATE);
 
 const systemd = (began: number, ended: number, command?: string) =>
   replying(unitReplies(at(began), at(ended), command));
@@ -55,21 +67,80 @@ it.each([
 });
 
 it.each([
+  ["run/podman/podman.sock", "run/systemd/private"],
+  ["run/user/1000/podman/podman.sock", "run/user/1000/systemd/private"],
   ["var/run/docker.sock", "var/run/dbus/system_bus_socket"],
   ["run/user/1000/podman/podman.sock", "run/user/1000/bus"],
 ])("the Podman at /%s has its unit on /%s", async (podmanPath, busPath) => {
   expect(await ask(systemd(15, 21), { podmanPath, busPath })).toBe(true);
 });
 
+it("a link to a rootless Podman leads to that user's systemd", async () => {
+  const paths = { podmanPath: "run/user/7/podman.sock", busPath: "run/user/7/systemd/private" };
+  const { clock, root, socketPath: target } = await machine(systemd(15, 21), paths);
+  const socketPath = join(root, "run/docker.sock");
+  symlinkSync(target, socketPath);
+  expect(await wasStoppedByUnit({ clock, socketPath }, STATE)).toBe(true);
+});
+
+const REFUSALS = [
+  ["denies the request", failing("AccessDenied")],
+  ["rejects the user", (socket: Socket) => socket.resume().write("REJECTED\r\n")],
+  ["closes the connection", (socket: Socket) => socket.resume().end("OK 1\r\n")],
+  ["replies without a value", replying(() => ({}))],
+] as const;
+
+it.each(REFUSALS)("the bus is asked if systemd's own socket %s", async (_, own) => {
+  const given = await machine(systemd(15, 21));
+  await serveBus(join(given.root, "run/systemd/private"), own);
+  expect(await wasStoppedByUnit(given, STATE)).toBe(true);
+});
+
+const start = async (given: Awaited<ReturnType<typeof machine>>, kind = "podman" as const) =>
+  checkPodmanUnit({ ...given, kind }, given.clock).then(
+    () => "starts",
+    ({ code }) => code,
+  );
+
+describe.each([
+  ...REFUSALS.map(([name, bus]) => [`whose bus ${name}`, bus, {}] as const),
+  ["without a bus", systemd(15, 21), { busPath: "other" }] as const,
+])("on a machine %s", (_, bus, options) => {
+  it.each(["5.8.0", "5.10.1", "6.0.0", "10.0.0"])("Podman %s is refused", async (ServerVersion) => {
+    const given = await machine(bus, { ...options, info: { ServerVersion } });
+    expect(await start(given)).toBe("engine.systemd");
+    await expect(wasStoppedByUnit(given, STATE)).rejects.toThrow("run the agent as root");
+  });
+
+  it.each([
+    ["on Podman 4", { info: { ServerVersion: "4.9.3" } }],
+    ["on Podman 5.7", { info: { ServerVersion: "5.7.1" } }],
+    ["without systemd", { hasSystemd: false }],
+  ])("the exit code counts %s", async (_, more) => {
+    const given = await machine(bus, { ...options, ...more });
+    expect([await start(given), await wasStoppedByUnit(given, STATE)]).toEqual(["starts", false]);
+  });
+});
+
+it("the exit code counts on a machine with a bus but no systemd", async () => {
+  expect(await ask(failing("ServiceUnknown"), { hasSystemd: false })).toBe(false);
+});
+
+it.runIf(process.platform === "linux")(
+  "an agent that sees no systemd of its Podman is refused",
+  async () => {
+    const info = { ServerVersion: "5.8.0", CgroupDriver: "systemd" };
+    const given = await machine(systemd(0, 0), { info, hasSystemd: false, busPath: "other" });
+    expect(await start(given)).toBe("engine.systemd");
+    expect(await start(given, "docker" as never)).toBe("starts");
+  },
+);
+
 it.each([
-  ["has no bus", systemd(15, 21), { busPath: "other" }],
-  ["has a bus but no systemd", failing("ServiceUnknown"), { hasSystemd: false }],
-  ["denies the request", failing("AccessDenied"), {}],
-  ["rejects the user", (socket: Socket) => socket.resume().write("REJECTED\r\n"), {}],
-  ["closes the connection", (socket: Socket) => socket.resume().end("OK 1\r\n"), {}],
-  ["replies without a value", replying(() => ({})), {}],
-])("the exit code counts on a machine that %s", async (_, bus, options) => {
-  expect(await ask(bus, options)).toBe(false);
+  ["answers", systemd(0, 0)],
+  ["is busy", failing("NoReply")],
+])("the agent starts if systemd %s", async (_, bus) => {
+  expect(await start(await machine(bus))).toBe("starts");
 });
 
 it.each([
