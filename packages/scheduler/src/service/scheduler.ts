@@ -23,9 +23,10 @@ import {
   workerOptions,
 } from "./background.ts";
 import { serviceHandler } from "./dashboard.ts";
+import { dueRunner } from "./due-runner.ts";
 import type { SchedulerOptions, StopOptions } from "./options.ts";
 import { checkOptions, checkRunDue, checkStart, drainMsOf } from "./options.ts";
-import { dueRunner, type RunDueOptions, type RunDueResult } from "./run-due.ts";
+import type { RunDueOptions, RunDueResult } from "./run-due.ts";
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
 
 /** Schedules and Jobs over one database. */
@@ -67,6 +68,7 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
   const { handlers } = definitions;
   let running: Background | undefined;
   let stops = 0;
+  let stopsInProgress = 0;
   /** When the drain of the `stop` calls in progress ends at the latest, in monotonic time. */
   let drainEndsAt = Infinity;
 
@@ -131,12 +133,11 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
     },
     async runDue(settings = {}) {
       checkRunDue(settings);
-      // Like `start`, it waits for an earlier `stop`, which closes the store.
-      const turn = inTurn(async () => undefined);
-      return runner.run(turn, settings);
+      return stopsInProgress > 0 ? runner.decline() : runner.run(settings);
     },
     async stop(settings: StopOptions = {}) {
       const drainMs = drainMsOf(settings);
+      stopsInProgress += 1;
       runtime.listener?.detachCurrent();
       drainEndsAt = Math.min(drainEndsAt, systemClock.elapsed() + drainMs);
       // A `start` that waits for the store would delay this call's turn.
@@ -160,7 +161,9 @@ export function createScheduler<W extends JobHandlers>(options: SchedulerOptions
           await withinGrace(close(), options.graceSeconds);
         },
         (before) => withinGrace(before, options.graceSeconds),
-      );
+      ).finally(() => {
+        stopsInProgress -= 1;
+      });
     },
   };
   return scheduler;

@@ -184,9 +184,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     async idle() {
       await Promise.all([inTurn(reclaimer(worker)), listed]);
       let offerWaits = 0;
-      for (;;) {
+      while (!worker.isStopped) {
         await Promise.race([allStored(worker), aborted.then(() => stopped)]);
-        if (worker.isStopped) return;
         if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
         for (const work of worker.works) worker.wakeQueue(work);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type JobContext } from "../../src/index.ts";
+import { createScheduler, type JobContext, type JobHandlers } from "../../src/index.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { gate } from "../support/started.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -11,13 +11,13 @@ const CALL_MS = 10;
 const JOB_MS = 2_500;
 
 /** A script with one Job, on a store whose calls take time and are logged as they end. */
-async function script(handler?: (context: JobContext) => unknown) {
+async function script(handler?: JobHandlers[string]) {
   const log: string[] = [];
   const delayed = <T extends object>(target: T): T =>
     new Proxy(target, {
       get(_, name) {
         const value = Reflect.get(target, name);
-        if (["flow", "queues", "schedules", "jobs"].includes(String(name))) return delayed(value);
+        if (["flow", "queues", "monitor"].includes(String(name))) return delayed(value);
         if (typeof value !== "function") return value;
         return (...values: unknown[]) => {
           const result = value.apply(target, values);
@@ -70,12 +70,39 @@ it("a runDue that is stopped before it begins runs nothing, and is due again at 
   expect(log).not.toContain("started");
 });
 
-it("a runDue during a stop begins after it", async () => {
+it("a runDue during a stop runs nothing, and a loop of them does not delay the stop", async () => {
   const { scheduler, reader, log, run } = await script();
   await scheduler.job("a");
-  await Promise.all([scheduler.stop(), run()]);
-  expect(log.slice(log.indexOf("close"))).toContain("open");
+  let isStopped = false;
+  const stopping = scheduler.stop().then(() => (isStopped = true));
+  while (!isStopped) expect(await run()).toEqual({ count: 0, timedOut: false });
+  await stopping;
+  expect(log.slice(log.indexOf("close"))).toEqual(["close", "runDue"]);
+  expect(await run()).toEqual({ count: 1, timedOut: false });
   expect(await reader.job("a")).toMatchObject({ status: "succeeded" });
+});
+
+it("a handler can call runDue during a drain", async () => {
+  const { scheduler, reader, run } = await script(() => sleep(JOB_MS).then(() => run()));
+  await Promise.all([run(), sleep(500).then(() => scheduler.stop({ drainSeconds: 60 }))]);
+  expect(await reader.job("a")).toMatchObject({ status: "succeeded" });
+});
+
+it("a drain of a runDue waits for onSucceeded", async () => {
+  let hooks = 0;
+  const onSucceeded = () => sleep(10_000).then(() => hooks++);
+  const { scheduler, run } = await script({ handler: () => sleep(JOB_MS), onSucceeded });
+  await Promise.all([run(), sleep(500).then(() => scheduler.stop({ drainSeconds: 60 }))]);
+  expect(hooks).toBe(1);
+});
+
+it("a runDue that times out at any moment leaves the store alone afterwards", async () => {
+  for (const ms of MOMENTS) {
+    const { log, run } = await script();
+    await run({ maxSeconds: ms / 1000 });
+    await sleep(2 * JOB_MS);
+    expect(log.at(-1), `after ${ms} ms`).toBe("runDue");
+  }
 });
 
 it("a runDue decides no schedule during a drain", async () => {
@@ -86,6 +113,8 @@ it("a runDue decides no schedule during a drain", async () => {
   await scheduler.stop({ drainSeconds: 600 });
   await running;
   expect(await reader.runs()).toEqual([]);
+  await reader.runDue();
+  expect(await reader.runs()).not.toEqual([]);
 });
 
 it("maxSeconds cuts a drain short", async () => {
