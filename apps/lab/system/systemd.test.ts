@@ -271,12 +271,12 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         runuser -u joe -- env MESH_NODE=joe MESH_SERVER=http://127.0.0.1:7399 \\
           MESH_AGENT_DATA_DIR=data MESH_ENGINE_SOCKET=/run/podman/podman.sock \\
           sh -c 'mesh-agent --config agent.yaml >log 2>&1 & echo $! >pid'
-        until grep -qE 'mesh-agent:|127.0.0.1|fetch failed' log; do sleep 0.2; done
+        until grep -qE 'mesh-agent:|ECONNREFUSED|fetch failed' log; do sleep 0.2; done
         kill $(cat pid) || true
         cat log`);
 
     it("needs D-Bus only for an agent that is not root", async () => {
-      expect(await startAsJoe()).not.toContain("mesh-agent:");
+      expect(await startAsJoe()).toMatch(/ECONNREFUSED|fetch failed/);
       const id = await startPolite("no-bus-finished");
       await startPolite("no-bus-stopped");
       await web2.run("systemctl stop dbus.socket dbus; rm -f /run/dbus/system_bus_socket");
@@ -284,7 +284,7 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       expect(await outcomeOf("no-bus-finished")).toBe("succeeded");
       await web2.run("systemctl restart podman-restart");
       expect(await outcomeOf("no-bus-stopped")).toBe("unknown");
-      expect(await startAsJoe()).toContain("cannot ask systemd");
+      expect(await startAsJoe()).toContain("no access to systemd");
     });
   });
 });

@@ -2,9 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { queryStorageFolder, queryVersion } from "../engine/docker/detect.ts";
-import { isUnitHidden, UNIT_ACCESS_HELP } from "../engine/docker/podman-unit.ts";
 import { messageOf } from "../engine/errors.ts";
-import type { Clock } from "../runtime/clock.ts";
 import { StartError } from "../runtime/start-error.ts";
 
 // An agent remembers its container engine, so that it can start while that engine is down and tell
@@ -48,8 +46,10 @@ export async function reachEngine(
   } catch (error) {
     const last = lastEngine(dataDir);
     if (last?.socketPath === socketPath) {
-      const problem = `${last.kind} is not available: ${messageOf(error).slice(0, 500)}`;
-      return { known: last, problem };
+      // An earlier release stored the configured kind. Docker has had no version from 2 to 9.
+      const kind = /^[2-9]\./.test(last.version) ? "podman" : last.kind;
+      const problem = `${kind} is not available: ${messageOf(error).slice(0, 500)}`;
+      return { known: { ...last, kind }, problem };
     }
     throw new StartError(
       "engine.unreachable",
@@ -58,21 +58,6 @@ export async function reachEngine(
       error,
     );
   }
-}
-
-/** Refuses a Podman on which the agent could not tell a stopped container from a finished one. */
-export async function checkPodmanUnit(
-  { kind, socketPath }: EngineAddress,
-  clock: Clock,
-): Promise<void> {
-  // A systemd that is only busy or restarting is asked again at each exit.
-  if (kind !== "podman" || !(await isUnitHidden({ socketPath, clock }).catch(() => false))) return;
-  throw new StartError(
-    "engine.systemd",
-    "cannot ask systemd when podman-restart.service stops containers, " +
-      "so a stopped Job could count as a success",
-    UNIT_ACCESS_HELP,
-  );
 }
 
 /** Stores the engine for later starts, if it has changed. */

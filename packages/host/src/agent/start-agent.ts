@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
+import { podmanUnit } from "../engine/docker/podman-unit.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -19,7 +20,7 @@ import { secretFiles } from "../tasks/secrets.ts";
 import { type AgentConfig, prefersRuntimeFolder, RUNTIME_FOLDER, settingsOf } from "./config.ts";
 import { diskCheck } from "./health.ts";
 import { startHost } from "./host.ts";
-import { checkPodmanUnit, type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
+import { type KnownEngine, reachEngine, rememberEngine } from "./known-engine.ts";
 import { exposedFolder } from "./offers.ts";
 
 export interface RunningAgent {
@@ -51,7 +52,9 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
   const { engine, known, problem: engineProblem } = await openEngine(config, settings.host, clock);
-  if (engine.kind !== config.engine.kind) log.info({}, `the socket belongs to ${engine.kind}`);
+  if (engine.kind !== config.engine.kind) {
+    log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
+  }
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -144,7 +147,8 @@ async function openEngine(config: AgentConfig, host: string, clock: Clock): Prom
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
-  if (reached.problem === undefined) await checkPodmanUnit(reached.known, clock);
+  const { kind, socketPath } = reached.known;
+  if (kind === "podman" && !reached.problem) await podmanUnit({ socketPath, clock }).checkAccess();
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
   return { ...reached, engine: dockerEngine({ ...reached.known, ...own }) };
 }

@@ -9,11 +9,16 @@ const require = createRequire(import.meta.url);
 const { marshall, unmarshalMessages } = require("@homebridge/dbus-native/lib/message");
 
 /** What a bus does with a new connection. */
-export type Bus = (socket: Socket) => unknown;
+export type Bus = (socket: Socket, path: string) => unknown;
 
 /** Serves the bus until the test ends. The test then waits until each connection is closed. */
 export async function serveBus(path: string, bus: Bus): Promise<void> {
-  const server = createServer((socket) => bus(socket.on("error", () => undefined)));
+  const server = createServer((socket) =>
+    bus(
+      socket.on("error", () => undefined),
+      path,
+    ),
+  );
   mkdirSync(dirname(path), { recursive: true });
   await once(server.listen(path), "listening");
   onTestFinished(async () => void (await once(server.close(), "close")));
@@ -26,13 +31,17 @@ export const errorReply = (name: string) => ({
 
 /** A bus that admits the client, and replies to each request for a property or else closes. */
 export function replying(reply: (property: string) => object | undefined): Bus {
-  return async (socket) => {
+  return async (socket, path) => {
+    // systemd's private socket is no bus, and gives out no names.
+    const greeting = path.endsWith("/private")
+      ? errorReply("UnknownObject")
+      : { signature: "s", body: [":1.1"] };
     socket.write("OK 1\r\n");
     for (let text = ""; !text.endsWith("BEGIN\r\n"); ) {
       text += socket.read(1) ?? (await once(socket, "readable").then(() => ""));
     }
     unmarshalMessages(socket, ({ serial, member, body }: Record<string, never>) => {
-      const rest = member === "Hello" ? { signature: "s", body: [":1.1"] } : reply(body?.[1] ?? "");
+      const rest = member === "Hello" ? greeting : reply(body?.[1] ?? "");
       if (rest === undefined) socket.end();
       else if (socket.writable)
         socket.write(marshall({ type: 2, serial, replySerial: serial, ...rest }));

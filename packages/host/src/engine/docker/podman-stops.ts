@@ -4,7 +4,7 @@ import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
-import { wasStoppedByUnit } from "./podman-unit.ts";
+import { podmanUnit } from "./podman-unit.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
 // signal. Before version 4.7, Podman keeps no reliable record of a stop. There, a container that
@@ -36,6 +36,7 @@ export interface PodmanStops {
 
 export function podmanStops(connection: Connection, host: string, version: string): PodmanStops {
   const recordsStops = !/^([0-3]|4\.[0-6])\./.test(version);
+  const unit = podmanUnit(connection);
   /** The containers that got their signal from this agent. */
   const signalled = new Set<string>();
   const needsSignal = ({ Id, Config }: Inspected): boolean =>
@@ -61,7 +62,7 @@ export function podmanStops(connection: Connection, host: string, version: strin
       signalled.has(found.Id) ||
       !hasEndedSinceBoot(connection, found) ||
       (await wasSignalled(connection, found)) ||
-      (await wasStoppedByUnit(connection, found.State)),
+      (await unit.hasStopped(found.State)),
     forget: (id) => void signalled.delete(id),
   };
 }

@@ -1,11 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { checkPodmanUnit } from "../../../src/agent/known-engine.ts";
-import { wasStoppedByUnit } from "../../../src/engine/docker/podman-unit.ts";
+import { startAgent } from "../../../src/agent/start-agent.ts";
+import { podmanUnit } from "../../../src/engine/docker/podman-unit.ts";
 import { type Bus, errorReply, replying, serveBus, unitReplies } from "../../support/dbus.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
@@ -23,7 +23,7 @@ async function machine(
     busPath = "run/dbus/system_bus_socket",
     hasSystemd = true,
     clock = virtualClock(0),
-    info = { ServerVersion: "5.8.0" } as object,
+    info = { Version: "5.8.0" } as object,
   } = {},
 ) {
   const root = mkdtempSync(join(tmpdir(), "mesh-bus-"));
@@ -38,9 +38,10 @@ async function machine(
   return { clock, socketPath, root };
 }
 
+type Machine = Parameters<typeof podmanUnit>[0];
 /** Asks about a container that ran from second 10 to second 20. */
-const ask = async (...given: Parameters<typeof machine>) =>
-  wasStoppedByUnit(await machine(...given), STATE);
+const hasStopped = (given: Machine) => podmanUnit(given).hasStopped(STATE);
+const ask = async (...given: Parameters<typeof machine>) => hasStopped(await machine(...given));
 
 const systemd = (began: number, ended: number, command?: string) =>
   replying(unitReplies(at(began), at(ended), command));
@@ -80,7 +81,30 @@ it("a link to a rootless Podman leads to that user's systemd", async () => {
   const { clock, root, socketPath: target } = await machine(systemd(15, 21), paths);
   const socketPath = join(root, "run/docker.sock");
   symlinkSync(target, socketPath);
-  expect(await wasStoppedByUnit({ clock, socketPath }, STATE)).toBe(true);
+  expect(await hasStopped({ clock, socketPath })).toBe(true);
+});
+
+it("a rootless Podman with its socket elsewhere has its unit in its owner's systemd", async () => {
+  const info = { SecurityOptions: ["name=seccomp", "name=rootless"] };
+  const busPath = `run/user/${process.getuid?.()}/systemd/private`;
+  expect(await ask(systemd(15, 21), { info, busPath, podmanPath: "run/docker.sock" })).toBe(true);
+});
+
+it("a refused agent says which sockets it tried, and what to do", async () => {
+  const info = { Version: "5.8.0", Components: [{ Name: "Podman Engine" }] };
+  const { root, socketPath } = await machine(failing("AccessDenied"), { info });
+  const config = { node: "n1", serverUrl: "http://127.0.0.1:7373", dataDir: join(root, "data") };
+  const engine = { kind: "docker", socketPath } as const;
+  const run = join(realpathSync(root), "run");
+  await expect(startAgent({ ...config, engine, log: "silent" })).rejects.toMatchObject({
+    code: "engine.systemd",
+    message:
+      `no access to systemd on ${run}/systemd/private or ${run}/dbus/system_bus_socket, ` +
+      "so a Job that podman-restart.service stops would look like a success",
+    help:
+      "run the agent as root or as the user who runs Podman, or install D-Bus; " +
+      `if the agent runs in a container, mount ${run}/systemd into it at the same path`,
+  });
 });
 
 const REFUSALS = [
@@ -93,32 +117,40 @@ const REFUSALS = [
 it.each(REFUSALS)("the bus is asked if systemd's own socket %s", async (_, own) => {
   const given = await machine(systemd(15, 21));
   await serveBus(join(given.root, "run/systemd/private"), own);
-  expect(await wasStoppedByUnit(given, STATE)).toBe(true);
+  expect(await hasStopped(given)).toBe(true);
 });
 
-const start = async (given: Awaited<ReturnType<typeof machine>>, kind = "podman" as const) =>
-  checkPodmanUnit({ ...given, kind }, given.clock).then(
-    () => "starts",
-    ({ code }) => code,
-  );
+it("the bus is asked if systemd's own socket is busy", async () => {
+  const given = await machine(systemd(15, 21));
+  await serveBus(join(given.root, "run/systemd/private"), failing("NoReply"));
+  expect(await hasStopped(given)).toBe(true);
+});
+
+const start = (given: Machine) =>
+  podmanUnit(given)
+    .checkAccess()
+    .then(
+      () => "starts",
+      ({ code }) => code,
+    );
 
 describe.each([
   ...REFUSALS.map(([name, bus]) => [`whose bus ${name}`, bus, {}] as const),
   ["without a bus", systemd(15, 21), { busPath: "other" }] as const,
 ])("on a machine %s", (_, bus, options) => {
-  it.each(["5.8.0", "5.10.1", "6.0.0", "10.0.0"])("Podman %s is refused", async (ServerVersion) => {
-    const given = await machine(bus, { ...options, info: { ServerVersion } });
+  it.each(["5.8.0", "5.10.1", "6.0.0", "10.0.0"])("Podman %s is refused", async (Version) => {
+    const given = await machine(bus, { ...options, info: { Version } });
     expect(await start(given)).toBe("engine.systemd");
-    await expect(wasStoppedByUnit(given, STATE)).rejects.toThrow("run the agent as root");
+    await expect(hasStopped(given)).rejects.toThrow("no access to systemd");
   });
 
   it.each([
-    ["on Podman 4", { info: { ServerVersion: "4.9.3" } }],
-    ["on Podman 5.7", { info: { ServerVersion: "5.7.1" } }],
+    ["on Podman 4", { info: { Version: "4.9.3" } }],
+    ["on Podman 5.7", { info: { Version: "5.7.1" } }],
     ["without systemd", { hasSystemd: false }],
   ])("the exit code counts %s", async (_, more) => {
     const given = await machine(bus, { ...options, ...more });
-    expect([await start(given), await wasStoppedByUnit(given, STATE)]).toEqual(["starts", false]);
+    expect([await start(given), await hasStopped(given)]).toEqual(["starts", false]);
   });
 });
 
@@ -129,10 +161,10 @@ it("the exit code counts on a machine with a bus but no systemd", async () => {
 it.runIf(process.platform === "linux")(
   "an agent that sees no systemd of its Podman is refused",
   async () => {
-    const info = { ServerVersion: "5.8.0", CgroupDriver: "systemd" };
+    const info = { Version: "5.8.0", CgroupDriver: "systemd" };
     const given = await machine(systemd(0, 0), { info, hasSystemd: false, busPath: "other" });
     expect(await start(given)).toBe("engine.systemd");
-    expect(await start(given, "docker" as never)).toBe("starts");
+    await expect(hasStopped(given)).rejects.toThrow("no access to systemd");
   },
 );
 
