@@ -55,3 +55,21 @@ export async function installPodman(
     systemctl daemon-reload
     systemctl start podman.socket podman-restart`);
 }
+
+const NO_OPERATION = "[Service]\nType=oneshot\nRemainAfterExit=true\nExecStart=true";
+
+/** Starts root's own systemd without a bus, and in it Podman's socket and its disabled unit. */
+export async function startUserPodman(machine: Machine): Promise<void> {
+  for (const [name, text] of Object.entries(UNITS)) {
+    await machine.write(`/etc/systemd/user/${name}`, text);
+  }
+  const withoutLogin = "[Service]\nPAMName=\nEnvironment=XDG_RUNTIME_DIR=/run/user/%i";
+  await machine.run("mkdir -p /etc/systemd/system/user@.service.d /run/user/0");
+  await machine.write("/etc/systemd/system/user-runtime-dir@0.service", NO_OPERATION);
+  await machine.write("/etc/systemd/system/user@.service.d/lab.conf", withoutLogin);
+  await machine.run(`
+    systemctl --global add-wants default.target podman.socket
+    systemctl daemon-reload
+    systemctl start user@0
+    XDG_RUNTIME_DIR=/run/user/0 systemctl --user start podman-restart`);
+}

@@ -11,7 +11,7 @@ import {
   OPERATOR_TOKEN,
   SERVER_NAME,
 } from "./installation.ts";
-import { installPodman, podmanMounts, podmanPrefix } from "./podman-machine.ts";
+import { installPodman, podmanMounts, podmanPrefix, startUserPodman } from "./podman-machine.ts";
 import { services, untilExists } from "./scenario.ts";
 
 const socket = services.MESH_TEST_DOCKER_SOCKET;
@@ -271,12 +271,12 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         runuser -u joe -- env MESH_NODE=joe MESH_SERVER=http://127.0.0.1:7399 \\
           MESH_AGENT_DATA_DIR=data MESH_ENGINE_SOCKET=/run/podman/podman.sock \\
           sh -c 'mesh-agent --config agent.yaml >log 2>&1 & echo $! >pid'
-        until grep -qE 'mesh-agent:|ECONNREFUSED|fetch failed' log; do sleep 0.2; done
+        timeout 60 sh -c 'until grep -qE "mesh-agent:|failures" log; do sleep 0.2; done' || true
         kill $(cat pid) || true
         cat log`);
 
     it("needs D-Bus only for an agent that is not root", async () => {
-      expect(await startAsJoe()).toMatch(/ECONNREFUSED|fetch failed/);
+      expect(await startAsJoe()).toContain('"call":"register"');
       const id = await startPolite("no-bus-finished");
       await startPolite("no-bus-stopped");
       await web2.run("systemctl stop dbus.socket dbus; rm -f /run/dbus/system_bus_socket");
@@ -285,6 +285,28 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       await web2.run("systemctl restart podman-restart");
       expect(await outcomeOf("no-bus-stopped")).toBe("unknown");
       expect(await startAsJoe()).toContain("no access to systemd");
+      await web2.run("systemctl start dbus.socket");
+    });
+
+    it("fails a Job whose stop a user's systemd forgets, but not the next one", async () => {
+      await startUserPodman(web2);
+      await web2.run(`
+        echo MESH_ENGINE_SOCKET=/run/user/0/podman/podman.sock >>/etc/mesh/agent.env
+        systemctl restart mesh-agent`);
+      // systemd unloads a stopped unit that is not enabled.
+      await startPolite("unloaded");
+      await web2.run("XDG_RUNTIME_DIR=/run/user/0 systemctl --user stop podman-restart");
+      expect(await outcomeOf("unloaded")).toBe("unknown");
+      await startPolite("logged-out");
+      await web2.run(`
+        systemctl stop mesh-agent
+        export XDG_RUNTIME_DIR=/run/user/0
+        systemctl --user start podman-restart
+        systemctl restart user@0
+        systemctl start mesh-agent`);
+      expect(await outcomeOf("logged-out")).toBe("unknown");
+      await finish(await startPolite("logged-in"));
+      expect(await outcomeOf("logged-in")).toBe("succeeded");
     });
   });
 });

@@ -50,10 +50,19 @@ export function replying(reply: (property: string) => object | undefined): Bus {
 }
 
 /** systemd's replies about a unit that last began and ended a stop at these times; 0 is never. */
-export function unitReplies(beganAt: number, endedAt: number, command = "stop --service --all") {
+export function unitReplies(
+  beganAt: number,
+  endedAt: number,
+  command = "stop --service --all",
+  { startedAt = 0, systemdAt = 0, systemdAgeMs = 0 } = {},
+) {
+  const monotonicUs = process.hrtime.bigint() / 1000n - BigInt(systemdAgeMs * 1000);
   const commands = command ? [["/usr/bin/podman", `podman ${command}`.split(" "), false]] : [];
   const properties: Record<string, unknown> = {
     ExecStop: ["a(sasb)", commands],
+    UserspaceTimestamp: ["t", String(systemdAt * 1000)],
+    UserspaceTimestampMonotonic: ["t", String(monotonicUs)],
+    ActiveEnterTimestamp: ["t", String(startedAt * 1000)],
     ActiveExitTimestamp: ["t", String(beganAt * 1000)],
     InactiveEnterTimestamp: ["t", String(endedAt * 1000)],
   };

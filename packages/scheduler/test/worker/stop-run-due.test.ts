@@ -17,7 +17,7 @@ async function script(handler?: JobHandlers[string]) {
     new Proxy(target, {
       get(_, name) {
         const value = Reflect.get(target, name);
-        if (["flow", "queues", "monitor"].includes(String(name))) return delayed(value);
+        if (["flow", "queues", "monitor"].includes(String(name))) return delayed(value as object);
         if (typeof value !== "function") return value;
         return (...values: unknown[]) => {
           const result = value.apply(target, values);

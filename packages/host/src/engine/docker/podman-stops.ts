@@ -21,7 +21,8 @@ const STOP_EVENTS = ["kill", "stop"];
 type Inspected = Dockerode.ContainerInspectInfo;
 
 export interface PodmanStops {
-  withPlaceholder(spec: DockerSpec): DockerSpec;
+  /** Adds what a container needs so that its stop can be told from its end. */
+  prepare(spec: DockerSpec): Promise<DockerSpec>;
   /** Sends the real stop signal, once, to a container that has the placeholder. */
   sendSignal(found: Inspected): Promise<void>;
   /**
@@ -50,8 +51,11 @@ export function podmanStops(connection: Connection, host: string, version: strin
     });
   };
   return {
-    withPlaceholder: (spec) =>
-      !recordsStops && endsByItself(spec, host) ? { ...spec, stopSignal: PLACEHOLDER } : spec,
+    async prepare(spec) {
+      if (!endsByItself(spec, host)) return spec;
+      const labelled = { ...spec, extraLabels: await unit.labels() };
+      return recordsStops ? labelled : { ...labelled, stopSignal: PLACEHOLDER };
+    },
     sendSignal,
     async watch(found) {
       if (isStopping(found)) await sendSignal(found);
@@ -62,7 +66,7 @@ export function podmanStops(connection: Connection, host: string, version: strin
       signalled.has(found.Id) ||
       !hasEndedSinceBoot(connection, found) ||
       (await wasSignalled(connection, found)) ||
-      (await unit.hasStopped(found.State)),
+      (await unit.hasStopped(found)),
     forget: (id) => void signalled.delete(id),
   };
 }

@@ -1,13 +1,19 @@
 import { realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { StartError } from "../../runtime/start-error.ts";
+import type { Labels } from "../engine.ts";
 import { type Connection, query } from "./connection.ts";
-import { readUnitStops, type Systemd, systemdAt, type UnitStops } from "./systemd.ts";
+import { readUnit, type Systemd, systemdAt, type UnitState } from "./systemd.ts";
 
 // Since Podman 5.8, podman-restart.service stops all containers with `stop --service`, which leaves
 // no reliable record. A package upgrade can restart that unit. Only systemd knows when it did.
 
 const UNIT_PATH = "/org/freedesktop/systemd1/unit/podman_2drestart_2eservice";
+/**
+ * When the unit had started, if it was active at a container's creation. systemd forgets a stopped
+ * unit that is not enabled, and then only this label shows the stop.
+ */
+const STARTED_LABEL = "mesh.podmanUnitStartedAt";
 const BEFORE_5_8 = /^([0-4]|5\.[0-7])\./;
 
 type Machine = Pick<Connection, "clock" | "socketPath">;
@@ -17,13 +23,20 @@ interface PodmanInfo {
   readonly SecurityOptions?: readonly string[] | null;
 }
 
+interface Exited {
+  readonly State: { readonly StartedAt: string; readonly FinishedAt: string };
+  readonly Config?: { readonly Labels?: Labels };
+}
+
 export interface PodmanUnit {
+  /** The labels that a new container needs for `hasStopped`. */
+  labels(): Promise<Labels>;
   /**
-   * Whether the unit stopped this exited container, or may have. systemd records only the last
-   * stop, so a container that exited before it also counts: an earlier stop may have ended it.
+   * Whether the unit or its systemd stopped this container, or may have. systemd records only the
+   * last stop, so a container that exited before it also counts: an earlier stop may have ended it.
    * Rejects if systemd cannot or will not answer.
    */
-  hasStopped(state: { readonly StartedAt: string; readonly FinishedAt: string }): Promise<boolean>;
+  hasStopped(container: Exited): Promise<boolean>;
   /** Rejects with a `StartError` if the unit can stop containers, and is inaccessible. */
   checkAccess(): Promise<void>;
 }
@@ -32,14 +45,12 @@ export function podmanUnit({ clock, socketPath }: Machine): PodmanUnit {
   const ask = async <T>(path: string): Promise<T | undefined> =>
     (await query<T>({ socketPath, rejectsServerErrors: true }, path))[0];
   let info: PodmanInfo | undefined;
-  /** Returns `undefined` if there is no unit that stops all containers. */
-  const readStops = async (): Promise<UnitStops | undefined> => {
+  /** Returns `undefined` if systemd is inaccessible, and no unit can stop all containers. */
+  const readState = async (): Promise<UnitState | undefined> => {
     info ??= (await ask<PodmanInfo>("/info")) ?? {};
     const systemd = await locateSystemd(socketPath, info);
-    const stops = await readUnitStops(systemd, UNIT_PATH, clock);
-    if (stops !== undefined) {
-      return stops.commands.some(([, words]) => words.includes("--service")) ? stops : undefined;
-    }
+    const unit = await readUnit(systemd, UNIT_PATH, clock);
+    if (unit !== undefined) return unit;
     // An agent in a container does not see systemd's files. Outside Linux, Podman runs in a virtual
     // machine of its own.
     const usesHostSystemd = info.CgroupDriver === "systemd" && process.platform === "linux";
@@ -50,27 +61,47 @@ export function podmanUnit({ clock, socketPath }: Machine): PodmanUnit {
     throw noAccess(systemd);
   };
   return {
-    async hasStopped({ StartedAt, FinishedAt }) {
-      const { beganAt = 0, endedAt = 0 } = (await readStops()) ?? {};
-      if (beganAt === 0) return false;
-      const isUnderWay = endedAt < beganAt;
-      // Podman lists the containers after the stop has begun, so it can also stop a newer one.
-      return isUnderWay || Date.parse(StartedAt) < beganAt || Date.parse(FinishedAt) <= endedAt;
+    async labels() {
+      const unit = await readState().catch(() => undefined);
+      return unit && unit.startedAt > unit.stopBeganAt
+        ? { [STARTED_LABEL]: `${unit.startedAt}` }
+        : {};
+    },
+    async hasStopped(container) {
+      const unit = await readState();
+      return unit !== undefined && mayHaveStopped(unit, container);
     },
     async checkAccess() {
       // Any other failure can pass, and is reported when an exit has to wait for it.
-      const failure = await readStops().catch((error: unknown) => error);
+      const failure = await readState().catch((error: unknown) => error);
       if (failure instanceof StartError) throw failure;
     },
   };
 }
 
-function noAccess({ privateSocket, busSocket }: Systemd): StartError {
+function mayHaveStopped(unit: UnitState, { State, Config }: Exited): boolean {
+  const { stopCommands, stopBeganAt, stopEndedAt } = unit;
+  const [startedAt, finishedAt] = [Date.parse(State.StartedAt), Date.parse(State.FinishedAt)];
+  // A user's systemd ends that user's containers when it stops, as at the last logout.
+  if (startedAt < unit.systemdStartedAt) return true;
+  if (!stopCommands.some(([, words]) => words.includes("--service"))) return false;
+  if (stopBeganAt === 0) {
+    const before = Config?.Labels?.[STARTED_LABEL];
+    return before !== undefined && before !== `${unit.startedAt}`;
+  }
+  const isUnderWay = stopEndedAt < stopBeganAt;
+  // Podman lists the containers after the stop has begun, so it can also stop a newer one.
+  return isUnderWay || startedAt < stopBeganAt || finishedAt <= stopEndedAt;
+}
+
+function noAccess({ privateSocket, busSocket, uid }: Systemd): StartError {
+  // A user's bus admits no other user.
+  const orBus = uid === undefined ? ", or install D-Bus" : "";
   return new StartError(
     "engine.systemd",
     `no access to systemd on ${privateSocket} or ${busSocket}, ` +
       "so a Job that podman-restart.service stops would look like a success",
-    "run the agent as root or as the user who runs Podman, or install D-Bus; if the agent runs " +
+    `run the agent as root or as the user who runs Podman${orBus}; if the agent runs ` +
       `in a container, mount ${dirname(privateSocket)} into it at the same path`,
   );
 }

@@ -25,21 +25,27 @@ const BUSY = /\b(EAGAIN|EMFILE|ENFILE|ENOMEM|LimitsExceeded|NoMemory|NoReply|Tim
 /** The bus is stopped, or systemd is restarting for an upgrade. Both come back. */
 const AWAY = /\b(ECONNREFUSED|NameHasNoOwner|ServiceUnknown)\b/;
 
+type Interface = "Manager" | "Service" | "Unit";
 type Command = readonly [path: string, words: readonly string[]];
 
 /** The system's systemd, or a user's. */
 export interface Systemd {
+  /** Absent for the system's. */
+  readonly uid: string | undefined;
   /** Needs no bus, but admits only root and the user whom this systemd serves. */
   readonly privateSocket: string;
   readonly busSocket: string;
   readonly isRunning: boolean;
 }
 
-export interface UnitStops {
-  readonly commands: readonly Command[];
-  /** When the unit's last stop began and ended; 0 for what has not happened. */
-  readonly beganAt: number;
-  readonly endedAt: number;
+/** Times are 0 for what has not happened since systemd loaded the unit. */
+export interface UnitState {
+  readonly stopCommands: readonly Command[];
+  readonly startedAt: number;
+  readonly stopBeganAt: number;
+  readonly stopEndedAt: number;
+  /** A systemd knows nothing of what happened before it. */
+  readonly systemdStartedAt: number;
 }
 
 /** The systemd of the user with this uid, or else the system's, under a folder such as `/run`. */
@@ -47,6 +53,7 @@ export function systemdAt(run: string, uid: string | undefined): Systemd {
   const folder = uid === undefined ? run : `${run}/user/${uid}`;
   const privateSocket = `${folder}/systemd/private`;
   return {
+    uid,
     privateSocket,
     busSocket: uid === undefined ? `${run}/dbus/system_bus_socket` : `${folder}/bus`,
     isRunning: existsSync(privateSocket) || existsSync(`${folder}/systemd/system`),
@@ -54,14 +61,14 @@ export function systemdAt(run: string, uid: string | undefined): Systemd {
 }
 
 /**
- * Reads how and when the unit at this D-Bus path last stopped. Returns `undefined` if this process
- * has no access to systemd, and rejects if systemd may answer later.
+ * Reads the state of the unit at this D-Bus path. Returns `undefined` if this process has no access
+ * to systemd, and rejects if systemd may answer later.
  */
-export async function readUnitStops(
+export async function readUnit(
   { privateSocket, busSocket, isRunning }: Systemd,
   unitPath: string,
   clock: Clock,
-): Promise<UnitStops | undefined> {
+): Promise<UnitState | undefined> {
   const { default: dbus } = await import("@homebridge/dbus-native");
   let outage: Error | undefined;
   for (const path of [privateSocket, busSocket]) {
@@ -71,7 +78,7 @@ export async function readUnitStops(
     const cancel = clock.after(TIMEOUT_MS, () => stream.destroy(new Error("Timeout")));
     let hasAnswered = false;
     try {
-      return await requestStops(bus, unitPath, () => {
+      return await requestState(bus, unitPath, clock, () => {
         hasAnswered = true;
       });
     } catch (error) {
@@ -88,16 +95,18 @@ export async function readUnitStops(
   return undefined;
 }
 
-async function requestStops(
+async function requestState(
   bus: Dbus.MessageBus,
-  path: string,
+  unitPath: string,
+  clock: Clock,
   onAnswer: () => void,
-): Promise<UnitStops> {
+): Promise<UnitState> {
   const closed = new Promise<never>((_, reject) => {
     // A user's bus closes the connection of any other user.
     bus.connection.on("error", reject).on("end", () => reject(new Error("the bus has closed")));
   });
-  const get = async <T>(interfaceName: "Service" | "Unit", name: string): Promise<T> => {
+  const get = async <T>(interfaceName: Interface, name: string): Promise<T> => {
+    const path = interfaceName === "Manager" ? "/org/freedesktop/systemd1" : unitPath;
     const body = [`org.freedesktop.systemd1.${interfaceName}`, name];
     const [, [value]] = await new Promise<[signature: unknown, values: [T]]>((resolve, reject) => {
       bus.invoke({ ...GET_PROPERTY, path, body }, (error, variant) =>
@@ -107,13 +116,22 @@ async function requestStops(
     onAnswer();
     return value;
   };
+  const getMs = async (interfaceName: Interface, name: string): Promise<number> =>
+    (await get<number>(interfaceName, name)) / 1000;
   // On its private socket, systemd 252 leaves a short request unanswered if it has read all of it
-  // together with the handshake. Three requests at once are too long for that read.
+  // together with the handshake. Several requests at once are too long for that read.
   const answers = Promise.all([
     get<Command[]>("Service", "ExecStop"),
-    get<number>("Unit", "ActiveExitTimestamp"),
-    get<number>("Unit", "InactiveEnterTimestamp"),
+    getMs("Unit", "ActiveEnterTimestamp"),
+    getMs("Unit", "ActiveExitTimestamp"),
+    getMs("Unit", "InactiveEnterTimestamp"),
+    getMs("Manager", "UserspaceTimestamp"),
+    getMs("Manager", "UserspaceTimestampMonotonic"),
   ]);
-  const [commands, beganUs, endedUs] = await Promise.race([answers, closed]);
-  return { commands, beganAt: beganUs / 1000, endedAt: endedUs / 1000 };
+  const [stopCommands, startedAt, stopBeganAt, stopEndedAt, wallMs, monotonicMs] =
+    await Promise.race([answers, closed]);
+  // The wall time is too late if the clock was set back, and the monotonic one after a suspend.
+  const ageMs = Number(process.hrtime.bigint()) / 1e6 - monotonicMs;
+  const systemdStartedAt = Math.min(wallMs, clock.now() - ageMs);
+  return { stopCommands, startedAt, stopBeganAt, stopEndedAt, systemdStartedAt };
 }

@@ -40,7 +40,8 @@ async function machine(
 
 type Machine = Parameters<typeof podmanUnit>[0];
 /** Asks about a container that ran from second 10 to second 20. */
-const hasStopped = (given: Machine) => podmanUnit(given).hasStopped(STATE);
+const hasStopped = (given: Machine, Labels = {}) =>
+  podmanUnit(given).hasStopped({ State: STATE, Config: { Labels } });
 const ask = async (...given: Parameters<typeof machine>) => hasStopped(await machine(...given));
 
 const systemd = (began: number, ended: number, command?: string) =>
@@ -74,6 +75,34 @@ it.each([
   ["run/user/1000/podman/podman.sock", "run/user/1000/bus"],
 ])("the Podman at /%s has its unit on /%s", async (podmanPath, busPath) => {
   expect(await ask(systemd(15, 21), { podmanPath, busPath })).toBe(true);
+});
+
+it.each([
+  ["is still active", false, 5, 5],
+  ["was stopped and unloaded", true, 5, 0],
+  ["was unloaded and started again", true, 5, 18],
+  ["was never active", false, 0, 0],
+  ["started later", false, 0, 18],
+])("a unit without a recorded stop that %s interrupts: %s", async (_, expected, before, after) => {
+  const since = (second: number) =>
+    machine(replying(unitReplies(0, 0, undefined, { startedAt: at(second) })));
+  const labels = await podmanUnit(await since(before)).labels();
+  expect(await hasStopped(await since(after), labels)).toBe(expected);
+});
+
+it("a container is created without the label while systemd is busy", async () => {
+  expect(await podmanUnit(await machine(failing("NoReply"))).labels()).toEqual({});
+});
+
+it.each([
+  ["before the container", false, 5, 5],
+  ["after the container", true, 15, 15],
+  ["before the container and a clock that was set back", false, 15, 5],
+  ["before the container and a suspend", false, 5, 15],
+])("a systemd that started %s interrupts: %s", async (_, expected, wall, monotonic) => {
+  const times = { systemdAt: at(wall), systemdAgeMs: at(20) - at(monotonic) };
+  const bus = replying((name) => unitReplies(0, 0, "", times)(name));
+  expect(await ask(bus, { clock: virtualClock(at(20)) })).toBe(expected);
 });
 
 it("a link to a rootless Podman leads to that user's systemd", async () => {
