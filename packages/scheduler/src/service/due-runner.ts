@@ -13,7 +13,7 @@ const DECLINE_MS = 50;
 
 export interface DueRunner {
   run(settings: RunDueOptions): Promise<RunDueResult>;
-  /** Answers a call that is made during a stop, without using the store. */
+  /** Returns an empty result for a call made during a stop, without using the store. */
   decline(): Promise<RunDueResult>;
   /** Ends the calls in progress, and waits for them within the drain and the grace period. */
   stop(drainMs: number): Promise<unknown>;

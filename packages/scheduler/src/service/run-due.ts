@@ -48,7 +48,7 @@ const ENDINGS: readonly SchedulerEvent["type"][] = ["job.failed", "job.cancelled
 interface RunLimits {
   readonly maxSeconds: number;
   readonly graceSeconds: number;
-  /** The stop of the worker, if one has begun. Only `maxSeconds` cuts its drain short. */
+  /** The stop of the worker, if one has begun. The call waits for it, up to `maxSeconds`. */
   readonly stopping: () => Promise<void> | undefined;
 }
 

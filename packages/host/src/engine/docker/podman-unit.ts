@@ -2,7 +2,7 @@ import { realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { StartError } from "../../runtime/start-error.ts";
 import type { Labels } from "../engine.ts";
-import { type Connection, query } from "./connection.ts";
+import { type Connection, query, withTimeout } from "./connection.ts";
 import { readUnit, type Systemd, systemdAt, type UnitState } from "./systemd.ts";
 
 // Since Podman 5.8, podman-restart.service stops all containers with `stop --service`, which leaves
@@ -14,6 +14,8 @@ const UNIT_PATH = "/org/freedesktop/systemd1/unit/podman_2drestart_2eservice";
  * unit that is not enabled, and then only this label shows the stop.
  */
 const STARTED_LABEL = "mesh.podmanUnitStartedAt";
+/** A new container waits this long for systemd, and otherwise gets the last known label. */
+const LABEL_WAIT_MS = 2_000;
 const BEFORE_5_8 = /^([0-4]|5\.[0-7])\./;
 
 type Machine = Pick<Connection, "clock" | "socketPath">;
@@ -45,15 +47,16 @@ export function podmanUnit({ clock, socketPath }: Machine): PodmanUnit {
   const ask = async <T>(path: string): Promise<T | undefined> =>
     (await query<T>({ socketPath, rejectsServerErrors: true }, path))[0];
   let info: PodmanInfo | undefined;
+  let lastLabels: Labels = {};
   /** Returns `undefined` if systemd is inaccessible, and no unit can stop all containers. */
   const readState = async (): Promise<UnitState | undefined> => {
-    info ??= (await ask<PodmanInfo>("/info")) ?? {};
-    const systemd = await locateSystemd(socketPath, info);
+    info ??= await ask<PodmanInfo>("/info");
+    const { systemd, runsContainers } = await locateSystemd(socketPath, info ?? {});
     const unit = await readUnit(systemd, UNIT_PATH, clock);
-    if (unit !== undefined) return unit;
+    if (unit !== undefined) return runsContainers ? unit : { ...unit, systemdStartedAt: 0 };
     // An agent in a container does not see systemd's files. Outside Linux, Podman runs in a virtual
     // machine of its own.
-    const usesHostSystemd = info.CgroupDriver === "systemd" && process.platform === "linux";
+    const usesHostSystemd = info?.CgroupDriver === "systemd" && process.platform === "linux";
     if (!systemd.isRunning && !usesHostSystemd) return undefined;
     // Asked each time, because Podman can be upgraded under a running agent.
     if (BEFORE_5_8.test((await ask<{ Version: string }>("/version"))?.Version ?? ""))
@@ -62,17 +65,19 @@ export function podmanUnit({ clock, socketPath }: Machine): PodmanUnit {
   };
   return {
     async labels() {
-      const unit = await readState().catch(() => undefined);
-      return unit && unit.startedAt > unit.stopBeganAt
-        ? { [STARTED_LABEL]: `${unit.startedAt}` }
-        : {};
+      const update = async (): Promise<void> => {
+        const { startedAt = 0, stopBeganAt = 0 } = (await readState()) ?? {};
+        lastLabels = startedAt > stopBeganAt ? { [STARTED_LABEL]: `${startedAt}` } : {};
+      };
+      await withTimeout({ clock }, update(), LABEL_WAIT_MS).catch(() => undefined);
+      return lastLabels;
     },
     async hasStopped(container) {
       const unit = await readState();
       return unit !== undefined && mayHaveStopped(unit, container);
     },
     async checkAccess() {
-      // Any other failure can pass, and is reported when an exit has to wait for it.
+      // Any other failure may be temporary, and is reported when an exit has to wait for it.
       const failure = await readState().catch((error: unknown) => error);
       if (failure instanceof StartError) throw failure;
     },
@@ -95,14 +100,18 @@ function mayHaveStopped(unit: UnitState, { State, Config }: Exited): boolean {
 }
 
 function noAccess({ privateSocket, busSocket, uid }: Systemd): StartError {
-  // A user's bus admits no other user.
-  const orBus = uid === undefined ? ", or install D-Bus" : "";
+  const who = "as root or as the user who runs Podman";
+  // A user's bus admits no other user, and a rootless container hides who the agent is.
+  const help =
+    uid === undefined
+      ? `run the agent ${who}, or install D-Bus; if the agent runs in a container, ` +
+        `mount ${dirname(privateSocket)} into it at the same path`
+      : `run the agent outside a container, ${who}`;
   return new StartError(
     "engine.systemd",
     `no access to systemd on ${privateSocket} or ${busSocket}, ` +
       "so a Job that podman-restart.service stops would look like a success",
-    `run the agent as root or as the user who runs Podman${orBus}; if the agent runs ` +
-      `in a container, mount ${dirname(privateSocket)} into it at the same path`,
+    help,
   );
 }
 
@@ -110,9 +119,15 @@ function noAccess({ privateSocket, busSocket, uid }: Systemd): StartError {
  * Looks in the `run` folder that holds Podman's socket, or else in `/run`. A rootless Podman has
  * its unit in the systemd of its user, who owns the socket.
  */
-async function locateSystemd(socketPath: string, info: PodmanInfo): Promise<Systemd> {
+async function locateSystemd(
+  socketPath: string,
+  info: PodmanInfo,
+): Promise<{ systemd: Systemd; runsContainers: boolean }> {
   const target = await realpath(socketPath);
   const [, run = "/run", uidInPath] = /^(.*\/run)\/(?:user\/(\d+)\/)?/.exec(target) ?? [];
   const isRootless = info.SecurityOptions?.includes("name=rootless");
-  return systemdAt(run, uidInPath ?? (isRootless ? String((await stat(target)).uid) : undefined));
+  const uid = uidInPath ?? (isRootless ? String((await stat(target)).uid) : undefined);
+  // A rootless Podman can also run apart from its user's systemd, which then starts at a login.
+  const runsContainers = uid === uidInPath || info.CgroupDriver === "systemd";
+  return { systemd: systemdAt(run, uid), runsContainers };
 }

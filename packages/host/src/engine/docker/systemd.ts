@@ -44,7 +44,7 @@ export interface UnitState {
   readonly startedAt: number;
   readonly stopBeganAt: number;
   readonly stopEndedAt: number;
-  /** A systemd knows nothing of what happened before it. */
+  /** When this systemd started. It has no records from before then. */
   readonly systemdStartedAt: number;
 }
 

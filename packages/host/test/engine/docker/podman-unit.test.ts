@@ -90,8 +90,25 @@ it.each([
   expect(await hasStopped(await since(after), labels)).toBe(expected);
 });
 
-it("a container is created without the label while systemd is busy", async () => {
-  expect(await podmanUnit(await machine(failing("NoReply"))).labels()).toEqual({});
+it.each(["is busy", "hangs"])("a container gets the last label if systemd %s", async (state) => {
+  const clock = virtualClock(0);
+  const hang = (socket: Socket) => socket.on("data", () => clock.advance(2_000));
+  let bus = replying(unitReplies(0, 0, undefined, { startedAt: at(5) }));
+  const unit = podmanUnit(await machine((...given) => bus(...given), { clock }));
+  const labels = await unit.labels();
+  bus = state === "hangs" ? hang : failing("NoReply");
+  expect([Object.values(labels), await unit.labels()]).toEqual([[`${at(5)}`], labels]);
+  clock.advance(10_000);
+});
+
+it.each([
+  ["systemd", true],
+  ["cgroupfs", false],
+])("a login interrupts a rootless Podman elsewhere, on %s: %s", async (CgroupDriver, expected) => {
+  const info = { SecurityOptions: ["name=rootless"], CgroupDriver };
+  const busPath = `run/user/${process.getuid?.()}/systemd/private`;
+  const bus = replying(unitReplies(0, 0, "", { systemdAt: at(15) }));
+  expect(await ask(bus, { info, busPath, clock: virtualClock(at(20)) })).toBe(expected);
 });
 
 it.each([
