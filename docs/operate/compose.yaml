@@ -49,8 +49,6 @@ services:
       MESH_ENGINE_SOCKET: /var/run/docker.sock
     volumes:
       - /var/run/docker.sock:/var/run/docker.sock
-      # With Podman 5.8 or later, the agent also needs access to systemd:
-      # - /run/systemd:/run/systemd:ro
       # The engine mounts these into containers, so they have the same path here and there.
       - /var/lib/mesh:/var/lib/mesh
       - /etc/mesh:/etc/mesh

@@ -8,8 +8,10 @@ export interface Machine extends Stoppable {
   readonly run: (script: string, environment?: Readonly<Record<string, string>>) => Promise<string>;
   /** Writes a file, and creates its folder. */
   readonly write: (path: string, text: string) => Promise<void>;
+  /** Shuts down in order and boots again, without its cable and its entries in /etc/hosts. */
+  readonly reboot: () => Promise<void>;
   /** The process id of its systemd, as this process sees it. */
-  readonly pid: number;
+  readonly pid: () => number;
 }
 
 /** A root file system that was imported into the lab's engine. */
@@ -104,12 +106,22 @@ export async function startMachine(
   const write: Machine["write"] = async (FILE, TEXT) => {
     await run('mkdir -p "$(dirname "$FILE")"; printf %s "$TEXT" >"$FILE"', { FILE, TEXT });
   };
-  try {
+  let pid = 0;
+  const boot = async (): Promise<void> => {
     await docker(socket, ["start", id]);
     const isUp = "systemctl is-active multi-user.target; systemctl is-active docker";
     await eventually(`${options.hostname} to boot`, () => run(isUp), { everyMs: 500 });
-    const pid = Number(await docker(socket, ["inspect", "--format={{.State.Pid}}", id]));
-    return { run, write, pid, stop };
+    pid = Number(await docker(socket, ["inspect", "--format={{.State.Pid}}", id]));
+  };
+  const reboot = async (): Promise<void> => {
+    // This signal asks systemd to power off.
+    await docker(socket, ["kill", "--signal=SIGRTMIN+4", id]);
+    await docker(socket, ["wait", id]);
+    await boot();
+  };
+  try {
+    await boot();
+    return { run, write, reboot, pid: () => pid, stop };
   } catch (error) {
     await stop();
     throw error;
@@ -120,7 +132,7 @@ export async function startMachine(
 export async function connectMachines(
   ends: readonly [first: CableEnd, second: CableEnd],
 ): Promise<void> {
-  const [first, second] = ends.map(({ machine }) => String(machine.pid)) as [string, string];
+  const [first, second] = ends.map(({ machine }) => String(machine.pid())) as [string, string];
   const peer = ["peer", "name", "lan0", "netns", second];
   const ip = await needProgram("ip", "iproute2");
   await execute(ip, ["link", "add", "lan0", "netns", first, "type", "veth", ...peer]);

@@ -8,13 +8,14 @@ export const podmanPrefix = program ? dirname(dirname(program)) : undefined;
 /** The program finds its libraries by absolute path, so a machine needs it in the same place. */
 export const podmanMounts = podmanPrefix ? { [podmanPrefix]: podmanPrefix } : {};
 
-/** Without events, nothing but systemd shows that the unit stopped a container. */
+/** Without events, Podman has no record that its unit stopped a container. */
 const SETTINGS = `[containers]
 netns = "none"
 default_ulimits = []
 [engine]
 runtime = "runc"
 events_logger = "none"
+cgroup_manager = "systemd"
 conmon_path = ["${podmanPrefix}/bin/conmon"]
 helper_binaries_dir = ["${podmanPrefix}/bin", "${podmanPrefix}/lib/podman"]
 `;
@@ -25,11 +26,11 @@ CONTAINERS_CONF=/etc/podman.conf exec ${podmanPrefix}/bin/podman "$@"`;
 
 const UNITS = {
   "podman.socket": "[Socket]\nListenStream=%t/podman/podman.sock",
-  "podman.service": "[Service]\nDelegate=true\nKillMode=process\nExecStart=podman system service",
+  "podman.service":
+    "[Service]\nDelegate=true\nKillMode=process\nExecStart=podman system service -t0",
   "podman-restart.service": `[Service]
 Type=oneshot
 RemainAfterExit=true
-TimeoutStopSec=infinity
 ExecStart=true
 ExecStop=podman stop --service --all`,
 };
@@ -50,26 +51,24 @@ export async function installPodman(
     chmod +x /usr/bin/podman
     install -D -t /etc/containers ${podmanPrefix}/etc/containers/policy.json
     mkdir -p /var/lib/containers /var/lib/docker/podman
-    mount --bind /var/lib/docker/podman /var/lib/containers
+    echo /var/lib/docker/podman /var/lib/containers none bind >>/etc/fstab
+    mount /var/lib/containers
     tar c -C ${folder} . | podman import - ${image}
-    systemctl daemon-reload
-    systemctl start podman.socket podman-restart`);
+    systemctl add-wants sockets.target podman.socket
+    systemctl add-wants multi-user.target podman.service
+    systemctl start podman.socket podman.service podman-restart`);
 }
 
 const NO_OPERATION = "[Service]\nType=oneshot\nRemainAfterExit=true\nExecStart=true";
 
-/** Starts root's own systemd without a bus, and in it Podman's socket and its disabled unit. */
-export async function startUserPodman(machine: Machine): Promise<void> {
-  for (const [name, text] of Object.entries(UNITS)) {
-    await machine.write(`/etc/systemd/user/${name}`, text);
-  }
+/** Enables Podman's unit in root's own systemd. Starting and stopping `user@0` is then a login. */
+export async function installUserUnit(machine: Machine): Promise<void> {
+  await machine.write("/etc/systemd/user/podman-restart.service", UNITS["podman-restart.service"]);
   const withoutLogin = "[Service]\nPAMName=\nEnvironment=XDG_RUNTIME_DIR=/run/user/%i";
   await machine.run("mkdir -p /etc/systemd/system/user@.service.d /run/user/0");
   await machine.write("/etc/systemd/system/user-runtime-dir@0.service", NO_OPERATION);
   await machine.write("/etc/systemd/system/user@.service.d/lab.conf", withoutLogin);
   await machine.run(`
-    systemctl --global add-wants default.target podman.socket
-    systemctl daemon-reload
-    systemctl start user@0
-    XDG_RUNTIME_DIR=/run/user/0 systemctl --user start podman-restart`);
+    systemctl --global add-wants default.target podman-restart.service
+    systemctl daemon-reload`);
 }

@@ -11,7 +11,7 @@ import {
   OPERATOR_TOKEN,
   SERVER_NAME,
 } from "./installation.ts";
-import { installPodman, podmanMounts, podmanPrefix, startUserPodman } from "./podman-machine.ts";
+import { installPodman, installUserUnit, podmanMounts, podmanPrefix } from "./podman-machine.ts";
 import { services, untilExists } from "./scenario.ts";
 
 const socket = services.MESH_TEST_DOCKER_SOCKET;
@@ -64,7 +64,6 @@ async function bootMachines(prefix: string): Promise<void> {
     const machine = await startMachine(image, { hostname, mounts });
     cleanups.push(machine.stop);
     await machine.run(`
-      echo '192.0.2.1 ${SERVER_NAME}' >>/etc/hosts
       useradd --create-home --uid 1000 joe
       cd /opt/image
       for name in $(bin/busybox --list | grep -vx busybox); do ln -s busybox "bin/$name"; done
@@ -73,6 +72,12 @@ async function bootMachines(prefix: string): Promise<void> {
   };
   web1 = await boot("web-1");
   web2 = await boot("web-2");
+  await connect();
+}
+
+async function connect(): Promise<void> {
+  for (const machine of [web1, web2])
+    await machine.run(`echo 192.0.2.1 ${SERVER_NAME} >>/etc/hosts`);
   await connectMachines([
     { machine: web1, address: "192.0.2.1" },
     { machine: web2, address: "192.0.2.2" },
@@ -213,9 +218,9 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       await until("mesh describe node web-2 | grep podman");
     });
 
-    /** Starts a Job that exits with 0 on SIGTERM, and returns its container's id. */
+    /** Starts a Job that prints `TERM` and exits with 0 on SIGTERM, and returns its container's id. */
     async function startPolite(name: string): Promise<string> {
-      const script = `trap "exit 0" TERM; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
+      const script = `trap "echo TERM; exit 0" TERM; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
       const options = `--detach --name ${name} --retries 0 --on mesh/engine=podman`;
       await operate(`mesh run ${options} ${IMAGE} -- sh -c '${script}'`);
       const find = `id=$(podman ps -qf name=${name}); podman exec $id test -e /dev/shm/up; echo $id`;
@@ -230,83 +235,47 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         return job.completedAt && (tasks[0].failureReason ?? job.status);
       });
 
+    const STOPPED_GENTLY = ["unknown", "TERM\n"];
+    const outputOf = (name: string): Promise<string> => until(`mesh logs ${name} | grep TERM`);
+
     it("fails a Job that a restart of Podman's unit stops, but not the next one", async () => {
       await startPolite("upgraded");
-      await web2.run("systemctl restart podman-restart");
-      expect(await outcomeOf("upgraded")).toBe("unknown");
+      await web2.run("systemctl restart podman.service podman-restart");
+      expect([await outcomeOf("upgraded"), await outputOf("upgraded")]).toEqual(STOPPED_GENTLY);
       await finish(await startPolite("next"));
       expect(await outcomeOf("next")).toBe("succeeded");
     });
 
-    it("fails a Job while the unit is still stopping, but not one that outlasts that", async () => {
-      await web2.run(`podman run --detach --name slow --stop-timeout 600 ${IMAGE} sleep 600`);
-      await startPolite("first");
-      await web2.run("systemctl restart --no-block podman-restart");
-      expect(await outcomeOf("first")).toBe("unknown");
-      const id = await startPolite("retried");
+    it("fails a Job that root's logout stops, which leaves no record in systemd", async () => {
+      await installUserUnit(web2);
+      await startPolite("logout");
       await web2.run(`
-        test $(systemctl is-active podman-restart) = deactivating
-        podman kill slow`);
-      await eventually("the unit's start", () => web2.run("systemctl is-active podman-restart"));
+        systemctl start user@0
+        XDG_RUNTIME_DIR=/run/user/0 systemctl --user start podman-restart
+        systemctl stop user@0`);
+      expect([await outcomeOf("logout"), await outputOf("logout")]).toEqual(STOPPED_GENTLY);
+    });
+
+    it("tells a finished Job from a stopped one after the agent was down", async () => {
+      const id = await startPolite("finished");
+      await startPolite("stopped");
+      await web2.run("systemctl stop mesh-agent");
       await finish(id);
-      expect(await outcomeOf("retried")).toBe("succeeded");
+      await web2.run(
+        `podman wait ${id}; systemctl restart podman-restart; systemctl start mesh-agent`,
+      );
+      expect(await outcomeOf("finished")).toBe("succeeded");
+      expect(await outcomeOf("stopped")).not.toBe("succeeded");
     });
 
-    it("ends the agent before the unit at a shutdown, and fails the Job afterwards", async () => {
-      await startPolite("shut-down");
-      // Both stops are requested at once, and the second waits only if the units are ordered.
-      await web2.run("systemctl stop mesh-agent podman-restart");
-      const time = async (unit: string, name: string): Promise<number> =>
-        Number(await web2.run(`systemctl show ${unit} --value -p ${name}TimestampMonotonic`));
-      const agentEnd = await time("mesh-agent", "InactiveEnter");
-      expect(await time("podman-restart", "ActiveExit")).toBeGreaterThan(agentEnd);
-      await web2.run("systemctl start podman-restart mesh-agent");
-      expect(await outcomeOf("shut-down")).toBe("unknown");
-    });
-
-    /** The output of another agent, which runs as joe until it has failed or tried its server. */
-    const startAsJoe = (): Promise<string> =>
-      web2.run(`
-        cd /home/joe; echo {} >agent.yaml; rm -f log
-        runuser -u joe -- env MESH_NODE=joe MESH_SERVER=http://127.0.0.1:7399 \\
-          MESH_AGENT_DATA_DIR=data MESH_ENGINE_SOCKET=/run/podman/podman.sock \\
-          sh -c 'mesh-agent --config agent.yaml >log 2>&1 & echo $! >pid'
-        timeout 60 sh -c 'until grep -qE "mesh-agent:|failures" log; do sleep 0.2; done' || true
-        kill $(cat pid) || true
-        cat log`);
-
-    it("needs D-Bus only for an agent that is not root", async () => {
-      expect(await startAsJoe()).toContain('"call":"register"');
-      const id = await startPolite("no-bus-finished");
-      await startPolite("no-bus-stopped");
-      await web2.run("systemctl stop dbus.socket dbus; rm -f /run/dbus/system_bus_socket");
-      await finish(id);
-      expect(await outcomeOf("no-bus-finished")).toBe("succeeded");
-      await web2.run("systemctl restart podman-restart");
-      expect(await outcomeOf("no-bus-stopped")).toBe("unknown");
-      expect(await startAsJoe()).toContain("no access to systemd");
-      await web2.run("systemctl start dbus.socket");
-    });
-
-    it("fails a Job whose stop a user's systemd forgets, but not the next one", async () => {
-      await startUserPodman(web2);
+    it("fails a Job that a reboot stops, also if another unit delays the shutdown", async () => {
       await web2.run(`
-        echo MESH_ENGINE_SOCKET=/run/user/0/podman/podman.sock >>/etc/mesh/agent.env
-        systemctl restart mesh-agent`);
-      // systemd unloads a stopped unit that is not enabled.
-      await startPolite("unloaded");
-      await web2.run("XDG_RUNTIME_DIR=/run/user/0 systemctl --user stop podman-restart");
-      expect(await outcomeOf("unloaded")).toBe("unknown");
-      await startPolite("logged-out");
-      await web2.run(`
-        systemctl stop mesh-agent
-        export XDG_RUNTIME_DIR=/run/user/0
-        systemctl --user start podman-restart
-        systemctl restart user@0
-        systemctl start mesh-agent`);
-      expect(await outcomeOf("logged-out")).toBe("unknown");
-      await finish(await startPolite("logged-in"));
-      expect(await outcomeOf("logged-in")).toBe("succeeded");
+        systemctl start podman.service
+        systemd-run --remain-after-exit -p After=multi-user.target -p 'ExecStop=sleep 5' true`);
+      await startPolite("reboot");
+      await web2.reboot();
+      await connect();
+      expect([await outcomeOf("reboot"), await outputOf("reboot")]).toEqual(STOPPED_GENTLY);
     });
   });
 });

@@ -13,9 +13,8 @@ const TIMEOUT = { timeout: 30_000 };
 /** A Podman service with its own storage, mounts and network, and the image `IMAGE`. */
 export async function startPodman(program: string, events: "file" | "none") {
   const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
+  const socketPath = join(folder, "socket");
   const [run, state] = [join(folder, "run"), join(folder, "state")];
-  // The agent looks for systemd in the same `run` folder, and so leaves this machine's alone.
-  const socketPath = join(run, "socket");
   const env = {
     PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
     CONTAINERS_CONF: join(folder, "containers.conf"),
@@ -24,7 +23,6 @@ export async function startPodman(program: string, events: "file" | "none") {
   const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
   let pid = 0;
   const serve = async () => {
-    mkdirSync(run);
     const command = [program, ...storage, "system", "service", "-t0", `unix://${socketPath}`];
     // Its containers end with its PID namespace, as they do with a machine.
     const own = ["--net", "--pid", "--mount-proc", "--kill-child", "--propagation", "private"];
@@ -59,7 +57,7 @@ export async function startPodman(program: string, events: "file" | "none") {
     /** Cuts the power, which also empties the folders that a machine keeps in memory. */
     async crash() {
       await stop();
-      for (const path of [run, state]) rmSync(path, { recursive: true, force: true });
+      for (const path of [run, state, socketPath]) rmSync(path, { recursive: true, force: true });
       stop = await serve();
     },
     async stop() {

@@ -1,6 +1,7 @@
 import { delimiter } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
+import { hidesKills } from "../src/engine/docker/podman-stops.ts";
 import type { Engine } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
@@ -77,11 +78,21 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
     expect(end).toEqual({ code: 0, isInterrupted: true, signals: "TERM" });
   });
 
-  // Before version 4.7, only an event shows a kill.
-  it.skipIf(events === "none")("podman kill interrupts it, also if no agent waits", async () => {
+  it("podman kill interrupts it without an agent, unless Podman is known to hide that", async () => {
+    const { socketPath, version } = service.found;
+    const isHidden = await hidesKills(socketPath, version);
     const { id } = await run(POLITE);
     await service.podman("kill", "--signal", "TERM", id);
-    expect(await endOf(connect(), id)).toEqual({ code: 0, isInterrupted: true, signals: "TERM" });
+    const end = await endOf(connect(), id);
+    expect(end).toEqual({ code: 0, isInterrupted: !isHidden, signals: "TERM" });
+    expect(isHidden && events).not.toBe("file");
+  });
+
+  it("the stop command of Podman's own unit interrupts it gently", async ({ skip }) => {
+    skip(service.found.version.startsWith("4."), "the unit stops all containers since 5.8");
+    const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
+    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", "--service", id)]);
+    expect(end).toMatchObject({ code: 0, isInterrupted: true });
   });
 
   it("a program that exits at once on podman stop is interrupted too", async () => {

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
-import { podmanUnit } from "../engine/docker/podman-unit.ts";
+import { hidesKills } from "../engine/docker/podman-stops.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -55,6 +55,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
+  if (known?.kind === "podman") void warnOfHiddenKills(known, log);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -109,6 +110,13 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   };
 }
 
+async function warnOfHiddenKills({ socketPath, version }: KnownEngine, log: Log): Promise<void> {
+  if (!(await hidesKills(socketPath, version).catch(() => false))) return;
+  const help = 'set events_logger = "file" in containers.conf, or use Podman 4.7 or later';
+  const effect = "a Job that exits with 0 after `podman kill` counts as a success";
+  log.warn({ version, help }, `Podman's events are off: ${effect}`);
+}
+
 /** Returns at once: the start does not wait for a folder. */
 function warnOfOffers(
   offers: HostOffers,
@@ -147,8 +155,6 @@ async function openEngine(config: AgentConfig, host: string, clock: Clock): Prom
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
-  const { kind, socketPath } = reached.known;
-  if (kind === "podman" && !reached.problem) await podmanUnit({ socketPath, clock }).checkAccess();
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
   return { ...reached, engine: dockerEngine({ ...reached.known, ...own }) };
 }

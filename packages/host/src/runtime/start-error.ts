@@ -8,7 +8,6 @@ export type StartErrorCode =
   | "data-dir.locked"
   | "data-dir.newer"
   | "data-dir.damaged"
-  | "engine.systemd"
   | "engine.unreachable";
 
 /** Why the agent cannot start, and how to fix it. */

@@ -6,8 +6,6 @@ export interface DockerSpec extends ContainerSpec {
   readonly privateHome?: string | undefined;
   /** Replaces the image's stop signal. */
   readonly stopSignal?: string | undefined;
-  /** Unlike `labels`, these may differ when a creation is repeated. */
-  readonly extraLabels?: ContainerSpec["labels"] | undefined;
 }
 
 /** Below this the engine refuses a limit, and a container's first process may not fit. */
@@ -68,7 +66,7 @@ function createOptions(
     ...(entrypoint && { Entrypoint: entrypoint.length === 0 ? [""] : [...entrypoint] }),
     ...(spec.command === undefined ? {} : { Cmd: [...spec.command] }),
     Env: environmentOf(spec),
-    Labels: { ...spec.labels, ...spec.extraLabels },
+    Labels: { ...spec.labels },
     User: `${spec.uid}:${spec.gid}`,
     ...(spec.stopSignal === undefined ? {} : { StopSignal: spec.stopSignal }),
     // This is Docker's default. Without it, `podman stop` of version 4.3 kills at once.

@@ -47,9 +47,9 @@ export function dockerEngine(options: {
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const podman = kind === "podman" ? podmanStops(connection, host, options.version) : undefined;
-  const create = async (spec: ContainerSpec): Promise<string> =>
-    createContainer(connection, kind, (await podman?.prepare(spec)) ?? spec);
+  const podman = kind === "podman" ? podmanStops(connection, host) : undefined;
+  const create = (spec: ContainerSpec): Promise<string> =>
+    createContainer(connection, kind, podman?.withPlaceholder(spec) ?? spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, id);

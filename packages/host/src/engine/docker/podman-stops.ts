@@ -1,15 +1,15 @@
+import { stat } from "node:fs/promises";
 import { constants, uptime } from "node:os";
 import type Dockerode from "dockerode";
 import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
-import { podmanUnit } from "./podman-unit.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
-// signal. Before version 4.7, Podman keeps no reliable record of a stop. There, a container that
-// should end by itself gets a stop signal without an effect, and the agent sends the real one when
-// it sees the state `stopping`.
+// signal, and Podman keeps no reliable record of a stop. So a container that should end by itself
+// gets a stop signal without an effect, and the agent sends the real one when it sees the state
+// `stopping`.
 
 const PLACEHOLDER = "SIGCONT";
 /** Podman reports a stop signal by its number. */
@@ -21,8 +21,8 @@ const STOP_EVENTS = ["kill", "stop"];
 type Inspected = Dockerode.ContainerInspectInfo;
 
 export interface PodmanStops {
-  /** Adds what a container needs so that its stop can be told from its end. */
-  prepare(spec: DockerSpec): Promise<DockerSpec>;
+  /** Replaces the stop signal, except a service's: its exit code decides nothing. */
+  withPlaceholder(spec: DockerSpec): DockerSpec;
   /** Sends the real stop signal, once, to a container that has the placeholder. */
   sendSignal(found: Inspected): Promise<void>;
   /**
@@ -30,14 +30,12 @@ export interface PodmanStops {
    * it needs no signal any more. Sends the signal if the stop has begun.
    */
   watch(found: Inspected): Promise<string | undefined>;
-  /** Whether Podman, its unit or a shutdown may have ended this exited container. */
+  /** Whether Podman or a shutdown may have ended this exited container. */
   wasInterrupted(found: Inspected): Promise<boolean>;
   forget(id: string): void;
 }
 
-export function podmanStops(connection: Connection, host: string, version: string): PodmanStops {
-  const recordsStops = !/^([0-3]|4\.[0-6])\./.test(version);
-  const unit = podmanUnit(connection);
+export function podmanStops(connection: Connection, host: string): PodmanStops {
   /** The containers that got their signal from this agent. */
   const signalled = new Set<string>();
   const needsSignal = ({ Id, Config }: Inspected): boolean =>
@@ -51,11 +49,8 @@ export function podmanStops(connection: Connection, host: string, version: strin
     });
   };
   return {
-    async prepare(spec) {
-      if (!endsByItself(spec, host)) return spec;
-      const labelled = { ...spec, extraLabels: await unit.labels() };
-      return recordsStops ? labelled : { ...labelled, stopSignal: PLACEHOLDER };
-    },
+    withPlaceholder: (spec) =>
+      endsByItself(spec, host) ? { ...spec, stopSignal: PLACEHOLDER } : spec,
     sendSignal,
     async watch(found) {
       if (isStopping(found)) await sendSignal(found);
@@ -64,11 +59,18 @@ export function podmanStops(connection: Connection, host: string, version: strin
     },
     wasInterrupted: async (found) =>
       signalled.has(found.Id) ||
-      !hasEndedSinceBoot(connection, found) ||
-      (await wasSignalled(connection, found)) ||
-      (await unit.hasStopped(found)),
+      (await endedBeforeRestart(connection, found)) ||
+      (await wasSignalled(connection, found)),
     forget: (id) => void signalled.delete(id),
   };
+}
+
+/** Whether only events could show a `podman kill`, as before version 4.7, and they are off. */
+export async function hidesKills(socketPath: string, version: string): Promise<boolean> {
+  if (!/^4\.[0-6]\./.test(version)) return false;
+  type Info = { readonly host?: { readonly eventLogger?: string } };
+  const [info] = await query<Info>({ socketPath }, `${LIBPOD}/info`);
+  return info?.host?.eventLogger === "none";
 }
 
 /** Podman clears `Running` as soon as a stop begins. Version 5 still calls the status `running`. */
@@ -91,11 +93,16 @@ async function kill({ docker }: Connection, { Id, Image }: Inspected): Promise<v
 }
 
 /**
- * A shutdown signals containers without Podman's knowledge. After a power failure, they have exit
- * code 0 and no end time.
+ * systemd signals containers without Podman's knowledge at a shutdown, and rootless ones also at
+ * their user's last logout. Podman has a new socket afterwards. After a power failure, containers
+ * have exit code 0 and no end time.
  */
-function hasEndedSinceBoot({ clock }: Connection, { State }: Inspected): boolean {
-  return Date.parse(State.FinishedAt) > clock.now() - uptime() * 1000;
+async function endedBeforeRestart(connection: Connection, { State }: Inspected): Promise<boolean> {
+  const { mtimeMs } = await stat(connection.socketPath);
+  const now = connection.clock.now();
+  // The socket's time is in the future if the clock was set back.
+  const restartedAt = Math.max(now - uptime() * 1000, mtimeMs <= now ? mtimeMs : 0);
+  return !(Date.parse(State.FinishedAt) > restartedAt);
 }
 
 /** Neither the flag nor the events say which signal Podman sent. */

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
+import { mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir, uptime } from "node:os";
 import { join } from "node:path";
@@ -7,7 +7,6 @@ import { runEndOfError } from "../../../src/containers/exit-status.ts";
 import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
 import { writeLabels } from "../../../src/engine/labels.ts";
-import { errorReply, replying, serveBus, unitReplies } from "../../support/dbus.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 type Reply = readonly [status: number, ...lines: unknown[]];
@@ -18,9 +17,7 @@ async function serve(
   { kind = "docker" as "docker" | "podman", now = 0 } = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-faults-"));
-  // The agent looks for systemd in the same `run` folder, and so leaves this machine's alone.
-  mkdirSync(join(folder, "run"));
-  const socketPath = join(folder, "run", "socket");
+  const socketPath = join(folder, "socket");
   const requests: string[] = [];
   const server = createServer((request, response) => {
     const { url = "", method } = request;
@@ -191,12 +188,15 @@ describe("an exit with code 0", () => {
   it.each([
     ["by itself", false, {}],
     ["before the machine's boot", true, { secondsAgo: uptime() + 3600 }],
+    ["before its socket was created again", true, { socketAge: 0.5 }],
+    ["under a socket from the future", false, { socketAge: -3600 }],
     ["at a power failure", true, { FinishedAt: "0001-01-01T00:00:00Z" }],
     ["after a signal that only its state shows", true, { StoppedByUser: true }],
     ["after a signal that only its events show", true, { events: [{ Action: "kill" }] }],
     ["with events switched off", false, { events: [{ message: "not available", response: 500 }] }],
   ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
-    const { events, secondsAgo, ...state } = { events: [], secondsAgo: 1, ...given };
+    const defaults = { events: [], secondsAgo: 1, socketAge: 1e9 };
+    const { events, secondsAgo, socketAge, ...state } = { ...defaults, ...given };
     const now = Date.UTC(2026, 0);
     const State = { FinishedAt: at(now / 1000 - secondsAgo), ExitCode: 0, ...state };
     const replies = {
@@ -204,20 +204,10 @@ describe("an exit with code 0", () => {
       "/v4.0.0/libpod/containers/c/json": [200, { State }],
       "/v4.0.0/libpod/events": [200, ...events],
     } as const;
-    const { engine } = await serve(replies, { kind: "podman", now });
+    const { engine, socketPath } = await serve(replies, { kind: "podman", now });
+    utimesSync(socketPath, 0, now / 1000 - socketAge);
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
-});
-
-it.each([
-  ["has stopped", unitReplies(20_000, 21_000), true],
-  ["cannot be asked now", () => errorReply("NoReply"), "unavailable"],
-])("an exit on a Podman whose unit %s is no success", async (_, reply, expected) => {
-  const State = { StartedAt: new Date(10_000), FinishedAt: new Date(20_500), ExitCode: 0 };
-  const replies = { "/containers/c/json": [200, { Id: "c", State }] } as const;
-  const { engine, socketPath } = await serve(replies, { kind: "podman", now: 21_000 });
-  await serveBus(join(socketPath, "../dbus/system_bus_socket"), replying(reply));
-  expect(await engine.wasInterrupted?.("c").catch(({ code }) => code)).toBe(expected);
 });
 
 describe("a failed call to Podman", () => {
