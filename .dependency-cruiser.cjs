@@ -46,7 +46,7 @@ const libraries = {
   zones: [],
   importers: [],
   fleet: ["@photostructure", "fastify", "pg", "pino", "prom-client", "valibot"],
-  host: ["@homebridge", "@photostructure", "dockerode", "pino", "valibot", "yaml"],
+  host: ["@photostructure", "dockerode", "pino", "valibot", "yaml"],
 };
 
 /**

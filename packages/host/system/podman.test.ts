@@ -85,11 +85,11 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
     await service.podman("kill", "--signal", "TERM", id);
     const end = await endOf(connect(), id);
     expect(end).toEqual({ code: 0, isInterrupted: !isHidden, signals: "TERM" });
-    expect(isHidden && events).not.toBe("file");
+    if (events === "file") expect(isHidden).toBe(false);
   });
 
   it("the stop command of Podman's own unit interrupts it gently", async ({ skip }) => {
-    skip(service.found.version.startsWith("4."), "the unit stops all containers since 5.8");
+    skip(/^(4|5\.[0-7])\./.test(service.found.version), "the unit stops all containers since 5.8");
     const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
     const [end] = await Promise.all([endOf(engine, id), service.podman("stop", "--service", id)]);
     expect(end).toMatchObject({ code: 0, isInterrupted: true });
@@ -99,6 +99,17 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
     const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
     const [end] = await Promise.all([endOf(engine, id), service.podman("stop", id)]);
     expect(end).toMatchObject({ code: 0, isInterrupted: true });
+  });
+
+  it("a container that podman restart has started again gets another signal", async () => {
+    const { engine, id } = await run(POLITE);
+    // As the agent does, this waits from the start. It may see the exit between the two runs.
+    const ending = engine.wait(id, forever);
+    await service.podman("restart", id);
+    await expect.poll(() => engine.outputTail(id, 100), POLL).toMatch(/TERM\s+ready/);
+    await Promise.all([ending.then(() => engine.wait(id, forever)), service.podman("stop", id)]);
+    const signals = "TERMreadyTERM";
+    expect(await endOf(engine, id)).toEqual({ code: 0, isInterrupted: true, signals });
   });
 
   it("a stop sends the image's own signal", async () => {
@@ -111,7 +122,7 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
   it("podman stop while no agent waits is no success", async () => {
     const { id } = await run(POLITE);
     await service.podman("stop", "--time", "2", id);
-    expect(await endOf(connect(), id)).not.toMatchObject({ code: 0, isInterrupted: false });
+    expect(await endOf(connect(), id)).toMatchObject({ code: 137, signals: "" });
   });
 
   it("a service gets its signal from Podman", async () => {

@@ -7,9 +7,9 @@ import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
-// signal, and Podman keeps no reliable record of a stop. So a container that should end by itself
-// gets a stop signal without an effect, and the agent sends the real one when it sees the state
-// `stopping`.
+// signal, and Podman keeps no reliable record of a stop. So the container of a Job or run is
+// created with a stop signal that has no effect, and the agent sends the real one when it sees the
+// state `stopping`.
 
 const PLACEHOLDER = "SIGCONT";
 /** Podman reports a stop signal by its number. */
@@ -23,11 +23,12 @@ type Inspected = Dockerode.ContainerInspectInfo;
 export interface PodmanStops {
   /** Replaces the stop signal, except a service's: its exit code decides nothing. */
   withPlaceholder(spec: DockerSpec): DockerSpec;
-  /** Sends the real stop signal, once, to a container that has the placeholder. */
+  /** Sends the real stop signal, once per start, to a container that has the placeholder. */
   sendSignal(found: Inspected): Promise<void>;
   /**
-   * The path of a request that returns when a running container stops or begins to; `undefined` if
-   * it needs no signal any more. Sends the signal if the stop has begun.
+   * The path of a request that returns when a running container exits or begins to stop;
+   * `undefined` if it has no placeholder. During a stop, this sends the signal, and the request
+   * returns at once, so that the caller also sees a restart.
    */
   watch(found: Inspected): Promise<string | undefined>;
   /** Whether Podman or a shutdown may have ended this exited container. */
@@ -36,15 +37,14 @@ export interface PodmanStops {
 }
 
 export function podmanStops(connection: Connection, host: string): PodmanStops {
-  /** The containers that got their signal from this agent. */
-  const signalled = new Set<string>();
-  const needsSignal = ({ Id, Config }: Inspected): boolean =>
-    stopSignalOf(Config) === PLACEHOLDER_NUMBER && !signalled.has(Id);
+  /** By container, the starts that this agent has signalled. `podman restart` adds a start. */
+  const signalled = new Map<string, Set<string>>();
   const sendSignal = async (found: Inspected): Promise<void> => {
-    if (!needsSignal(found)) return;
-    signalled.add(found.Id);
+    const starts = signalled.get(found.Id) ?? new Set();
+    if (!hasPlaceholder(found) || starts.has(found.State.StartedAt)) return;
+    signalled.set(found.Id, starts.add(found.State.StartedAt));
     await withTimeout(connection, kill(connection, found)).catch((error: unknown) => {
-      signalled.delete(found.Id);
+      starts.delete(found.State.StartedAt);
       throw error;
     });
   };
@@ -54,11 +54,12 @@ export function podmanStops(connection: Connection, host: string): PodmanStops {
     sendSignal,
     async watch(found) {
       if (isStopping(found)) await sendSignal(found);
+      if (!hasPlaceholder(found)) return undefined;
       const conditions = "condition=stopping&condition=exited&interval=500ms";
-      return needsSignal(found) ? `${LIBPOD}/containers/${found.Id}/wait?${conditions}` : undefined;
+      return `${LIBPOD}/containers/${found.Id}/wait?${conditions}`;
     },
     wasInterrupted: async (found) =>
-      signalled.has(found.Id) ||
+      Boolean(signalled.get(found.Id)?.size) ||
       (await endedBeforeRestart(connection, found)) ||
       (await wasSignalled(connection, found)),
     forget: (id) => void signalled.delete(id),
@@ -82,6 +83,9 @@ function endsByItself({ labels }: ContainerSpec, host: string): boolean {
   const owner = readLabels(host, labels);
   return owner !== undefined && owner.kind !== "service";
 }
+
+const hasPlaceholder = ({ Config }: Inspected): boolean =>
+  stopSignalOf(Config) === PLACEHOLDER_NUMBER;
 
 const stopSignalOf = (config: object | undefined): string | undefined =>
   (config as { StopSignal?: string } | undefined)?.StopSignal;
