@@ -246,7 +246,7 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       expect(await outcomeOf("next")).toBe("succeeded");
     });
 
-    it("fails a Job that root's logout stops, which leaves no record in systemd", async () => {
+    it("fails a Job that Podman's user unit stops at root's logout", async () => {
       await installUserUnit(web2);
       await startPolite("logout");
       await web2.run(`
@@ -265,7 +265,7 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         `podman wait ${id}; systemctl restart podman-restart; systemctl start mesh-agent`,
       );
       expect(await outcomeOf("finished")).toBe("succeeded");
-      expect(await outcomeOf("stopped")).not.toBe("succeeded");
+      expect(await outcomeOf("stopped")).toBe("failed");
     });
 
     it("fails a Job that a reboot stops, also if another unit delays the shutdown", async () => {
