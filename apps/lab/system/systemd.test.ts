@@ -277,5 +277,49 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       await connect();
       expect([await outcomeOf("reboot"), await outputOf("reboot")]).toEqual(STOPPED_GENTLY);
     });
+
+    describe("with the guide's drop-in", () => {
+      beforeAll(async () => {
+        const [install = ""] = guide("Prepare Podman");
+        await web2.run(install);
+      });
+
+      it("keeps a Job running while Podman's units stop other containers", async () => {
+        const id = await startPolite("spared");
+        for (const systemctl of ["systemctl", "systemctl --user"]) {
+          const isRunning = await web2.run(`
+            export XDG_RUNTIME_DIR=/run/user/0
+            systemctl start user@0
+            ${systemctl} start podman-restart
+            other=$(podman run --detach --stop-timeout 0 ${IMAGE} sleep 600)
+            ${systemctl} stop podman-restart
+            podman inspect --format {{.State.Running}} $other ${id}`);
+          expect(isRunning).toBe("false\ntrue\n");
+        }
+        await finish(id);
+        expect(await outcomeOf("spared")).toBe("succeeded");
+      });
+
+      it("signals and fails a Job that podman stop ends while the agent is down", async () => {
+        const id = await startPolite("unattended");
+        await web2.run(`systemctl stop mesh-agent; podman stop ${id}; systemctl start mesh-agent`);
+        expect(await outcomeOf("unattended")).toBe("unknown");
+        expect(await outputOf("unattended")).toBe("TERM\n");
+      });
+
+      it.each(["systemd", "cgroupfs"])(
+        "signals and fails a Job at a reboot with the cgroup manager %s",
+        async (manager) => {
+          await web2.run(`
+            sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
+            systemctl restart podman.service podman-restart`);
+          await startPolite(manager);
+          await web2.reboot();
+          await connect();
+          expect(await outcomeOf(manager)).toBe("unknown");
+          expect(await outputOf(manager)).toMatch(/^(TERM\n)+$/);
+        },
+      );
+    });
   });
 });

@@ -1,10 +1,11 @@
 import { delimiter } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
-import { hidesKills } from "../src/engine/docker/podman-stops.ts";
+import { hidesKills } from "../src/engine/docker/podman-setup.ts";
 import type { Engine } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
+import { systemdFolderWith } from "../test/support/podman-drop-ins.ts";
 import { POLL, untilPrinted } from "../test/support/shell-programs.ts";
 import { IMAGE, startPodman } from "./podman-service.ts";
 
@@ -18,11 +19,12 @@ const POLITE = `for name in TERM USR1; do trap "echo $name; left=20" $name; done
   echo ready; while [ "$left" != 0 ]; do sleep 0.05; left=\${left:+$((left - 1))}; done`;
 
 const setups = programs.flatMap((program) => [
-  [program, "file"] as const,
-  [program, "none"] as const,
+  { program, events: "file", dropIns: [] } as const,
+  { program, events: "none", dropIns: [] } as const,
+  { program, events: "none", dropIns: ["system", "user"] } as const,
 ]);
 
-describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, events) => {
+describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%j", ({ program, events, dropIns }) => {
   let service: Awaited<ReturnType<typeof startPodman>>;
   beforeAll(async () => {
     service = await startPodman(program, events);
@@ -30,8 +32,10 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
   });
 
   const connect = (): Engine => {
-    return dockerEngine({ ...service.found, clock: systemClock(), host: HOST });
+    const systemdFolder = systemdFolderWith(dropIns);
+    return dockerEngine({ ...service.found, clock: systemClock(), host: HOST, systemdFolder });
   };
+  const isPrepared = () => dropIns.length > 0 && !/^4\.[0-6]\./.test(service.found.version);
 
   let count = 0;
   async function run(script: string, more: { image?: string; isService?: boolean } = {}) {
@@ -79,8 +83,7 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
   });
 
   it("podman kill interrupts it without an agent, unless Podman is known to hide that", async () => {
-    const { socketPath, version } = service.found;
-    const isHidden = await hidesKills(socketPath, version);
+    const isHidden = await hidesKills(service.found);
     const { id } = await run(POLITE);
     await service.podman("kill", "--signal", "TERM", id);
     const end = await endOf(connect(), id);
@@ -89,7 +92,11 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
   });
 
   it("the stop command of Podman's own unit interrupts it gently", async ({ skip }) => {
-    skip(/^(4|5\.[0-7])\./.test(service.found.version), "the unit stops all containers since 5.8");
+    skip(
+      /^(4|5\.[0-7])\./.test(service.found.version),
+      "the unit stops all containers since 5.8.2",
+    );
+    skip(isPrepared(), "the drop-in exempts Mesh's containers from that command");
     const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
     const [end] = await Promise.all([endOf(engine, id), service.podman("stop", "--service", id)]);
     expect(end).toMatchObject({ code: 0, isInterrupted: true });
@@ -119,10 +126,12 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%s with events: %s", (program, 
     expect(end).toEqual({ code: 0, isInterrupted: true, signals: "USR1" });
   });
 
-  it("podman stop while no agent waits is no success", async () => {
+  it("podman stop while no agent waits is no success, and gentle if Podman records it", async () => {
     const { id } = await run(POLITE);
-    await service.podman("stop", "--time", "2", id);
-    expect(await endOf(connect(), id)).toMatchObject({ code: 137, signals: "" });
+    await service.podman("stop", "--time", isPrepared() ? "60" : "2", id);
+    const gentle = { code: 0, isInterrupted: true, signals: "TERM" };
+    const expected = isPrepared() ? gentle : { code: 137, signals: "" };
+    expect(await endOf(connect(), id)).toMatchObject(expected);
   });
 
   it("a service gets its signal from Podman", async () => {

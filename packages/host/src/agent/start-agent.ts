@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
-import { hidesKills } from "../engine/docker/podman-stops.ts";
+import { setupWarnings } from "../engine/docker/podman-setup.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -55,7 +55,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
-  if (known?.kind === "podman") void warnOfHiddenKills(known, log);
+  if (known?.kind === "podman") void warnOfPodman(known, log);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -110,11 +110,8 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   };
 }
 
-async function warnOfHiddenKills({ socketPath, version }: KnownEngine, log: Log): Promise<void> {
-  if (!(await hidesKills(socketPath, version).catch(() => false))) return;
-  const help = 'set events_logger = "file" in containers.conf, or use Podman 4.7 or later';
-  const effect = "a Job that exits with 0 after `podman kill` counts as a success";
-  log.warn({ version, help }, `Podman's events are off: ${effect}`);
+async function warnOfPodman(known: KnownEngine, log: Log): Promise<void> {
+  for (const { message, help } of await setupWarnings(known)) log.warn({ help }, message);
 }
 
 /** Returns at once: the start does not wait for a folder. */

@@ -42,14 +42,16 @@ export function dockerEngine(options: {
   host?: string | undefined;
   /** Where the files of tasks' accounts are kept. Without it, no container gets an account. */
   accountsFolder?: string | undefined;
+  /** Replaces /etc/systemd in the search for Podman's drop-in. */
+  systemdFolder?: string | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const podman = kind === "podman" ? podmanStops(connection, host) : undefined;
-  const create = (spec: ContainerSpec): Promise<string> =>
-    createContainer(connection, kind, podman?.withPlaceholder(spec) ?? spec);
+  const podman = kind === "podman" ? podmanStops(connection, options, host) : undefined;
+  const create = async (spec: ContainerSpec): Promise<string> =>
+    createContainer(connection, kind, podman ? await podman.withPlaceholder(spec) : spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, id);

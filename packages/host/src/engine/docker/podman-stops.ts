@@ -5,24 +5,23 @@ import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, query, withTimeout } from "./connection.ts";
 import type { DockerSpec } from "./create-options.ts";
+import { LIBPOD, type PodmanSetup, recordsStops } from "./podman-setup.ts";
 
 // A container that Podman stopped looks like one that finished, if its program exits with 0 on the
-// signal, and Podman keeps no reliable record of a stop. So the container of a Job or run is
+// signal. Where Podman does not record every stop, the container of a Job or run is therefore
 // created with a stop signal that has no effect, and the agent sends the real one when it sees the
 // state `stopping`.
 
 const PLACEHOLDER = "SIGCONT";
 /** Podman reports a stop signal by its number. */
 const PLACEHOLDER_NUMBER = String(constants.signals[PLACEHOLDER]);
-/** Podman's own API, which every version since 4 serves under this prefix. */
-const LIBPOD = "/v4.0.0/libpod";
 const STOP_EVENTS = ["kill", "stop"];
 
 type Inspected = Dockerode.ContainerInspectInfo;
 
 export interface PodmanStops {
-  /** Replaces the stop signal, except a service's: its exit code decides nothing. */
-  withPlaceholder(spec: DockerSpec): DockerSpec;
+  /** Replaces the stop signal if a stop could go unrecorded. A service's exit decides nothing. */
+  withPlaceholder(spec: DockerSpec): Promise<DockerSpec>;
   /** Sends the real stop signal, once per start, to a container that has the placeholder. */
   sendSignal(found: Inspected): Promise<void>;
   /**
@@ -36,7 +35,7 @@ export interface PodmanStops {
   forget(id: string): void;
 }
 
-export function podmanStops(connection: Connection, host: string): PodmanStops {
+export function podmanStops(connection: Connection, setup: PodmanSetup, host: string): PodmanStops {
   /** By container, the starts that this agent has signalled. `podman restart` adds a start. */
   const signalled = new Map<string, Set<string>>();
   const sendSignal = async (found: Inspected): Promise<void> => {
@@ -49,8 +48,10 @@ export function podmanStops(connection: Connection, host: string): PodmanStops {
     });
   };
   return {
-    withPlaceholder: (spec) =>
-      endsByItself(spec, host) ? { ...spec, stopSignal: PLACEHOLDER } : spec,
+    async withPlaceholder(spec) {
+      const isNeeded = endsByItself(spec, host) && !(await recordsStops(setup));
+      return isNeeded ? { ...spec, stopSignal: PLACEHOLDER } : spec;
+    },
     sendSignal,
     async watch(found) {
       if (isStopping(found)) await sendSignal(found);
@@ -64,14 +65,6 @@ export function podmanStops(connection: Connection, host: string): PodmanStops {
       (await wasSignalled(connection, found)),
     forget: (id) => void signalled.delete(id),
   };
-}
-
-/** Whether only events could show a `podman kill`, as before version 4.7, and they are off. */
-export async function hidesKills(socketPath: string, version: string): Promise<boolean> {
-  if (!/^4\.[0-6]\./.test(version)) return false;
-  type Info = { readonly host?: { readonly eventLogger?: string } };
-  const [info] = await query<Info>({ socketPath }, `${LIBPOD}/info`);
-  return info?.host?.eventLogger === "none";
 }
 
 /** Podman clears `Running` as soon as a stop begins. Version 5 still calls the status `running`. */
@@ -109,12 +102,17 @@ async function endedBeforeRestart(connection: Connection, { State }: Inspected):
   return !(Date.parse(State.FinishedAt) > restartedAt);
 }
 
-/** Neither the flag nor the events say which signal Podman sent. */
+/**
+ * Neither the flag nor the events say which signal Podman sent. `podman restart` clears the flag
+ * when it starts the exited container again.
+ */
 async function wasSignalled(connection: Connection, { Id }: Inspected): Promise<boolean> {
-  type Details = { readonly State?: { readonly StoppedByUser?: boolean } };
+  type Details = {
+    readonly State?: { readonly StoppedByUser?: boolean; readonly Running?: boolean };
+  };
   const path = `${LIBPOD}/containers/${Id}/json`;
   const [details] = await query<Details>({ ...connection, rejectsServerErrors: true }, path);
-  if (details?.State?.StoppedByUser) return true;
+  if (details?.State?.StoppedByUser || details?.State?.Running) return true;
   const filters = JSON.stringify({ container: [Id], event: STOP_EVENTS });
   const search = new URLSearchParams({ since: "1", stream: "false", filters });
   // If events are switched off, the response can be an error with status 200.

@@ -192,6 +192,7 @@ describe("an exit with code 0", () => {
     ["under a socket from the future", false, { socketAge: -3600 }],
     ["at a power failure", true, { FinishedAt: "0001-01-01T00:00:00Z" }],
     ["after a signal that only its state shows", true, { StoppedByUser: true }],
+    ["for a restart that has cleared that flag", true, { Running: true }],
     ["after a signal that only its events show", true, { events: [{ Action: "kill" }] }],
     ["with events switched off", false, { events: [{ message: "not available", response: 500 }] }],
   ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
