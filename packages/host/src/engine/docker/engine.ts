@@ -51,7 +51,7 @@ export function dockerEngine(options: {
   const images = createImagePuller(connection, options.credentials ?? {});
   const podman = kind === "podman" ? podmanStops(connection, options, host) : undefined;
   const create = async (spec: ContainerSpec): Promise<string> =>
-    createContainer(connection, kind, podman ? await podman.withPlaceholder(spec) : spec);
+    createContainer(connection, kind, podman ? await podman.withStopSignal(spec) : spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, id);
@@ -76,7 +76,8 @@ export function dockerEngine(options: {
     inspect,
     wasInterrupted: async (id) => {
       const found = await inspectContainer(connection, id);
-      if (found === undefined) return false;
+      // A removal can follow a stop at once, as with `podman rm --force`.
+      if (found === undefined) return true;
       const asking = podman?.wasInterrupted(found) ?? wasInterrupted(connection, id, found);
       return asking.catch((error: unknown) => {
         throw unavailable(error);

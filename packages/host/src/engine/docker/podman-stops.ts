@@ -21,7 +21,7 @@ type Inspected = Dockerode.ContainerInspectInfo;
 
 export interface PodmanStops {
   /** Replaces the stop signal if a stop could go unrecorded. A service's exit decides nothing. */
-  withPlaceholder(spec: DockerSpec): Promise<DockerSpec>;
+  withStopSignal(spec: DockerSpec): Promise<DockerSpec>;
   /** Sends the real stop signal, once per start, to a container that has the placeholder. */
   sendSignal(found: Inspected): Promise<void>;
   /**
@@ -48,7 +48,7 @@ export function podmanStops(connection: Connection, setup: PodmanSetup, host: st
     });
   };
   return {
-    async withPlaceholder(spec) {
+    async withStopSignal(spec) {
       const isNeeded = endsByItself(spec, host) && !(await recordsStops(setup));
       return isNeeded ? { ...spec, stopSignal: PLACEHOLDER } : spec;
     },
@@ -104,7 +104,7 @@ async function endedBeforeRestart(connection: Connection, { State }: Inspected):
 
 /**
  * Neither the flag nor the events say which signal Podman sent. `podman restart` clears the flag
- * when it starts the exited container again.
+ * when it starts the exited container again, and a removal deletes it.
  */
 async function wasSignalled(connection: Connection, { Id }: Inspected): Promise<boolean> {
   type Details = {
@@ -112,7 +112,7 @@ async function wasSignalled(connection: Connection, { Id }: Inspected): Promise<
   };
   const path = `${LIBPOD}/containers/${Id}/json`;
   const [details] = await query<Details>({ ...connection, rejectsServerErrors: true }, path);
-  if (details?.State?.StoppedByUser || details?.State?.Running) return true;
+  if (details === undefined || details.State?.StoppedByUser || details.State?.Running) return true;
   const filters = JSON.stringify({ container: [Id], event: STOP_EVENTS });
   const search = new URLSearchParams({ since: "1", stream: "false", filters });
   // If events are switched off, the response can be an error with status 200.

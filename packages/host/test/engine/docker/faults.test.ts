@@ -211,6 +211,21 @@ describe("an exit with code 0", () => {
   });
 });
 
+it.each([
+  ["docker", "/containers/c/json"],
+  ["podman", "/containers/c/json"],
+  ["podman", "/v4.0.0/libpod/containers/c/json"],
+] as const)("a container that %s removed before %s may have been stopped", async (kind, path) => {
+  const now = Date.UTC(2026, 0);
+  const State = { FinishedAt: new Date(now), ExitCode: 0 };
+  const { engine, socketPath } = await serve(
+    { "/containers/c/json": [200, { Id: "c", State }], [path]: [404, { message: "no such" }] },
+    { kind, now },
+  );
+  utimesSync(socketPath, 0, 0);
+  expect(await engine.wasInterrupted?.("c")).toBe(true);
+});
+
 describe("a failed call to Podman", () => {
   const now = Date.UTC(2026, 0);
   const podman = { kind: "podman", now } as const;
