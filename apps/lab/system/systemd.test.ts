@@ -218,11 +218,12 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       await until("mesh describe node web-2 | grep podman");
     });
 
-    /** Starts a Job that prints `TERM` and exits with 0 on SIGTERM, and returns its container's id. */
-    async function startPolite(name: string): Promise<string> {
-      const script = `trap "echo TERM; exit 0" TERM; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
+    /** Starts a Job that prints its stop signal and exits with 0, and returns its container's id. */
+    async function startPolite(name: string, image = IMAGE): Promise<string> {
+      const traps = `trap "echo TERM; exit 0" TERM; trap "echo USR1; exit 0" USR1`;
+      const script = `${traps}; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
       const options = `--detach --name ${name} --retries 0 --on mesh/engine=podman`;
-      await operate(`mesh run ${options} ${IMAGE} -- sh -c '${script}'`);
+      await operate(`mesh run ${options} ${image} -- sh -c '${script}'`);
       const find = `id=$(podman ps -qf name=${name}); podman exec $id test -e /dev/shm/up; echo $id`;
       return (await eventually(name, () => web2.run(find), { everyMs: 500 })).trim();
     }
@@ -236,7 +237,8 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       });
 
     const STOPPED_GENTLY = ["unknown", "TERM\n"];
-    const outputOf = (name: string): Promise<string> => until(`mesh logs ${name} | grep TERM`);
+    const outputOf = (name: string): Promise<string> =>
+      until(`mesh logs ${name} | grep -e TERM -e USR1`);
 
     it("fails a Job that a restart of Podman's unit stops, but not the next one", async () => {
       await startPolite("upgraded");
@@ -281,6 +283,10 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
     describe("with the guide's drop-in", () => {
       beforeAll(async () => {
         const [install = ""] = guide("Prepare Podman");
+        // Root is logged in, so its own systemd has already loaded the unit.
+        await web2.run(`
+          systemctl start user@0
+          XDG_RUNTIME_DIR=/run/user/0 systemctl --user start podman-restart`);
         await web2.run(install);
       });
 
@@ -289,7 +295,6 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         for (const systemctl of ["systemctl", "systemctl --user"]) {
           const isRunning = await web2.run(`
             export XDG_RUNTIME_DIR=/run/user/0
-            systemctl start user@0
             ${systemctl} start podman-restart
             other=$(podman run --detach --stop-timeout 0 ${IMAGE} sleep 600)
             ${systemctl} stop podman-restart
@@ -307,17 +312,22 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         expect(await outputOf("unattended")).toBe("TERM\n");
       });
 
-      it.each(["systemd", "cgroupfs"])(
+      // systemd signals the containers in its own scopes at once, while Podman's unit stops.
+      it.each([
+        ["systemd", /^(TERM|USR1)\n/],
+        ["cgroupfs", /^USR1\n$/],
+      ])(
         "signals and fails a Job at a reboot with the cgroup manager %s",
-        async (manager) => {
+        async (manager, signals) => {
           await web2.run(`
+            tar c -C /opt/image . | podman import --change 'STOPSIGNAL SIGUSR1' - ${IMAGE}-usr1
             sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
             systemctl restart podman.service podman-restart`);
-          await startPolite(manager);
+          await startPolite(manager, `${IMAGE}-usr1`);
           await web2.reboot();
           await connect();
           expect(await outcomeOf(manager)).toBe("unknown");
-          expect(await outputOf(manager)).toMatch(/^(TERM\n)+$/);
+          expect(await outputOf(manager)).toMatch(signals);
         },
       );
     });

@@ -39,16 +39,19 @@ export async function startPodman(program: string, events: "file" | "none") {
     };
   };
   let stop = await serve();
-  const podman = async (...args: string[]) => {
+  const enter = async (command: string[]) => {
     const namespaces = [`--target=${pid}`, "--net", "--pid", "--mount"];
-    const command = [...namespaces, program, ...storage, ...args];
-    return (await promisify(execFile)("nsenter", command, { env })).stdout;
+    return (await promisify(execFile)("nsenter", [...namespaces, ...command], { env })).stdout;
   };
+  const podman = (...args: string[]) => enter([program, ...storage, ...args]);
   const archive = busyboxArchive(folder);
   await podman("import", archive, IMAGE);
   return {
     found: await queryVersion(socketPath),
     podman,
+    /** Runs a script in which the command `podman` reaches this service's containers. */
+    shell: (script: string) =>
+      enter(["sh", "-c", `podman() { ${program} ${storage.join(" ")} "$@"; }; ${script}`]),
     /** Imports the image again with one Dockerfile instruction, and returns its name. */
     async imageWith(change: string) {
       await podman("import", "--change", change, archive, `${IMAGE}-changed`);

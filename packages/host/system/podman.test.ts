@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { delimiter } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
@@ -5,7 +6,7 @@ import { hidesKills } from "../src/engine/docker/podman-setup.ts";
 import type { Engine } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
-import { systemdFolderWith } from "../test/support/podman-drop-ins.ts";
+import { SHIPPED_DROP_IN, systemdFolderWith } from "../test/support/podman-drop-ins.ts";
 import { POLL, untilPrinted } from "../test/support/shell-programs.ts";
 import { IMAGE, startPodman } from "./podman-service.ts";
 
@@ -93,13 +94,31 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%j", ({ program, events, dropIn
 
   it("the stop command of Podman's own unit interrupts it gently", async ({ skip }) => {
     skip(
-      /^(4|5\.[0-7])\./.test(service.found.version),
+      /^(4\.|5\.[0-7]\.|5\.8\.[01]\b)/.test(service.found.version),
       "the unit stops all containers since 5.8.2",
     );
     skip(isPrepared(), "the drop-in exempts Mesh's containers from that command");
     const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
     const [end] = await Promise.all([endOf(engine, id), service.podman("stop", "--service", id)]);
     expect(end).toMatchObject({ code: 0, isInterrupted: true });
+  });
+
+  it("the drop-in's command stops a container that starts at boot, but no Job", async () => {
+    const { engine, id } = await run(POLITE);
+    const always = ["--detach", "--restart=always", "--stop-timeout=0"];
+    const other = await service.podman("run", ...always, IMAGE, "sh", "-c", "sleep 600");
+    const [, script = ""] = /sh -c '(.*)'/s.exec(readFileSync(SHIPPED_DROP_IN, "utf8")) ?? [];
+    await service.shell(`systemctl() { echo running; }; ${script}`);
+    expect(await engine.inspect(other.trim())).toMatchObject({ phase: "exited" });
+    expect(await engine.inspect(id)).toMatchObject({ phase: "running" });
+    await engine.stop(id, 0);
+  });
+
+  it("podman rm --force is no success", async () => {
+    const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
+    const ending = engine.wait(id, forever);
+    await Promise.all([ending, service.podman("rm", "--force", id)]);
+    expect(await engine.wasInterrupted?.(id)).toBe(true);
   });
 
   it("a program that exits at once on podman stop is interrupted too", async () => {

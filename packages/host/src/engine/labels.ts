@@ -35,13 +35,15 @@ export type OwnerKind = Owner["kind"];
 
 const PREFIX = "mesh.";
 const VERSION = "1";
+/** Every container has this label. The drop-in for Podman's unit selects by it. */
+export const HOST_LABEL = `${PREFIX}host`;
 
 /** The labels of a container that `host` starts for `owner`. */
 export function writeLabels(host: string, owner: Owner): Labels {
   const { kind, ...rest } = owner;
   const entries: [string, string][] = [
     [`${PREFIX}v`, VERSION],
-    [`${PREFIX}host`, host],
+    [HOST_LABEL, host],
     [`${PREFIX}kind`, kind],
   ];
   for (const [key, value] of Object.entries(rest)) entries.push([PREFIX + key, String(value)]);
@@ -80,7 +82,7 @@ export function isService(labels: Labels): boolean {
 
 /** Labels that every container of this host carries. */
 export function hostLabels(host: string): Labels {
-  return { [`${PREFIX}v`]: VERSION, [`${PREFIX}host`]: host };
+  return { [`${PREFIX}v`]: VERSION, [HOST_LABEL]: host };
 }
 
 /** Labels that every container of one kind carries that serves this container of a module. */

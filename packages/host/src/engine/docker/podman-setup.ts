@@ -1,5 +1,6 @@
-import { access } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { HOST_LABEL } from "../labels.ts";
 import { query } from "./connection.ts";
 
 // Decides whether this installation of Podman records each stop of a container.
@@ -48,10 +49,10 @@ export async function setupWarnings(setup: PodmanSetup): Promise<SetupWarning[]>
   }
   const missing = await missingDropIns(setup);
   if (missing.length > 0) {
-    const files = missing.join(" and ");
+    const steps = `it installs ${missing.join(" and ")}, and reloads systemd`;
     warnings.push({
       message: `podman-restart.service lacks Mesh's drop-in: ${effect}`,
-      help: `install podman-restart.conf as ${files}; see "Prepare Podman" in docs/fleet/install.md`,
+      help: `follow "Prepare Podman" in docs/fleet/install.md: ${steps}`,
     });
   }
   if (await hidesKills(setup).catch(() => false)) {
@@ -69,7 +70,8 @@ async function missingDropIns({ systemdFolder = "/etc/systemd" }: PodmanSetup): 
   const missing: string[] = [];
   for (const scope of ["system", "user"]) {
     const path = join(systemdFolder, scope, "podman-restart.service.d/mesh.conf");
-    await access(path).catch(() => missing.push(path));
+    const text = await readFile(path, "utf8").catch(() => "");
+    if (!text.includes(`--filter label!=${HOST_LABEL}`)) missing.push(path);
   }
   return missing;
 }

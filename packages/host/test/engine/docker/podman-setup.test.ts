@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { recordsStops, setupWarnings } from "../../../src/engine/docker/podman-setup.ts";
-import { systemdFolderWith } from "../../support/podman-drop-ins.ts";
+import { SHIPPED_DROP_IN, systemdFolderWith } from "../../support/podman-drop-ins.ts";
 
 const BOTH = ["system", "user"];
 
@@ -10,8 +10,8 @@ it.each([
   ["14.1.0", BOTH, []],
   ["4.6.2", BOTH, [/4\.7 or later/]],
   ["3.4.4", BOTH, [/4\.7 or later/]],
-  ["5.8.2", ["system"], [/as \S+\/user\/\S+;/]],
-  ["5.8.2", ["user"], [/as \S+\/system\/\S+;/]],
+  ["5.8.2", ["system"], [/installs \S+\/user\/\S+, and reloads/]],
+  ["5.8.2", ["user"], [/installs \S+\/system\/\S+, and reloads/]],
   ["5.4.2", [], [/\/system\/\S+ and \S+\/user\//]],
   ["4.3.1", [], [/4\.7 or later/, /Prepare Podman/]],
 ])("Podman %s with the drop-in for %j gets the advice %s", async (version, scopes, advice) => {
@@ -20,4 +20,11 @@ it.each([
   const given = (await setupWarnings(setup)).map(({ help }) => help);
   expect(given).toEqual(advice.map((pattern) => expect.stringMatching(pattern)));
   expect(await recordsStops(setup)).toBe(advice.length === 0);
+});
+
+it("another file under the drop-in's name does not count", async () => {
+  const systemdFolder = systemdFolderWith(BOTH, new URL("mesh-agent.service", SHIPPED_DROP_IN));
+  const setup = { socketPath: `${systemdFolder}/absent.sock`, version: "5.8.2", systemdFolder };
+  expect(await recordsStops(setup)).toBe(false);
+  expect(await setupWarnings(setup)).toMatchObject([{ message: expect.stringMatching(/lacks/) }]);
 });
