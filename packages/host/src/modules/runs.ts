@@ -198,8 +198,10 @@ function finish(context: RunsContext, run: OpenRun, supervised: ContainerResult)
   return end;
 }
 
+/** Many programs exit with 0 when they are stopped, although their work is half done. */
 function withStopReason(end: RunEnd, reason: StopReason | undefined): RunEnd {
   if (reason === undefined || end.kind !== "code") return end;
-  if (reason !== "deadlineExceeded") return { ...end, message: STOP_TEXTS[reason] };
-  return { ...failure("deadlineExceeded", STOP_TEXTS[reason]), exitCode: end.exitCode };
+  const [{ exitCode }, message] = [end, STOP_TEXTS[reason]];
+  if (reason === "deadlineExceeded") return { ...failure(reason, message), exitCode };
+  return exitCode === 0 ? { ...failure("unknown", message), exitCode } : { ...end, message };
 }

@@ -231,3 +231,30 @@ describe("a service", () => {
     expect(world.host().status()).toMatchObject({ applied: true, current: true });
   });
 });
+
+describe("a module's run that exits with 0 when the agent stops it", () => {
+  const failed = { outcome: "failed", reason: "unknown", exitCode: 0 };
+
+  it.each([
+    ["run-once step", runOnce(), "runOnce"],
+    ["scheduled run", scheduled("* * * * *"), "run"],
+  ])("has failed as a %s of a host that stops its containers", async (_, resource, kind) => {
+    const world = createWorld({ behave: () => ({ stopCode: 0 }) });
+    await world.start();
+    await world.declare(moduleOf("kometa", resource));
+    await world.until("12:01:10");
+    await Promise.all([world.host().stop({ stopWorkloads: true }), world.until("12:01:40")]);
+    const message = "stopped, because the host stops all its containers";
+    expect(world.server.reports().at(-1)).toMatchObject({ kind, record: { ...failed, message } });
+  });
+
+  it("has failed if its module was removed", async () => {
+    const world = createWorld({ behave: () => ({ stopCode: 0 }) });
+    await world.start();
+    await world.declare(moduleOf("kometa", scheduled("* * * * *")));
+    await world.until("12:01:10");
+    await world.declare();
+    await world.until("12:01:40");
+    expect(world.records().at(-1)?.record).toMatchObject(failed);
+  });
+});
