@@ -22,6 +22,9 @@ export interface Tarball {
 }
 
 const NOTICES = "THIRD-PARTY-LICENSES";
+const INIT_LIBRARIES = ["musl", "zig"].map((name) =>
+  join(root, "packages/host/init/licenses", name),
+);
 const STANDARD_FILES = ["README.md", "LICENSE", "CHANGELOG.md"];
 const SMALL = /\/(cron|jobs|concurrency|declaration|nestjs)@/;
 const MAX_SMALL_BYTES = 150_000;
@@ -108,6 +111,8 @@ function bundledPackages({ folder, manifest }: Workspace): readonly string[] {
     (name) => manifest.devDependencies?.[name],
   );
   if (hasDashboard) found.push(join(root, "node_modules/preact"));
+  // The builds of the init are embedded too, and contain a C library.
+  if (manifest.devDependencies?.["@mesh/host"]) found.push(...INIT_LIBRARIES);
   return [...new Set(found)].sort();
 }
 
@@ -115,7 +120,9 @@ function licenseOf(folder: string): string {
   const files = readdirSync(folder).filter((name) => /^LICEN[CS]E(\.\w+)?$/.test(name));
   if (files.length === 0) throw new Error(`${folder} is bundled, but has no LICENSE file`);
   const texts = files.sort().map((name) => readFileSync(join(folder, name), "utf8"));
-  return `# ${withSlashes(folder).split("node_modules/").at(-1)}\n\n${texts.join("\n")}`;
+  return `# ${withSlashes(folder)
+    .split(/(?:node_modules|licenses)\//)
+    .at(-1)}\n\n${texts.join("\n")}`;
 }
 
 function withSlashes(path: string): string {

@@ -25,7 +25,8 @@ const WRAPPER = `#!/bin/sh
 CONTAINERS_CONF=/etc/podman.conf exec ${podmanPrefix}/bin/podman "$@"`;
 
 const UNITS = {
-  "podman.socket": "[Socket]\nListenStream=%t/podman/podman.sock",
+  "podman.socket":
+    "[Socket]\nListenStream=%t/podman/podman.sock\n[Install]\nWantedBy=sockets.target",
   "podman.service":
     "[Service]\nDelegate=true\nKillMode=process\nExecStart=podman system service -t0",
   "podman-restart.service": `[Service]
@@ -54,7 +55,6 @@ export async function installPodman(
     echo /var/lib/docker/podman /var/lib/containers none bind >>/etc/fstab
     mount /var/lib/containers
     tar c -C ${folder} . | podman import - ${image}
-    systemctl add-wants sockets.target podman.socket
     systemctl add-wants multi-user.target podman.service
     systemctl start podman.socket podman.service podman-restart`);
 }

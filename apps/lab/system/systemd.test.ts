@@ -213,17 +213,17 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
   describe.skipIf(podmanPrefix === undefined)("on Podman", () => {
     beforeAll(async () => {
       await installPodman(web2, "/opt/image", IMAGE);
+      await web2.run(guide("Prepare Podman").join("\n"));
       const settings = "MESH_ENGINE_SOCKET=/run/podman/podman.sock";
       await web2.run(`echo ${settings} >>/etc/mesh/agent.env; systemctl restart mesh-agent`);
       await until("mesh describe node web-2 | grep podman");
     });
 
     /** Starts a Job that prints its stop signal and exits with 0, and returns its container's id. */
-    async function startPolite(name: string, image = IMAGE): Promise<string> {
-      const traps = `trap "echo TERM; exit 0" TERM; trap "echo USR1; exit 0" USR1`;
-      const script = `${traps}; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
+    async function startPolite(name: string): Promise<string> {
+      const script = `trap "echo TERM; exit 0" TERM; touch /dev/shm/up; ${untilExists("/dev/shm/done")}`;
       const options = `--detach --name ${name} --retries 0 --on mesh/engine=podman`;
-      await operate(`mesh run ${options} ${image} -- sh -c '${script}'`);
+      await operate(`mesh run ${options} ${IMAGE} -- sh -c '${script}'`);
       const find = `id=$(podman ps -qf name=${name}); podman exec $id test -e /dev/shm/up; echo $id`;
       return (await eventually(name, () => web2.run(find), { everyMs: 500 })).trim();
     }
@@ -233,19 +233,18 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
     const outcomeOf = (name: string): Promise<string> =>
       eventually(`the end of ${name}`, async () => {
         const { job, tasks } = JSON.parse(await operate(`mesh describe job ${name} -o json`)).state;
-        return job.completedAt && (tasks[0].failureReason ?? job.status);
+        return job.completedAt && `${job.status} ${tasks[0].exitCode}`;
       });
 
-    const STOPPED_GENTLY = ["unknown", "TERM\n"];
-    const outputOf = (name: string): Promise<string> =>
-      until(`mesh logs ${name} | grep -e TERM -e USR1`);
+    const STOPPED_GENTLY = ["failed 143", "TERM\n"];
+    const outputOf = (name: string): Promise<string> => until(`mesh logs ${name} | grep TERM`);
 
     it("fails a Job that a restart of Podman's unit stops, but not the next one", async () => {
       await startPolite("upgraded");
       await web2.run("systemctl restart podman.service podman-restart");
       expect([await outcomeOf("upgraded"), await outputOf("upgraded")]).toEqual(STOPPED_GENTLY);
       await finish(await startPolite("next"));
-      expect(await outcomeOf("next")).toBe("succeeded");
+      expect(await outcomeOf("next")).toBe("succeeded 0");
     });
 
     it("fails a Job that Podman's user unit stops at root's logout", async () => {
@@ -266,70 +265,23 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       await web2.run(
         `podman wait ${id}; systemctl restart podman-restart; systemctl start mesh-agent`,
       );
-      expect(await outcomeOf("finished")).toBe("succeeded");
-      expect(await outcomeOf("stopped")).toBe("failed");
+      expect(await outcomeOf("finished")).toBe("succeeded 0");
+      expect([await outcomeOf("stopped"), await outputOf("stopped")]).toEqual(STOPPED_GENTLY);
     });
 
-    it("fails a Job that a reboot stops, also if another unit delays the shutdown", async () => {
-      await web2.run(`
-        systemctl start podman.service
-        systemd-run --remain-after-exit -p After=multi-user.target -p 'ExecStop=sleep 5' true`);
-      await startPolite("reboot");
-      await web2.reboot();
-      await connect();
-      expect([await outcomeOf("reboot"), await outputOf("reboot")]).toEqual(STOPPED_GENTLY);
-    });
-
-    describe("with the guide's drop-in", () => {
-      beforeAll(async () => {
-        const [install = ""] = guide("Prepare Podman");
-        // Root is logged in, so its own systemd has already loaded the unit.
+    // The slow unit keeps the agent running while systemd signals the containers.
+    it.each(["systemd", "cgroupfs"])(
+      "signals and fails a Job at a reboot with the cgroup manager %s",
+      async (manager) => {
         await web2.run(`
-          systemctl start user@0
-          XDG_RUNTIME_DIR=/run/user/0 systemctl --user start podman-restart`);
-        await web2.run(install);
-      });
-
-      it("keeps a Job running while Podman's units stop other containers", async () => {
-        const id = await startPolite("spared");
-        for (const systemctl of ["systemctl", "systemctl --user"]) {
-          const isRunning = await web2.run(`
-            export XDG_RUNTIME_DIR=/run/user/0
-            ${systemctl} start podman-restart
-            other=$(podman run --detach --stop-timeout 0 ${IMAGE} sleep 600)
-            ${systemctl} stop podman-restart
-            podman inspect --format {{.State.Running}} $other ${id}`);
-          expect(isRunning).toBe("false\ntrue\n");
-        }
-        await finish(id);
-        expect(await outcomeOf("spared")).toBe("succeeded");
-      });
-
-      it("signals and fails a Job that podman stop ends while the agent is down", async () => {
-        const id = await startPolite("unattended");
-        await web2.run(`systemctl stop mesh-agent; podman stop ${id}; systemctl start mesh-agent`);
-        expect(await outcomeOf("unattended")).toBe("unknown");
-        expect(await outputOf("unattended")).toBe("TERM\n");
-      });
-
-      // systemd signals the containers in its own scopes at once, while Podman's unit stops.
-      it.each([
-        ["systemd", /^(TERM|USR1)\n/],
-        ["cgroupfs", /^USR1\n$/],
-      ])(
-        "signals and fails a Job at a reboot with the cgroup manager %s",
-        async (manager, signals) => {
-          await web2.run(`
-            tar c -C /opt/image . | podman import --change 'STOPSIGNAL SIGUSR1' - ${IMAGE}-usr1
-            sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
-            systemctl restart podman.service podman-restart`);
-          await startPolite(manager, `${IMAGE}-usr1`);
-          await web2.reboot();
-          await connect();
-          expect(await outcomeOf(manager)).toBe("unknown");
-          expect(await outputOf(manager)).toMatch(signals);
-        },
-      );
-    });
+          sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
+          systemctl restart podman.service podman-restart
+          systemd-run --remain-after-exit -p After=multi-user.target -p 'ExecStop=sleep 5' true`);
+        await startPolite(manager);
+        await web2.reboot();
+        await connect();
+        expect([await outcomeOf(manager), await outputOf(manager)]).toEqual(STOPPED_GENTLY);
+      },
+    );
   });
 });

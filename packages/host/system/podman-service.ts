@@ -11,7 +11,7 @@ export const IMAGE = "localhost/busybox:1";
 const TIMEOUT = { timeout: 30_000 };
 
 /** A Podman service with its own storage, mounts and network, and the image `IMAGE`. */
-export async function startPodman(program: string, events: "file" | "none") {
+export async function startPodman(program: string) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
   const socketPath = join(folder, "socket");
   const [run, state] = [join(folder, "run"), join(folder, "state")];
@@ -19,7 +19,7 @@ export async function startPodman(program: string, events: "file" | "none") {
     PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
     CONTAINERS_CONF: join(folder, "containers.conf"),
   };
-  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder, events));
+  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder));
   const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
   let pid = 0;
   const serve = async () => {
@@ -44,18 +44,21 @@ export async function startPodman(program: string, events: "file" | "none") {
     return (await promisify(execFile)("nsenter", [...namespaces, ...command], { env })).stdout;
   };
   const podman = (...args: string[]) => enter([program, ...storage, ...args]);
-  const archive = busyboxArchive(folder);
-  await podman("import", archive, IMAGE);
+  await podman("import", busyboxArchive(folder), IMAGE);
+  let images = 0;
   return {
+    folder,
     found: await queryVersion(socketPath),
     podman,
     /** Runs a script in which the command `podman` reaches this service's containers. */
     shell: (script: string) =>
       enter(["sh", "-c", `podman() { ${program} ${storage.join(" ")} "$@"; }; ${script}`]),
-    /** Imports the image again with one Dockerfile instruction, and returns its name. */
-    async imageWith(change: string) {
-      await podman("import", "--change", change, archive, `${IMAGE}-changed`);
-      return `${IMAGE}-changed`;
+    /** Imports the image again with Dockerfile instructions or more files, and returns its name. */
+    async imageWith(changes: readonly string[], addFiles?: (root: string) => void) {
+      const name = `${IMAGE}-${++images}`;
+      const options = changes.map((change) => `--change=${change}`);
+      await podman("import", ...options, busyboxArchive(folder, addFiles), name);
+      return name;
     },
     /** Cuts the power, which also empties the folders that a machine keeps in memory. */
     async crash() {
@@ -70,7 +73,7 @@ export async function startPodman(program: string, events: "file" | "none") {
   };
 }
 
-function settingsOf(bin: string, folder: string, events: string): string {
+function settingsOf(bin: string, folder: string): string {
   const helpers = [bin, join(bin, "../lib/podman"), join(bin, "../libexec/podman")];
   return `[containers]
 netns = "none"
@@ -78,7 +81,7 @@ default_ulimits = []
 [engine]
 runtime = "runc"
 cgroup_manager = "cgroupfs"
-events_logger = "${events}"
+events_logger = "none"
 lock_type = "file"
 conmon_path = ${JSON.stringify([join(bin, "conmon")])}
 helper_binaries_dir = ${JSON.stringify(helpers)}
@@ -87,10 +90,11 @@ network_config_dir = ${JSON.stringify(join(folder, "networks"))}
 `;
 }
 
-function busyboxArchive(folder: string): string {
-  const [root, archive] = [join(folder, "image"), join(folder, "image.tar")];
-  mkdirSync(join(root, "bin"), { recursive: true });
+function busyboxArchive(folder: string, addFiles?: (root: string) => void): string {
+  const [root, archive] = [mkdtempSync(join(folder, "image-")), join(folder, "image.tar")];
+  mkdirSync(join(root, "bin"));
   cpSync("/bin/busybox", join(root, "bin/sh"));
+  addFiles?.(root);
   execFileSync("tar", ["-cf", archive, "-C", root, "."]);
   return archive;
 }

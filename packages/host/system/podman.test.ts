@@ -1,12 +1,10 @@
-import { readFileSync } from "node:fs";
-import { delimiter } from "node:path";
+import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
-import { hidesKills } from "../src/engine/docker/podman-setup.ts";
-import type { Engine } from "../src/engine/engine.ts";
+import type { ContainerSpec, Engine } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
-import { SHIPPED_DROP_IN, systemdFolderWith } from "../test/support/podman-drop-ins.ts";
 import { POLL, untilPrinted } from "../test/support/shell-programs.ts";
 import { IMAGE, startPodman } from "./podman-service.ts";
 
@@ -18,38 +16,34 @@ const HOST = "podman-test-host";
 /** Prints each signal that it gets, and exits with 0 a second after the first. */
 const POLITE = `for name in TERM USR1; do trap "echo $name; left=20" $name; done
   echo ready; while [ "$left" != 0 ]; do sleep 0.05; left=\${left:+$((left - 1))}; done`;
+const PROMPT = `trap "echo TERM; exit 0" TERM; echo ready; sleep 600 & wait`;
+const NOTICE =
+  "mesh-init: the container was stopped, so the program's exit code 0 is not a success";
+const FINISHED = { code: 0, isInterrupted: false };
+const STOPPED = { code: 143, output: ["ready", "TERM", NOTICE] };
 
-const setups = programs.flatMap((program) => [
-  { program, events: "file", dropIns: [] } as const,
-  { program, events: "none", dropIns: [] } as const,
-  { program, events: "none", dropIns: ["system", "user"] } as const,
-]);
-
-describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%j", ({ program, events, dropIns }) => {
+describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
   let service: Awaited<ReturnType<typeof startPodman>>;
   beforeAll(async () => {
-    service = await startPodman(program, events);
+    service = await startPodman(program);
     return service.stop;
   });
 
-  const connect = (): Engine => {
-    const systemdFolder = systemdFolderWith(dropIns);
-    return dockerEngine({ ...service.found, clock: systemClock(), host: HOST, systemdFolder });
-  };
-  const isPrepared = () => dropIns.length > 0 && !/^4\.[0-6]\./.test(service.found.version);
+  const connect = (): Engine =>
+    dockerEngine({ ...service.found, clock: systemClock(), host: HOST });
 
+  type Options = Partial<ContainerSpec> & { isService?: boolean };
   let count = 0;
-  async function run(script: string, more: { image?: string; isService?: boolean } = {}) {
+  /** Creates and starts a container with separate adapters, as across a restart of the agent. */
+  async function start({ isService, ...more }: Options) {
     const name = `c${++count}`;
-    const owner: Owner = more.isService
+    const owner: Owner = isService
       ? { kind: "service", module: "m", container: name, hash: "0" }
       : { kind: "task", taskId: name };
-    const engine = connect();
-    const id = await engine.create({
+    const id = await connect().create({
       name: containerName(HOST, owner),
       labels: writeLabels(HOST, owner),
-      image: more.image ?? IMAGE,
-      command: ["/bin/sh", "-c", script],
+      image: IMAGE,
       environment: {},
       uid: 1000,
       gid: 1000,
@@ -57,126 +51,170 @@ describe.skipIf(!MESH_TEST_PODMAN).each(setups)("%j", ({ program, events, dropIn
       memoryBytes: "none",
       cpuMillicores: "none",
       pids: 64,
+      ...more,
     });
-    await engine.start(id);
-    await untilPrinted(engine, id);
-    return { engine, id };
+    await connect().start(id);
+    return id;
   }
 
-  /** The exit code, whether it counts, and what the program printed after `ready`. */
-  async function endOf(engine: Engine, id: string) {
+  async function run(script: string, more: Options = {}) {
+    const id = await start({ command: ["/bin/sh", "-c", script], ...more });
+    await untilPrinted(connect(), id);
+    return id;
+  }
+
+  /** The order of stdout and stderr in the log varies, so the init's lines are sorted last. */
+  async function endOf(id: string) {
+    const engine = connect();
     const state = await engine.wait(id, forever);
     const isInterrupted = await engine.wasInterrupted?.(id);
     const code = state.phase === "exited" && state.exit.kind === "code" && state.exit.exitCode;
-    const signals = (await engine.outputTail(id, 100)).split(/\s+/).slice(1).join("");
-    return { code, isInterrupted, signals };
+    const lines = (await engine.outputTail(id, 1000)).split("\n").filter((line) => line !== "");
+    const output = lines.toSorted((a, b) => Number(a === NOTICE) - Number(b === NOTICE));
+    return { code, isInterrupted, output };
   }
 
-  it("a container that finishes is not interrupted", async () => {
-    const { engine, id } = await run("echo ready; sleep 1");
-    expect(await endOf(engine, id)).toEqual({ code: 0, isInterrupted: false, signals: "" });
+  it.each([0, 3])("a program that finishes keeps its exit code %i", async (code) => {
+    const id = await run(`echo ready; exit ${code}`);
+    expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
   });
 
-  it("podman stop interrupts it gently", async () => {
-    const { engine, id } = await run(POLITE);
-    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", id)]);
-    expect(end).toEqual({ code: 0, isInterrupted: true, signals: "TERM" });
-  });
-
-  it("podman kill interrupts it without an agent, unless Podman is known to hide that", async () => {
-    const isHidden = await hidesKills(service.found);
-    const { id } = await run(POLITE);
-    await service.podman("kill", "--signal", "TERM", id);
-    const end = await endOf(connect(), id);
-    expect(end).toEqual({ code: 0, isInterrupted: !isHidden, signals: "TERM" });
-    if (events === "file") expect(isHidden).toBe(false);
-  });
-
-  it("the stop command of Podman's own unit interrupts it gently", async ({ skip }) => {
-    skip(
-      /^(4\.|5\.[0-7]\.|5\.8\.[01]\b)/.test(service.found.version),
-      "the unit stops all containers since 5.8.2",
+  describe.each([
+    ["an agent waits", true],
+    ["no agent waits", false],
+  ])("while %s", (_, isWaiting) => {
+    it.for([
+      ["stop", POLITE],
+      ["stop", PROMPT],
+      ["kill --signal TERM", PROMPT],
+      ["stop --service", PROMPT],
+    ] as const)(
+      "podman %s signals a Job and fails it (%#)",
+      async ([command, script], { skip }) => {
+        const hasOption = !/^(4\.|5\.[0-7]\.|5\.8\.[01]\b)/.test(service.found.version);
+        skip(command.includes("--service") && !hasOption, "Podman's unit uses it since 5.8.2");
+        const id = await run(script);
+        const ending = isWaiting ? endOf(id) : undefined;
+        await service.podman(...command.split(" "), id);
+        expect(await (ending ?? endOf(id))).toMatchObject(STOPPED);
+      },
     );
-    skip(isPrepared(), "the drop-in exempts Mesh's containers from that command");
-    const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
-    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", "--service", id)]);
-    expect(end).toMatchObject({ code: 0, isInterrupted: true });
+
+    it("the agent's stop sends one signal", async () => {
+      const id = await run(POLITE);
+      await Promise.all([isWaiting && connect().wait(id, forever), connect().stop(id, 30)]);
+      expect(await endOf(id)).toMatchObject(STOPPED);
+    });
   });
 
-  it("the drop-in's command stops a container that starts at boot, but no Job", async () => {
-    const { engine, id } = await run(POLITE);
-    const always = ["--detach", "--restart=always", "--stop-timeout=0"];
-    const other = await service.podman("run", ...always, IMAGE, "sh", "-c", "sleep 600");
-    const [, script = ""] = /sh -c '(.*)'/s.exec(readFileSync(SHIPPED_DROP_IN, "utf8")) ?? [];
-    await service.shell(`systemctl() { echo running; }; ${script}`);
-    expect(await engine.inspect(other.trim())).toMatchObject({ phase: "exited" });
-    expect(await engine.inspect(id)).toMatchObject({ phase: "running" });
-    await engine.stop(id, 0);
-  });
+  it.each(["ConmonPid", "Pid"])(
+    "a signal to its %s, as from systemd, fails a Job",
+    async (field) => {
+      const id = await run(PROMPT);
+      await service.shell(`kill $(podman inspect --format {{.State.${field}}} ${id})`);
+      expect(await endOf(id)).toMatchObject(STOPPED);
+    },
+  );
 
-  it("podman rm --force is no success", async () => {
-    const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
-    const ending = engine.wait(id, forever);
-    await Promise.all([ending, service.podman("rm", "--force", id)]);
-    expect(await engine.wasInterrupted?.(id)).toBe(true);
-  });
-
-  it("a program that exits at once on podman stop is interrupted too", async () => {
-    const { engine, id } = await run(`trap "exit 0" TERM; echo ready; sleep 600 & wait`);
-    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", id)]);
-    expect(end).toMatchObject({ code: 0, isInterrupted: true });
-  });
-
-  it("a container that podman restart has started again gets another signal", async () => {
-    const { engine, id } = await run(POLITE);
-    // As the agent does, this waits from the start. It may see the exit between the two runs.
-    const ending = engine.wait(id, forever);
-    await service.podman("restart", id);
-    await expect.poll(() => engine.outputTail(id, 100), POLL).toMatch(/TERM\s+ready/);
-    await Promise.all([ending.then(() => engine.wait(id, forever)), service.podman("stop", id)]);
-    const signals = "TERMreadyTERM";
-    expect(await endOf(engine, id)).toEqual({ code: 0, isInterrupted: true, signals });
+  it("a signal that asks for no stop leaves the exit code", async () => {
+    const id = await run(POLITE);
+    await service.podman("kill", "--signal", "USR1", id);
+    expect(await endOf(id)).toEqual({ ...FINISHED, output: ["ready", "USR1"] });
   });
 
   it("a stop sends the image's own signal", async () => {
-    const image = await service.imageWith("STOPSIGNAL SIGUSR1");
-    const { engine, id } = await run(POLITE, { image });
-    const [end] = await Promise.all([endOf(engine, id), service.podman("stop", id)]);
-    expect(end).toEqual({ code: 0, isInterrupted: true, signals: "USR1" });
-  });
-
-  it("podman stop while no agent waits is no success, and gentle if Podman records it", async () => {
-    const { id } = await run(POLITE);
-    await service.podman("stop", "--time", isPrepared() ? "60" : "2", id);
-    const gentle = { code: 0, isInterrupted: true, signals: "TERM" };
-    const expected = isPrepared() ? gentle : { code: 137, signals: "" };
-    expect(await endOf(connect(), id)).toMatchObject(expected);
-  });
-
-  it("a service gets its signal from Podman", async () => {
-    const { engine, id } = await run(POLITE, { isService: true });
+    const id = await run(POLITE, { image: await service.imageWith(["STOPSIGNAL SIGUSR1"]) });
     await service.podman("stop", id);
-    expect(await endOf(engine, id)).toMatchObject({ code: 0, signals: "TERM" });
+    expect(await endOf(id)).toMatchObject({ code: 138, output: ["ready", "USR1", NOTICE] });
   });
 
-  it.each([true, false])("the agent's stop sends one signal (it waits: %s)", async (isWaiting) => {
-    const { engine, id } = await run(POLITE);
-    await Promise.all([isWaiting && engine.wait(id, forever), engine.stop(id, 30)]);
-    expect(await endOf(engine, id)).toMatchObject({ code: 0, signals: "TERM" });
+  it("podman rm --force is no success", async () => {
+    const id = await run(PROMPT);
+    const [end] = await Promise.all([
+      connect().wait(id, forever),
+      service.podman("rm", "--force", id),
+    ]);
+    expect(end).toMatchObject({ phase: "exited" });
+    expect(end).not.toMatchObject({ exit: { exitCode: 0 } });
+  });
+
+  it("a Job that podman restart has started again is signalled and fails again", async () => {
+    const id = await run(POLITE);
+    await service.podman("restart", id);
+    await expect.poll(() => connect().outputTail(id, 1000), POLL).toMatch(/TERM.*ready/s);
+    await service.podman("stop", id);
+    const output = ["ready", "TERM", "ready", "TERM", NOTICE, NOTICE];
+    expect(await endOf(id)).toMatchObject({ code: 143, output });
+  });
+
+  it("a second start leaves a running Job as it is", async () => {
+    const id = await run(PROMPT);
+    await connect().start(id);
+    await service.podman("stop", id);
+    expect(await endOf(id)).toMatchObject(STOPPED);
+  });
+
+  it("a service is process 1", async () => {
+    const id = await run(`echo $$; ${PROMPT}`, { isService: true });
+    await service.podman("stop", id);
+    expect(await endOf(id)).toMatchObject({ code: 0, output: ["1", "ready", "TERM"] });
+  });
+
+  it("a Job runs the command line that Podman gives a service", async () => {
+    const echo = (word: string) => ["/bin/sh", "-c", `echo ${word} "$0" "$@"`];
+    const changes = [`ENTRYPOINT ${JSON.stringify(echo("image"))}`, 'CMD ["default"]'];
+    const image = await service.imageWith(changes);
+    const cases: [Options, string][] = [
+      [{}, "image default"],
+      [{ command: ["a  b", "", "c"] }, "image a  b  c"],
+      [{ entrypoint: echo("own") }, "own /bin/sh"],
+      [{ entrypoint: echo("own"), command: ["a"] }, "own a"],
+      [{ entrypoint: [], command: echo("alone") }, "alone /bin/sh"],
+    ];
+    for (const [options, line] of cases) {
+      for (const isService of [true, false]) {
+        const id = await start({ image, isService, ...options });
+        expect(await endOf(id)).toEqual({ ...FINISHED, output: [line] });
+      }
+    }
+  });
+
+  it("an unknown command fails with its name", async () => {
+    const output = ['mesh-init: cannot run "absent": No such file or directory'];
+    expect(await endOf(await start({ command: ["absent"] }))).toMatchObject({ code: 127, output });
+  });
+
+  it("an unknown image is the Job's fault", async () => {
+    const starting = start({ image: "localhost/absent:1", command: ["sh"] });
+    await expect(starting).rejects.toMatchObject({ code: "neverStarted" });
+  });
+
+  it("a link in the image does not lead the init's copy into a mount", async () => {
+    const source = join(service.folder, "offered");
+    mkdirSync(source);
+    const image = await service.imageWith([], (root) =>
+      symlinkSync("/data/copy", join(root, ".mesh-init")),
+    );
+    const mounts = [{ source, target: "/data", readOnly: false }];
+    const id = await run("echo ready", { image, mounts });
+    expect(await endOf(id)).toMatchObject(FINISHED);
+    expect([readdirSync(source), existsSync("/data/copy")]).toEqual([[], false]);
   });
 
   it("a container that is being stopped still runs", async () => {
-    const { engine, id } = await run("echo ready; sleep 600", { isService: true });
+    const id = await run("trap '' TERM; echo ready; sleep 600");
     const stopping = service.podman("stop", "--time", "600", id);
     const status = () => service.podman("inspect", "--format", "{{.State.Status}}", id);
     await expect.poll(status, POLL).toContain("stopping");
-    expect(await engine.inspect(id)).toMatchObject({ phase: "running" });
+    expect(await connect().inspect(id)).toMatchObject({ phase: "running" });
     await Promise.all([service.podman("kill", id), stopping]);
   });
 
-  it("a container that ran when the power failed is interrupted", async () => {
-    const { engine, id } = await run(POLITE);
+  it("a power failure interrupts a running container, but not a finished one", async () => {
+    const [running, finished] = [await run(POLITE), await run("echo ready")];
+    await service.podman("wait", finished);
     await service.crash();
-    expect(await endOf(engine, id)).toMatchObject({ code: 0, isInterrupted: true });
+    expect(await endOf(running)).toMatchObject({ code: 0, isInterrupted: true });
+    expect(await endOf(finished)).toMatchObject(FINISHED);
   });
 });

@@ -3,7 +3,6 @@ import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
-import { setupWarnings } from "../engine/docker/podman-setup.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -55,7 +54,6 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
-  if (known?.kind === "podman") void warnOfPodman(known, log);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -108,10 +106,6 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     failed: host.failed,
     stop: (options) => host.stop(options).finally(() => probes.abort()),
   };
-}
-
-async function warnOfPodman(known: KnownEngine, log: Log): Promise<void> {
-  for (const { message, help } of await setupWarnings(known)) log.warn({ help }, message);
 }
 
 /** Returns at once: the start does not wait for a folder. */

@@ -35,15 +35,13 @@ export type OwnerKind = Owner["kind"];
 
 const PREFIX = "mesh.";
 const VERSION = "1";
-/** Every container has this label. The drop-in for Podman's unit selects by it. */
-export const HOST_LABEL = `${PREFIX}host`;
 
 /** The labels of a container that `host` starts for `owner`. */
 export function writeLabels(host: string, owner: Owner): Labels {
   const { kind, ...rest } = owner;
   const entries: [string, string][] = [
     [`${PREFIX}v`, VERSION],
-    [HOST_LABEL, host],
+    [`${PREFIX}host`, host],
     [`${PREFIX}kind`, kind],
   ];
   for (const [key, value] of Object.entries(rest)) entries.push([PREFIX + key, String(value)]);
@@ -82,7 +80,7 @@ export function isService(labels: Labels): boolean {
 
 /** Labels that every container of this host carries. */
 export function hostLabels(host: string): Labels {
-  return { [`${PREFIX}v`]: VERSION, [HOST_LABEL]: host };
+  return { [`${PREFIX}v`]: VERSION, [`${PREFIX}host`]: host };
 }
 
 /** Labels that every container of one kind carries that serves this container of a module. */

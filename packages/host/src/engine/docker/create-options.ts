@@ -4,8 +4,6 @@ import type { ContainerSpec } from "../engine.ts";
 export interface DockerSpec extends ContainerSpec {
   /** The path of an empty, writable folder in memory, which ends with the container. */
   readonly privateHome?: string | undefined;
-  /** Replaces the image's stop signal. */
-  readonly stopSignal?: string | undefined;
 }
 
 /** Below this the engine refuses a limit, and a container's first process may not fit. */
@@ -68,7 +66,6 @@ function createOptions(
     Env: environmentOf(spec),
     Labels: { ...spec.labels },
     User: `${spec.uid}:${spec.gid}`,
-    ...(spec.stopSignal === undefined ? {} : { StopSignal: spec.stopSignal }),
     // This is Docker's default. Without it, `podman stop` of version 4.3 kills at once.
     ...(kind === "podman" ? { StopTimeout: 10 } : {}),
     AttachStdin: false,

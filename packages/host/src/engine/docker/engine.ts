@@ -17,9 +17,9 @@ import { createWithAccount } from "./container-account.ts";
 import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
-import { wasInterrupted } from "./interruption.ts";
+import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followLog } from "./logs.ts";
-import { isStopping, type PodmanStops, podmanStops } from "./podman-stops.ts";
+import { installInit, withInit } from "./podman-init.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -42,19 +42,16 @@ export function dockerEngine(options: {
   host?: string | undefined;
   /** Where the files of tasks' accounts are kept. Without it, no container gets an account. */
   accountsFolder?: string | undefined;
-  /** Replaces /etc/systemd in the search for Podman's drop-in. */
-  systemdFolder?: string | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const podman = kind === "podman" ? podmanStops(connection, options, host) : undefined;
-  const create = async (spec: ContainerSpec): Promise<string> =>
-    createContainer(connection, kind, podman ? await podman.withStopSignal(spec) : spec);
+  const create = (spec: ContainerSpec): Promise<string> =>
+    createContainer(connection, { kind, host }, spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
-  const start = (id: string): Promise<void> => startContainer(connection, id);
+  const start = (id: string): Promise<void> => startContainer(connection, kind, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
     kind,
@@ -71,29 +68,25 @@ export function dockerEngine(options: {
       return id;
     },
     start,
-    wait: (id, signal) => waitForEnd(connection, id, signal, podman),
+    wait: (id, signal) => waitForEnd(connection, id, signal),
     probeStart: () => probeStart(connection, { create, start }, host),
     inspect,
     wasInterrupted: async (id) => {
       const found = await inspectContainer(connection, id);
       // A removal can follow a stop at once, as with `podman rm --force`.
       if (found === undefined) return true;
-      const asking = podman?.wasInterrupted(found) ?? wasInterrupted(connection, id, found);
-      return asking.catch((error: unknown) => {
+      if (kind === "podman") return wasInterruptedOnPodman(found, clock.now());
+      return wasInterruptedOnDocker(connection, id, found).catch((error: unknown) => {
         throw unavailable(error);
       });
     },
-    stop: async (id, graceSeconds) => {
-      const found = podman && (await inspectContainer(connection, id));
-      // If the signal fails, the stop still ends the container, and `wait` tries again meanwhile.
-      if (found?.State.Running) await podman?.sendSignal(found).catch(() => undefined);
+    stop: (id, graceSeconds) => {
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
       return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
     },
-    remove: async (id) => {
+    remove: (id) => {
       const call = docker.getContainer(id).remove({ force: true, v: true });
-      await ignoreAbsent(withTimeout(connection, call));
-      podman?.forget(id);
+      return ignoreAbsent(withTimeout(connection, call));
     },
     list: (labels) => listContainers(connection, labels),
     follow: (id, take, position) =>
@@ -136,6 +129,11 @@ function containerStateOf(
   };
 }
 
+/** Podman clears `Running` as soon as a stop begins. Version 5 still calls the status `running`. */
+function isStopping({ State }: Dockerode.ContainerInspectInfo): boolean {
+  return !State.Running && (State.Status === "stopping" || State.Status === "running");
+}
+
 /** The engine writes year 1 for "not yet". */
 function instantOf(text: string | undefined): number | undefined {
   const at = Date.parse(text ?? "");
@@ -144,13 +142,13 @@ function instantOf(text: string | undefined): number | undefined {
 
 async function createContainer(
   connection: Connection,
-  kind: "docker" | "podman",
+  { kind, host }: { readonly kind: "docker" | "podman"; readonly host: string },
   spec: ContainerSpec,
 ): Promise<string> {
   try {
-    return (
-      await withTimeout(connection, connection.docker.createContainer(createRequest(kind, spec)))
-    ).id;
+    const complete = kind === "podman" ? await withInit(connection, spec, host) : spec;
+    const creating = connection.docker.createContainer(createRequest(kind, complete));
+    return (await withTimeout(connection, creating)).id;
   } catch (error) {
     const status = statusOf(error);
     if (status === undefined) throw unavailable(error);
@@ -183,8 +181,15 @@ async function joinNetworks(
   }
 }
 
-async function startContainer(connection: Connection, id: string): Promise<void> {
+async function startContainer(
+  connection: Connection,
+  kind: "docker" | "podman",
+  id: string,
+): Promise<void> {
   try {
+    // The copy belongs to the start, because another agent may have created the container.
+    const created = kind === "podman" ? await inspectContainer(connection, id) : undefined;
+    if (created !== undefined) await installInit(connection, created);
     await withTimeout(connection, connection.docker.getContainer(id).start());
   } catch (error) {
     const status = statusOf(error);
@@ -207,19 +212,17 @@ async function waitForEnd(
   connection: Connection,
   id: string,
   signal: AbortSignal,
-  podman: PodmanStops | undefined,
 ): Promise<ContainerState> {
   const { clock } = connection;
   for (let failures = 0; ; failures += 1) {
     signal.throwIfAborted();
     try {
-      const found = await inspectContainer(connection, id);
-      const state = containerStateOf(found);
-      if (found === undefined || state === undefined) return gone();
+      const state = containerStateOf(await inspectContainer(connection, id));
+      if (state === undefined) return gone();
       if (state.phase !== "running") return state;
       const since = clock.elapsed();
       const path = versioned(connection, `/containers/${encodeURIComponent(id)}/wait`);
-      await hangingWait(connection, (await podman?.watch(found)) ?? path, signal);
+      await hangingWait(connection, path, signal);
       if (clock.elapsed() - since > RECONNECT_MS) failures = 0;
     } catch {
       signal.throwIfAborted();

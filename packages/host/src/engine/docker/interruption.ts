@@ -1,9 +1,9 @@
 import { stat } from "node:fs/promises";
+import { uptime } from "node:os";
 import type Dockerode from "dockerode";
 import { type Connection, query, versioned } from "./connection.ts";
 
-// A container that Docker stopped looks like one that finished, if its program exits with 0 on the
-// signal. Only Docker's events tell them apart, and it keeps just the latest, in memory.
+// Tells whether a container with exit code 0 may have been interrupted instead of finishing.
 
 /** Docker logs an exit within this time. */
 const EVENT_DELAY_MS = 5000;
@@ -17,9 +17,10 @@ interface ContainerEvent {
 
 /**
  * Whether Docker stopped this exited container, or may have: it has restarted without live restore
- * since the container started, and has no record of the exit. Rejects if it does not respond.
+ * since the container started, and has no record of the exit. Only its events show a stop, and it
+ * keeps just the latest, in memory. Rejects if it does not respond.
  */
-export async function wasInterrupted(
+export async function wasInterruptedOnDocker(
   connection: Connection,
   id: string,
   { State, Config }: Dockerode.ContainerInspectInfo,
@@ -33,6 +34,20 @@ export async function wasInterrupted(
   if ((await engineStartedAt(connection)) <= Date.parse(State.StartedAt)) return false;
   const [info] = await queryApi<{ LiveRestoreEnabled?: boolean }>(connection, "/info");
   return info?.LiveRestoreEnabled !== true;
+}
+
+/**
+ * Whether the machine went down under this container; the init reports a stop. Podman then shows
+ * exit code 0 with no end time, or with that of the run before a `podman restart`. A very short run
+ * can also have its end time before its start time, so that order counts only across a boot.
+ */
+export function wasInterruptedOnPodman(
+  { State }: Dockerode.ContainerInspectInfo,
+  now: number,
+): boolean {
+  const [startedAt, finishedAt] = [Date.parse(State.StartedAt), Date.parse(State.FinishedAt)];
+  const bootedAt = now - uptime() * 1000;
+  return !(finishedAt > 0) || (finishedAt < startedAt && startedAt < bootedAt);
 }
 
 function eventsOf(

@@ -30,19 +30,19 @@ export function firstEntry(archive: Buffer): Entry {
 }
 
 /** An archive of files with short names, which belong to root and which everyone can read. */
-export function archiveOf(files: Readonly<Record<string, string>>): Buffer {
+export function archiveOf(files: Readonly<Record<string, string>>, mode = 0o644): Buffer {
   const entries = Object.entries(files).flatMap(([name, text]) => {
     const content = Buffer.alloc(Math.ceil(text.length / BLOCK_BYTES) * BLOCK_BYTES);
     content.write(text, "latin1");
-    return [headerOf(name, text.length), content];
+    return [headerOf(name, text.length, mode), content];
   });
   return Buffer.concat([...entries, Buffer.alloc(2 * BLOCK_BYTES)]);
 }
 
-function headerOf(name: string, size: number): Buffer {
+function headerOf(name: string, size: number, mode: number): Buffer {
   const header = Buffer.alloc(BLOCK_BYTES);
   header.write(name);
-  header.write("644", 100);
+  header.write(mode.toString(8), 100);
   header.write(size.toString(8), 124);
   // The checksum counts its own field as spaces. The type of a regular file follows it.
   header.write("        0", 148);

@@ -185,76 +185,36 @@ describe("an exit with code 0", () => {
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
 
+  const [now, bootedAt] = [1e9, 1e9 - uptime()];
+
   it.each([
-    ["by itself", false, {}],
-    ["before the machine's boot", true, { secondsAgo: uptime() + 3600 }],
-    ["before its socket was created again", true, { socketAge: 0.5 }],
-    ["under a socket from the future", false, { socketAge: -3600 }],
-    ["at a power failure", true, { FinishedAt: "0001-01-01T00:00:00Z" }],
-    ["after a signal that only its state shows", true, { StoppedByUser: true }],
-    ["for a restart that has cleared that flag", true, { Running: true }],
-    ["after a signal that only its events show", true, { events: [{ Action: "kill" }] }],
-    ["with events switched off", false, { events: [{ message: "not available", response: 500 }] }],
-  ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
-    const defaults = { events: [], secondsAgo: 1, socketAge: 1e9 };
-    const { events, secondsAgo, socketAge, ...state } = { ...defaults, ...given };
-    const now = Date.UTC(2026, 0);
-    const State = { FinishedAt: at(now / 1000 - secondsAgo), ExitCode: 0, ...state };
-    const replies = {
-      "/containers/c/json": [200, { Id: "c", State }],
-      "/v4.0.0/libpod/containers/c/json": [200, { State }],
-      "/v4.0.0/libpod/events": [200, ...events],
-    } as const;
-    const { engine, socketPath } = await serve(replies, { kind: "podman", now });
-    utimesSync(socketPath, 0, now / 1000 - socketAge);
+    ["by itself", false, at(now - 9), at(now - 1)],
+    ["by itself before the machine's boot", false, at(bootedAt - 99), at(bootedAt - 90)],
+    ["so soon that its end is recorded first", false, at(now - 1), at(now - 1.01)],
+    ["at a power failure", true, at(now - 9), "0001-01-01T00:00:00Z"],
+    ["at a power failure after a restart", true, at(bootedAt - 90), at(bootedAt - 91)],
+  ])("on Podman, %s, is an interruption: %s", async (_, expected, StartedAt, FinishedAt) => {
+    const State = { StartedAt, FinishedAt, ExitCode: 0 };
+    const podman = { kind: "podman", now: now * 1000 } as const;
+    const { engine } = await serve({ "/containers/c/json": [200, { State }] }, podman);
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
+
+  it.each(["docker", "podman"] as const)("is an interruption if %s removed it", async (kind) => {
+    const { engine } = await serve({ "/containers/c/json": [404, { message: "no" }] }, { kind });
+    expect(await engine.wasInterrupted?.("c")).toBe(true);
+  });
 });
 
-it.each([
-  ["docker", "/containers/c/json"],
-  ["podman", "/containers/c/json"],
-  ["podman", "/v4.0.0/libpod/containers/c/json"],
-] as const)("a container that %s removed before %s may have been stopped", async (kind, path) => {
-  const now = Date.UTC(2026, 0);
-  const State = { FinishedAt: new Date(now), ExitCode: 0 };
-  const { engine, socketPath } = await serve(
-    { "/containers/c/json": [200, { Id: "c", State }], [path]: [404, { message: "no such" }] },
-    { kind, now },
-  );
-  utimesSync(socketPath, 0, 0);
-  expect(await engine.wasInterrupted?.("c")).toBe(true);
-});
-
-describe("a failed call to Podman", () => {
-  const now = Date.UTC(2026, 0);
-  const podman = { kind: "podman", now } as const;
-
-  it("does not show that a container finished", async () => {
-    const State = { FinishedAt: new Date(now), ExitCode: 0 };
-    const replies = {
-      "/containers/c/json": [200, { Id: "c", State }],
-      "/v4.0.0/libpod/containers/c/json": [500, { message: "database is locked" }],
-    } as const;
-    const { engine } = await serve(replies, podman);
-    await expect(engine.wasInterrupted?.("c")).rejects.toMatchObject({ code: "unavailable" });
-  });
-
-  it("does not lose the stop signal", async () => {
-    const found = { Id: "c", Image: "i", State: { Running: true }, Config: { StopSignal: "18" } };
-    const kills: string[] = [];
-    const { engine } = await serve(
-      {
-        "/containers/c/json": [200, found],
-        "/images/i/json": [500, {}],
-        "/containers/c/kill": (url) => [kills.push(url) === 1 ? 500 : 204],
-        "/containers/c/stop": [204],
-      },
-      podman,
-    );
-    for (let i = 0; i < 3; i += 1) await engine.stop("c", 1);
-    expect(kills).toEqual(Array(2).fill("/containers/c/kill?signal=SIGTERM"));
-  });
+it("a failed copy of the init starts nothing, and is the node's fault", async () => {
+  const replies = {
+    "/containers/c/json": [200, { Id: "c", Path: "/.mesh-init", State: {}, Config: { Env: [] } }],
+    "/containers/c/archive": [500, { message: "input/output error" }],
+  } as const;
+  const { engine, requests } = await serve(replies, { kind: "podman" });
+  const end = await engine.start("c").catch(runEndOfError);
+  expect(end).toMatchObject({ reason: "engineError", message: expect.stringMatching(/output/) });
+  expect(requests).not.toContain("POST /containers/c/start");
 });
 
 describe("the engine's storage", () => {

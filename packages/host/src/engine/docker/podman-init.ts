@@ -1,0 +1,70 @@
+import type Dockerode from "dockerode";
+import type { ContainerSpec } from "../engine.ts";
+import { EngineError } from "../errors.ts";
+import { readLabels } from "../labels.ts";
+import { type Connection, withTimeout } from "./connection.ts";
+import builds from "./init-builds.json" with { type: "json" };
+import { archiveOf } from "./tar.ts";
+
+// Podman does not record every stop, so a stopped program that exits with 0 would look finished.
+// Jobs and runs therefore start through a small init, which turns that exit into a failure. Its
+// source is `init/mesh-init.c`.
+
+const NAME = ".mesh-init";
+const PATH = `/${NAME}`;
+
+/** What an image says about its program. Podman omits the fields that are not set. */
+export interface ImageCommand {
+  readonly Entrypoint?: readonly string[] | null;
+  readonly Cmd?: readonly string[] | null;
+  readonly StopSignal?: string;
+}
+
+/** Returns the spec with the init as its entrypoint. A service's exit code decides nothing. */
+export async function withInit<Spec extends ContainerSpec>(
+  connection: Connection,
+  spec: Spec,
+  host: string,
+): Promise<Spec> {
+  const owner = readLabels(host, spec.labels);
+  if (owner === undefined || owner.kind === "service") return spec;
+  const image = await withTimeout(connection, connection.docker.getImage(spec.image).inspect());
+  const config = (image.Config ?? {}) as ImageCommand;
+  const entrypoint = [PATH, config.StopSignal ? "custom" : "standard"];
+  return { ...spec, entrypoint, command: commandLineOf(spec, config) };
+}
+
+/** What Podman would run. A given entrypoint also discards the image's default arguments. */
+export function commandLineOf(
+  { entrypoint, command = [] }: Pick<ContainerSpec, "entrypoint" | "command">,
+  image: ImageCommand,
+): readonly string[] {
+  const program = entrypoint ?? image.Entrypoint ?? [];
+  const args = command.length > 0 || entrypoint !== undefined ? command : (image.Cmd ?? []);
+  // [""] is the engines' way to write "no entrypoint".
+  return program.length === 1 && program[0] === "" ? args : [...program, ...args];
+}
+
+/**
+ * Copies the init into a container that needs it and does not run. Unlike a mount, a copy needs no
+ * folder that the engine can see and execute from, and no SELinux label.
+ */
+export async function installInit(
+  connection: Connection,
+  { Id, Path, State }: Dockerode.ContainerInspectInfo,
+): Promise<void> {
+  if (Path !== PATH || State.Running) return;
+  const archive = archiveOf({ [NAME]: initFor(process.arch).toString("latin1") }, 0o555);
+  const copy = connection.docker.getContainer(Id).putArchive(archive, { path: "/" });
+  await withTimeout(connection, copy);
+}
+
+/** The init for a value of `process.arch`. */
+export function initFor(arch: string): Buffer {
+  const programs: Readonly<Record<string, string>> = builds.programs;
+  const program = programs[arch];
+  if (program !== undefined) return Buffer.from(program, "base64");
+  const known = Object.keys(programs).join(", ");
+  const help = `use Docker, or a 64-bit Node.js for one of ${known}`;
+  throw new EngineError("refused", `Mesh cannot run Jobs on Podman on ${arch}: ${help}`);
+}
