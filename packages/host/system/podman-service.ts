@@ -10,8 +10,11 @@ import { queryVersion } from "../src/engine/docker/detect.ts";
 export const IMAGE = "localhost/busybox:1";
 const TIMEOUT = { timeout: 30_000 };
 
-/** A Podman service with its own storage, mounts and network, and the image `IMAGE`. */
-export async function startPodman(program: string) {
+/**
+ * A Podman service with its own storage, mounts and network, and the image `IMAGE`. `defaults` are
+ * lines for the table `containers` of its settings.
+ */
+export async function startPodman(program: string, defaults = "") {
   const folder = mkdtempSync(join(tmpdir(), "mesh-podman-"));
   const socketPath = join(folder, "socket");
   const [run, state] = [join(folder, "run"), join(folder, "state")];
@@ -19,7 +22,7 @@ export async function startPodman(program: string) {
     PATH: `${dirname(program)}:${process.env.PATH}:/usr/sbin`,
     CONTAINERS_CONF: join(folder, "containers.conf"),
   };
-  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder));
+  writeFileSync(env.CONTAINERS_CONF, settingsOf(dirname(program), folder, defaults));
   const storage = ["--root", join(folder, "root"), "--runroot", run, "--tmpdir", state];
   let pid = 0;
   const serve = async () => {
@@ -73,11 +76,12 @@ export async function startPodman(program: string) {
   };
 }
 
-function settingsOf(bin: string, folder: string): string {
+function settingsOf(bin: string, folder: string, defaults: string): string {
   const helpers = [bin, join(bin, "../lib/podman"), join(bin, "../libexec/podman")];
   return `[containers]
 netns = "none"
 default_ulimits = []
+${defaults}
 [engine]
 runtime = "runc"
 cgroup_manager = "cgroupfs"

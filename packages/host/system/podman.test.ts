@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec, Engine } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
@@ -22,57 +22,56 @@ const NOTICE =
 const FINISHED = { code: 0, isInterrupted: false };
 const STOPPED = { code: 143, output: ["ready", "TERM", NOTICE] };
 
+let service: Awaited<ReturnType<typeof startPodman>>;
+const connect = (): Engine => dockerEngine({ ...service.found, clock: systemClock(), host: HOST });
+
+type Options = Partial<ContainerSpec> & { isService?: boolean };
+let count = 0;
+/** Creates and starts a container with separate adapters, as across a restart of the agent. */
+async function start({ isService, ...more }: Options) {
+  const name = `c${++count}`;
+  const owner: Owner = isService
+    ? { kind: "service", module: "m", container: name, hash: "0" }
+    : { kind: "task", taskId: name };
+  const id = await connect().create({
+    name: containerName(HOST, owner),
+    labels: writeLabels(HOST, owner),
+    image: IMAGE,
+    environment: {},
+    uid: 1000,
+    gid: 1000,
+    mounts: [],
+    memoryBytes: "none",
+    cpuMillicores: "none",
+    pids: 64,
+    ...more,
+  });
+  await connect().start(id);
+  return id;
+}
+
+async function run(script: string, more: Options = {}) {
+  const id = await start({ command: ["/bin/sh", "-c", script], ...more });
+  await untilPrinted(connect(), id);
+  return id;
+}
+
+/** The order of stdout and stderr in the log varies, so the init's lines are sorted last. */
+async function endOf(id: string) {
+  const engine = connect();
+  const state = await engine.wait(id, forever);
+  const isInterrupted = await engine.wasInterrupted?.(id);
+  const code = state.phase === "exited" && state.exit.kind === "code" && state.exit.exitCode;
+  const lines = (await engine.outputTail(id, 1000)).split("\n").filter((line) => line !== "");
+  const output = lines.toSorted((a, b) => Number(a === NOTICE) - Number(b === NOTICE));
+  return { code, isInterrupted, output };
+}
+
 describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
-  let service: Awaited<ReturnType<typeof startPodman>>;
   beforeAll(async () => {
     service = await startPodman(program);
     return service.stop;
   });
-
-  const connect = (): Engine =>
-    dockerEngine({ ...service.found, clock: systemClock(), host: HOST });
-
-  type Options = Partial<ContainerSpec> & { isService?: boolean };
-  let count = 0;
-  /** Creates and starts a container with separate adapters, as across a restart of the agent. */
-  async function start({ isService, ...more }: Options) {
-    const name = `c${++count}`;
-    const owner: Owner = isService
-      ? { kind: "service", module: "m", container: name, hash: "0" }
-      : { kind: "task", taskId: name };
-    const id = await connect().create({
-      name: containerName(HOST, owner),
-      labels: writeLabels(HOST, owner),
-      image: IMAGE,
-      environment: {},
-      uid: 1000,
-      gid: 1000,
-      mounts: [],
-      memoryBytes: "none",
-      cpuMillicores: "none",
-      pids: 64,
-      ...more,
-    });
-    await connect().start(id);
-    return id;
-  }
-
-  async function run(script: string, more: Options = {}) {
-    const id = await start({ command: ["/bin/sh", "-c", script], ...more });
-    await untilPrinted(connect(), id);
-    return id;
-  }
-
-  /** The order of stdout and stderr in the log varies, so the init's lines are sorted last. */
-  async function endOf(id: string) {
-    const engine = connect();
-    const state = await engine.wait(id, forever);
-    const isInterrupted = await engine.wasInterrupted?.(id);
-    const code = state.phase === "exited" && state.exit.kind === "code" && state.exit.exitCode;
-    const lines = (await engine.outputTail(id, 1000)).split("\n").filter((line) => line !== "");
-    const output = lines.toSorted((a, b) => Number(a === NOTICE) - Number(b === NOTICE));
-    return { code, isInterrupted, output };
-  }
 
   it.each([0, 3])("a program that finishes keeps its exit code %i", async (code) => {
     const id = await run(`echo ready; exit ${code}`);
@@ -216,5 +215,20 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     await service.crash();
     expect(await endOf(running)).toMatchObject({ code: 0, isInterrupted: true });
     expect(await endOf(finished)).toMatchObject(FINISHED);
+  });
+});
+
+describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s with other defaults", (program) => {
+  it.each([
+    'init = true\ninit_path = "/usr/bin/tini-static"',
+    'pidns = "host"',
+    "read_only = true",
+  ])("tells a stopped Job from a finished one with %j", async (defaults) => {
+    service = await startPodman(program, defaults);
+    onTestFinished(service.stop);
+    expect(await endOf(await run("echo ready"))).toMatchObject(FINISHED);
+    const id = await run(PROMPT);
+    await service.podman("stop", id);
+    expect(await endOf(id)).toMatchObject(STOPPED);
   });
 });
