@@ -33,6 +33,9 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
   agentStops: "stopped, because the host stops all its containers",
 };
 
+/** An exit time can come from a file's timestamp, which is rounded down. */
+const EXIT_TIME_ERROR_MS = 1000;
+
 const INTERRUPTED_TEXT =
   "it was stopped from outside, or the engine or machine restarted before its end was seen, " +
   "so exit code 0 does not show that it finished";
@@ -41,6 +44,8 @@ export interface ContainerResult {
   readonly end: RunEnd;
   /** Why it was asked to end, if it was. */
   readonly stopReason: StopReason | undefined;
+  /** Whether that request may have come before its exit, and so caused it. */
+  readonly wasStopped: boolean;
   readonly finishedAt: number;
   /** The last of what it printed. */
   readonly output: string | undefined;
@@ -79,6 +84,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   let containerId = typeof work.container === "string" ? work.container : undefined;
   let isStarted = false;
   let stopReason: StopReason | undefined;
+  let stopRequestedAt = Number.POSITIVE_INFINITY;
   let grace = context.settings.stopGraceSeconds;
   /** Aborts on a stop request, which ends the wait for the image. */
   const unwanted = new AbortController();
@@ -124,14 +130,15 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const track = async (): Promise<ContainerResult> => {
     let end: RunEnd;
     let finishedAt: number | undefined;
+    let wasStopped = false;
     try {
       const id = await start();
       outputs.follow(work.id, id);
       const state = await engine.wait(id, signal);
       finishedAt = state.phase === "exited" ? state.finishedAt : undefined;
       end = state.phase === "exited" ? runEndOf(state.exit) : failure("unknown", "it did not end");
-      const mayCount = isSuccess(end) && stopReason === undefined;
-      if (mayCount && (await wasInterrupted(context, id, unwanted.signal))) {
+      wasStopped = stopRequestedAt <= (finishedAt ?? clock.now()) + EXIT_TIME_ERROR_MS;
+      if (isSuccess(end) && !wasStopped && (await wasInterrupted(context, id, unwanted.signal))) {
         end = failure("unknown", INTERRUPTED_TEXT);
       }
     } catch (error) {
@@ -144,12 +151,13 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     const output = hasGivenUp ? undefined : await lastOutput(engine, containerId);
     signal.throwIfAborted();
     finishedAt ??= clock.now();
-    return { end, stopReason: reason, finishedAt, output, containerId };
+    return { end, stopReason: reason, wasStopped, finishedAt, output, containerId };
   };
   return {
     end: track(),
     stop: (reason, graceSeconds = grace) => {
       stopReason ??= reason;
+      stopRequestedAt = Math.min(stopRequestedAt, clock.now());
       grace = Math.min(grace, graceSeconds);
       unwanted.abort();
       return requestStop();
@@ -199,7 +207,7 @@ async function ensureRunning(
   }
 }
 
-/** Asks until there is an answer, or a request to stop, which counts as an interruption. */
+/** Asks until there is an answer. After a request to stop, no answer counts as an interruption. */
 function wasInterrupted(
   { engine, clock, log, signal }: SupervisorContext,
   containerId: string,
@@ -208,8 +216,9 @@ function wasInterrupted(
   let hasWarned = false;
   const ask = async (): Promise<boolean> => {
     try {
-      return unwanted.aborted || (await engine.wasInterrupted?.(containerId)) === true;
+      return (await engine.wasInterrupted?.(containerId)) === true;
     } catch (error) {
+      if (unwanted.aborted) return true;
       const fields = { containerId, reason: messageOf(error) };
       if (!hasWarned) log.warn(fields, "cannot tell yet whether the container finished its work");
       hasWarned = true;

@@ -187,7 +187,7 @@ function limitTime({ settings, clock, log }: RunsContext, { run, supervised }: L
 /** Records the end, and removes the container in the end. */
 function finish(context: RunsContext, run: OpenRun, supervised: ContainerResult): RunEnd {
   const { journal, clock, signal, engine, log, settings } = context;
-  const end = withStopReason(supervised.end, supervised.stopReason);
+  const end = withStopReason(supervised);
   journal.transaction(() => recordEnd(context, run, end, supervised));
   context.onReport();
   // If the create call got no response, remove the container by its name.
@@ -199,9 +199,11 @@ function finish(context: RunsContext, run: OpenRun, supervised: ContainerResult)
 }
 
 /** Many programs exit with 0 when they are stopped, although their work is half done. */
-function withStopReason(end: RunEnd, reason: StopReason | undefined): RunEnd {
+function withStopReason({ end, stopReason: reason, wasStopped }: ContainerResult): RunEnd {
   if (reason === undefined || end.kind !== "code") return end;
-  const [{ exitCode }, message] = [end, STOP_TEXTS[reason]];
+  const { exitCode } = end;
+  const message = STOP_TEXTS[reason];
   if (reason === "deadlineExceeded") return { ...failure(reason, message), exitCode };
+  if (!wasStopped) return end;
   return exitCode === 0 ? { ...failure("unknown", message), exitCode } : { ...end, message };
 }

@@ -248,6 +248,23 @@ describe("a module's run that exits with 0 when the agent stops it", () => {
     expect(world.server.reports().at(-1)).toMatchObject({ kind, record: { ...failed, message } });
   });
 
+  it.each([
+    ["succeeded", false],
+    ["failed", true],
+  ])("has %s if it exited before the request (interrupted: %s)", async (outcome, isInterrupted) => {
+    const world = createWorld();
+    const { wait } = world.engine;
+    const late = new Promise<void>((resolve) => world.clock.after(50_000, resolve));
+    world.engine.wait = (id, signal) => late.then(() => wait(id, signal));
+    world.engine.wasInterrupted = async () => isInterrupted;
+    await world.start();
+    await world.declare(moduleOf("kometa", scheduled("* * * * *")));
+    await world.until("12:01:10");
+    await world.declare();
+    await world.until("12:01:40");
+    expect(outcomes(world, "kometa-sync")).toEqual([expect.stringContaining(outcome)]);
+  });
+
   it("has failed if its module was removed", async () => {
     const world = createWorld({ behave: () => ({ stopCode: 0 }) });
     await world.start();
