@@ -120,9 +120,8 @@ function licenseOf(folder: string): string {
   const files = readdirSync(folder).filter((name) => /^LICEN[CS]E(\.\w+)?$/.test(name));
   if (files.length === 0) throw new Error(`${folder} is bundled, but has no LICENSE file`);
   const texts = files.sort().map((name) => readFileSync(join(folder, name), "utf8"));
-  return `# ${withSlashes(folder)
-    .split(/(?:node_modules|licenses)\//)
-    .at(-1)}\n\n${texts.join("\n")}`;
+  const title = withSlashes(folder).replace(/.*\/(node_modules|licenses)\//, "");
+  return `# ${title}\n\n${texts.join("\n")}`;
 }
 
 function withSlashes(path: string): string {

@@ -31,8 +31,8 @@ static _Noreturn void fail_to_run(const char *name) {
   _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
 }
 
-// As process 1 would, the program leads its session and adopts orphans. An init such as tini
-// checks for the latter.
+// As process 1 would, the program leads its session and adopts orphans. An image's own tini prints
+// a warning if it does not adopt them.
 static pid_t start(char **command, const sigset_t *original_mask) {
   pid_t program = fork();
   if (program > 0) return program;

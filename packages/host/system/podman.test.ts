@@ -115,11 +115,14 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     },
   );
 
-  it("a signal that asks for no stop leaves the exit code", async () => {
-    const id = await run(POLITE);
-    await service.podman("kill", "--signal", "USR1", id);
-    expect(await endOf(id)).toEqual({ ...FINISHED, output: ["ready", "USR1"] });
-  });
+  it.for([[], ["STOPSIGNAL SIGTERM"]])(
+    "a signal that is no stop leaves the exit code (%j)",
+    async (changes) => {
+      const id = await run(POLITE, { image: await service.imageWith(changes) });
+      await service.podman("kill", "--signal", "USR1", id);
+      expect(await endOf(id)).toEqual({ ...FINISHED, output: ["ready", "USR1"] });
+    },
+  );
 
   it("a stop sends the image's own signal", async () => {
     const id = await run(POLITE, { image: await service.imageWith(["STOPSIGNAL SIGUSR1"]) });
@@ -127,7 +130,7 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect(await endOf(id)).toMatchObject({ code: 138, output: ["ready", "USR1", NOTICE] });
   });
 
-  it("podman rm --force is no success", async () => {
+  it("a Job that podman rm --force removes has no exit code 0", async () => {
     const id = await run(PROMPT);
     const [end] = await Promise.all([
       connect().wait(id, forever),
@@ -200,6 +203,11 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect([readdirSync(source), existsSync("/data/copy")]).toEqual([[], false]);
   });
 
+  it("the probe passes, and removes its container", async () => {
+    await connect().probeStart?.();
+    expect(await service.podman("ps", "--all")).not.toContain("mesh-probe");
+  });
+
   it("a container that is being stopped still runs", async () => {
     const id = await run("trap '' TERM; echo ready; sleep 600");
     const stopping = service.podman("stop", "--time", "600", id);
@@ -209,11 +217,14 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     await Promise.all([service.podman("kill", id), stopping]);
   });
 
-  it("a power failure interrupts a running container, but not a finished one", async () => {
-    const [running, finished] = [await run(POLITE), await run("echo ready")];
+  it("a power failure interrupts running containers, but not a finished one", async () => {
+    const [running, finished] = [await run(POLITE), await run("echo ready; sleep 0.5")];
+    const restarted = await run(PROMPT);
+    await service.podman("restart", restarted);
     await service.podman("wait", finished);
     await service.crash();
     expect(await endOf(running)).toMatchObject({ code: 0, isInterrupted: true });
+    expect(await endOf(restarted)).toMatchObject({ code: 0, isInterrupted: true });
     expect(await endOf(finished)).toMatchObject(FINISHED);
   });
 });

@@ -98,7 +98,7 @@ function createOptions(
             CgroupnsMode: "private",
             LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "2" } },
           }
-        : // Podman's settings can share the host's, where the init would not be process 1.
+        : // Podman can default to the host's PID namespace, where the init would not be process 1.
           { PidMode: "private" }),
     },
   };

@@ -75,8 +75,11 @@ export function dockerEngine(options: {
       const found = await inspectContainer(connection, id);
       // A removal can follow a stop at once, as with `podman rm --force`.
       if (found === undefined) return true;
-      if (kind === "podman") return wasInterruptedOnPodman(found, clock.now());
-      return wasInterruptedOnDocker(connection, id, found).catch((error: unknown) => {
+      const asking =
+        kind === "podman"
+          ? wasInterruptedOnPodman(connection, found)
+          : wasInterruptedOnDocker(connection, id, found);
+      return asking.catch((error: unknown) => {
         throw unavailable(error);
       });
     },
@@ -187,7 +190,7 @@ async function startContainer(
   id: string,
 ): Promise<void> {
   try {
-    // The copy belongs to the start, because another agent may have created the container.
+    // The copy belongs to the start, because an agent can end between a create and a copy.
     const created = kind === "podman" ? await inspectContainer(connection, id) : undefined;
     if (created !== undefined) await installInit(connection, created);
     await withTimeout(connection, connection.docker.getContainer(id).start());

@@ -15,6 +15,11 @@ interface ContainerEvent {
   readonly Actor?: { readonly Attributes?: { readonly signal?: string } };
 }
 
+/** Whether an image's `STOPSIGNAL` is set to something other than SIGINT, SIGQUIT or SIGTERM. */
+export function isCustomStopSignal(signal: string | undefined): boolean {
+  return !/^(|2|3|15|(SIG)?(INT|QUIT|TERM))$/i.test(signal ?? "");
+}
+
 /**
  * Whether Docker stopped this exited container, or may have: it has restarted without live restore
  * since the container started, and has no record of the exit. Only its events show a stop, and it
@@ -26,7 +31,7 @@ export async function wasInterruptedOnDocker(
   { State, Config }: Dockerode.ContainerInspectInfo,
 ): Promise<boolean> {
   const events = await eventsOf(connection, id, Date.parse(State.FinishedAt));
-  const hasOwnStopSignal = Boolean((Config as { StopSignal?: string }).StopSignal);
+  const hasOwnStopSignal = isCustomStopSignal((Config as { StopSignal?: string }).StopSignal);
   const isStop = ({ Action, Actor }: ContainerEvent): boolean =>
     Action === "kill" && (hasOwnStopSignal || ENDING_SIGNALS.has(Actor?.Attributes?.signal ?? ""));
   if (events.some(isStop)) return true;
@@ -37,17 +42,20 @@ export async function wasInterruptedOnDocker(
 }
 
 /**
- * Whether the machine went down under this container; the init reports a stop. Podman then shows
- * exit code 0 with no end time, or with that of the run before a `podman restart`. A very short run
- * can also have its end time before its start time, so that order counts only across a boot.
+ * Whether Podman missed the container's exit, as at a power failure. It then shows exit code 0 with
+ * no end time, or with that of the run before a `podman restart`. A very short run can also end
+ * before its recorded start, so that order counts only if the machine or Podman's socket is newer.
  */
-export function wasInterruptedOnPodman(
+export async function wasInterruptedOnPodman(
+  { clock, socketPath }: Connection,
   { State }: Dockerode.ContainerInspectInfo,
-  now: number,
-): boolean {
-  const [startedAt, finishedAt] = [Date.parse(State.StartedAt), Date.parse(State.FinishedAt)];
-  const bootedAt = now - uptime() * 1000;
-  return !(finishedAt > 0) || (finishedAt < startedAt && startedAt < bootedAt);
+): Promise<boolean> {
+  const startedAt = Date.parse(State.StartedAt);
+  const finishedAt = Date.parse(State.FinishedAt);
+  if (!(finishedAt > 0)) return true;
+  if (finishedAt >= startedAt) return false;
+  const bootedAt = clock.now() - uptime() * 1000;
+  return startedAt < Math.max(bootedAt, (await stat(socketPath)).mtimeMs);
 }
 
 function eventsOf(

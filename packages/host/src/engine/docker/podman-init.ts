@@ -4,6 +4,7 @@ import { EngineError } from "../errors.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, withTimeout } from "./connection.ts";
 import builds from "./init-builds.json" with { type: "json" };
+import { isCustomStopSignal } from "./interruption.ts";
 import { archiveOf } from "./tar.ts";
 
 // Podman does not record every stop, so a stopped program that exits with 0 would look finished.
@@ -20,17 +21,19 @@ export interface ImageCommand {
   readonly StopSignal?: string;
 }
 
-/** Returns the spec with the init as its entrypoint. A service's exit code decides nothing. */
+/**
+ * Returns the spec with the init as its entrypoint. A service's spec stays as it is, because its
+ * exit code is not a result.
+ */
 export async function withInit<Spec extends ContainerSpec>(
   connection: Connection,
   spec: Spec,
   host: string,
 ): Promise<Spec> {
-  const owner = readLabels(host, spec.labels);
-  if (owner === undefined || owner.kind === "service") return spec;
+  if (readLabels(host, spec.labels)?.kind === "service") return spec;
   const image = await withTimeout(connection, connection.docker.getImage(spec.image).inspect());
   const config = (image.Config ?? {}) as ImageCommand;
-  const entrypoint = [PATH, config.StopSignal ? "custom" : "standard"];
+  const entrypoint = [PATH, isCustomStopSignal(config.StopSignal) ? "custom" : "standard"];
   return { ...spec, entrypoint, command: commandLineOf(spec, config) };
 }
 

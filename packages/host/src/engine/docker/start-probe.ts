@@ -28,7 +28,8 @@ interface Containers {
 
 /**
  * Starts a container of an empty image, which is imported and so needs no registry. An engine that
- * works gets as far as finding that the command does not exist. Rejects otherwise.
+ * works gets as far as finding that the command does not exist, or as starting the init on Podman.
+ * Rejects otherwise.
  */
 export async function probeStart(
   connection: Connection,

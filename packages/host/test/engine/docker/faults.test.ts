@@ -150,6 +150,18 @@ describe("the start probe", () => {
     expect(requests.at(-1)).toBe(`DELETE /images/${imported}`);
   });
 
+  it("fails on Podman if the init cannot be copied", async () => {
+    const replies = {
+      "/containers/create": [201, { Id: "c" }],
+      "/containers/c/json": [200, { Id: "c", Path: "/.mesh-init", State: {}, Config: {} }],
+      "/containers/c/archive": [500, { message: "input/output error" }],
+    } as const;
+    const { engine, requests } = await serve(replies, { kind: "podman" });
+    await expect(engine.probeStart?.()).rejects.toThrow("input/output error");
+    // Only a container that gets the init needs its image's command.
+    expect(requests).toContain("GET /images/localhost/mesh-probe-h/json");
+  });
+
   it("passes if the import is forbidden", async () => {
     const { engine } = await serve({ "/images/create": [403, { message: "denied" }] });
     await expect(engine.probeStart?.()).resolves.toBeUndefined();
@@ -166,6 +178,11 @@ describe("an exit with code 0", () => {
     ["after SIGTERM", true, { events: [kill("15"), die] }],
     ["after SIGHUP", false, { events: [kill("1"), die] }],
     ["after the image's stop signal", true, { events: [kill("28"), die], StopSignal: "SIGWINCH" }],
+    [
+      "after SIGHUP with a usual stop signal",
+      false,
+      { events: [kill("1"), die], StopSignal: "TERM" },
+    ],
     ["whose events were displaced", false, {}],
     ["before a new socket", true, { socketAt: 30 }],
     ["before a new default network", true, { bridgeAt: 30 }],
@@ -188,15 +205,26 @@ describe("an exit with code 0", () => {
   const [now, bootedAt] = [1e9, 1e9 - uptime()];
 
   it.each([
-    ["by itself", false, at(now - 9), at(now - 1)],
-    ["by itself before the machine's boot", false, at(bootedAt - 99), at(bootedAt - 90)],
-    ["so soon that its end is recorded first", false, at(now - 1), at(now - 1.01)],
-    ["at a power failure", true, at(now - 9), "0001-01-01T00:00:00Z"],
-    ["at a power failure after a restart", true, at(bootedAt - 90), at(bootedAt - 91)],
-  ])("on Podman, %s, is an interruption: %s", async (_, expected, StartedAt, FinishedAt) => {
-    const State = { StartedAt, FinishedAt, ExitCode: 0 };
+    ["by itself", false, { startedAt: now - 9, finishedAt: now - 1 }],
+    ["by itself before a boot", false, { startedAt: bootedAt - 99, finishedAt: bootedAt - 90 }],
+    [
+      "so soon that its end is recorded first",
+      false,
+      { startedAt: now - 1, finishedAt: now - 1.1 },
+    ],
+    ["with no end time", true, { startedAt: now - 9, finishedAt: Date.parse("0001-01-01") / 1000 }],
+    ["in a second run at a boot", true, { startedAt: bootedAt - 9, finishedAt: bootedAt - 10 }],
+    [
+      "in a second run at a logout",
+      true,
+      { startedAt: now - 9, finishedAt: now - 10, socketAt: now },
+    ],
+  ])("on Podman, %s, is an interruption: %s", async (_, expected, given) => {
+    const { startedAt, finishedAt, socketAt } = { socketAt: 0, ...given };
+    const State = { StartedAt: at(startedAt), FinishedAt: at(finishedAt), ExitCode: 0 };
     const podman = { kind: "podman", now: now * 1000 } as const;
-    const { engine } = await serve({ "/containers/c/json": [200, { State }] }, podman);
+    const { engine, socketPath } = await serve({ "/containers/c/json": [200, { State }] }, podman);
+    utimesSync(socketPath, socketAt, socketAt);
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
 
