@@ -74,6 +74,10 @@ async function acceptTaskReports(
       return [];
     });
   }
+  // A task that has ended frees room for the Jobs that wait, on whichever server its node polls.
+  if (reports.some(({ report }) => isTerminalTask(report.status))) {
+    await fleet.database.notify("jobs");
+  }
 }
 
 /** Emits an event when the container of a cancelled or timed-out Job stops, after the Job ended. */

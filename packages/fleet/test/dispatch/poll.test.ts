@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { hostOf, IMAGE, startBench } from "../support/harness.ts";
+import { hostOf, IMAGE, onlyTask, startBench, withHost } from "../support/harness.ts";
 
 it("an agent of the first release gets all that its node should have, when that changes", async () => {
   const bench = await startBench();
@@ -26,3 +26,21 @@ it("an agent of the first release gets all that its node should have, when that 
   await host.report(first.tasks[0].taskId, { status: "stopped", exitCode: 0 });
   expect((await poll({ ...known, revision: next.revision })).tasks).toHaveLength(1);
 });
+
+it.each([
+  [{ status: "running" }, 0],
+  [{ status: "stopped", exitCode: 0 }, 1],
+  [{ status: "stopped", exitCode: 1 }, 1],
+  [{ status: "failed", reason: "outOfMemory" }, 1],
+] as const)(
+  "the report %j wakes placement %i times, for the room it frees",
+  async (report, count) => {
+    const { mesh, fleet, host } = await withHost();
+    await mesh.createJob("default", { kind: "Job", name: "one", image: IMAGE, backoffLimit: 0 });
+    const taskId = await onlyTask(host);
+    const topics: string[] = [];
+    fleet.scheduler.subscribe((topic) => topics.push(topic));
+    await host.report(taskId, report);
+    expect(topics.filter((topic) => topic === "jobs")).toHaveLength(count);
+  },
+);
