@@ -23,7 +23,13 @@ const FINISHED = { code: 0, isInterrupted: false };
 const STOPPED = { code: 143, output: ["ready", "TERM", NOTICE] };
 
 let service: Awaited<ReturnType<typeof startPodman>>;
-const connect = (): Engine => dockerEngine({ ...service.found, clock: systemClock(), host: HOST });
+const connect = (): Engine =>
+  dockerEngine({
+    ...service.found,
+    clock: systemClock(),
+    host: HOST,
+    accountsFolder: join(service.folder, "accounts"),
+  });
 
 type Options = Partial<ContainerSpec> & { isService?: boolean };
 let count = 0;
@@ -181,10 +187,28 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     }
   });
 
-  it("an unknown command fails with its name", async () => {
-    const output = ['mesh-init: cannot run "absent": No such file or directory'];
-    expect(await endOf(await start({ command: ["absent"] }))).toMatchObject({ code: 127, output });
+  it.each([
+    [["absent"], 'cannot run "absent": No such file or directory'],
+    [["/bin"], 'cannot run "/bin": Permission denied'],
+    [[], "no command: give the Job one, or use an image that has one"],
+  ])("the command %j never starts", async (command, message) => {
+    const state = await connect().wait(await start({ command }), forever);
+    expect(state).toMatchObject({ exit: { kind: "neverStarted", message } });
   });
+
+  it("a script that calls an unknown command has started", async () => {
+    expect(await endOf(await run("absent"))).toMatchObject({ code: 127 });
+  });
+
+  it.each([true, false])(
+    "the home is writable after a restart (service: %s)",
+    async (isService) => {
+      const id = await run("echo >$HOME/file && echo writable", { isService });
+      await endOf(id);
+      await connect().start(id);
+      expect(await endOf(id)).toMatchObject({ code: 0, output: ["writable", "writable"] });
+    },
+  );
 
   it("an unknown image is the Job's fault", async () => {
     const starting = start({ image: "localhost/absent:1", command: ["sh"] });

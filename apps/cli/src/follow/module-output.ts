@@ -166,7 +166,7 @@ function serviceError({ path, module, resource }: ModuleContainer): CommandError
   return cannot(
     "not-found",
     `${path} is a service, and the output of services is not sent to the server`,
-    `on its node, run docker logs $(docker ps -aq ${labels}); ` +
+    `on its node, run docker logs $(docker ps -aq ${labels}), or the same with podman; ` +
       "with raw-exec, read raw-exec/*/output in the agent's data directory",
   );
 }

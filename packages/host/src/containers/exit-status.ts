@@ -22,7 +22,7 @@ export const TEXT_LIMIT = 4096;
  * kernel may have killed only a child; an end that nobody saw is never read as success.
  */
 export function runEndOf(exit: Exit): RunEnd {
-  if (exit.kind === "unknown") return failure("unknown", exit.message);
+  if (exit.kind !== "code") return failure(exit.kind, exit.message);
   if (!exit.outOfMemory) return { kind: "code", exitCode: exit.exitCode };
   return { ...failure("outOfMemory", "out of memory"), exitCode: exit.exitCode };
 }

@@ -126,7 +126,7 @@ export type ContainerState =
       readonly finishedAt?: number;
     };
 
-/** How a container ended: with a code, or in an unknown way. */
+/** How a container ended: with a code, in an unknown way, or before its program could start. */
 export type Exit =
   | { readonly kind: "code"; readonly exitCode: number; readonly outOfMemory: boolean }
-  | { readonly kind: "unknown"; readonly message: string };
+  | { readonly kind: "unknown" | "neverStarted"; readonly message: string };

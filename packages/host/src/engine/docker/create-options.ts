@@ -53,8 +53,8 @@ function createOptions(
   spec: DockerSpec,
 ): Dockerode.ContainerCreateOptions {
   const { entrypoint, memoryBytes, cpuMillicores, privateHome } = spec;
-  // Not every version of Podman accepts an owner, and the container has only one user.
-  const owner = kind === "docker" ? `mode=700,uid=${spec.uid},gid=${spec.gid}` : "mode=1777";
+  // The runtime can reset the mode at a restart, so the owner matters. Podman's U names the user.
+  const owner = kind === "docker" ? `uid=${spec.uid},gid=${spec.gid}` : "U";
   const [network] = spec.networks ?? [];
   // The engine reads 0 as no limit, and [""] as no entrypoint.
   const memory = memoryBytes === "none" ? 0 : Math.max(memoryBytes, LEAST_MEMORY_BYTES);
@@ -80,7 +80,7 @@ function createOptions(
         Target: mount.target,
         ReadOnly: mount.readOnly,
       })),
-      ...(privateHome === undefined ? {} : { Tmpfs: { [privateHome]: `exec,${owner}` } }),
+      ...(privateHome === undefined ? {} : { Tmpfs: { [privateHome]: `exec,mode=700,${owner}` } }),
       ...(network === undefined ? {} : { NetworkMode: network }),
       Privileged: false,
       CapDrop: ["ALL"],

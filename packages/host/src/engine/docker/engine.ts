@@ -19,7 +19,7 @@ import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followLog } from "./logs.ts";
-import { installInit, withInit } from "./podman-init.ts";
+import { installInit, withInit, withStartFailure } from "./podman-init.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -68,7 +68,11 @@ export function dockerEngine(options: {
       return id;
     },
     start,
-    wait: (id, signal) => waitForEnd(connection, id, signal),
+    wait: async (id, signal) => {
+      const state = await waitForEnd(connection, id, signal);
+      if (kind === "docker") return state;
+      return withStartFailure(state, () => outputTail(connection, id, Number.POSITIVE_INFINITY));
+    },
     probeStart: () => probeStart(connection, { create, start }, host),
     inspect,
     wasInterrupted: async (id) => {

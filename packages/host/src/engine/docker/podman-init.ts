@@ -1,5 +1,5 @@
 import type Dockerode from "dockerode";
-import type { ContainerSpec } from "../engine.ts";
+import type { ContainerSpec, ContainerState } from "../engine.ts";
 import { EngineError } from "../errors.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, withTimeout } from "./connection.ts";
@@ -13,6 +13,8 @@ import { archiveOf } from "./tar.ts";
 
 const NAME = ".mesh-init";
 const PATH = `/${NAME}`;
+/** The init's exit codes and its whole output if it cannot run the program. */
+const START_FAILURE = { codes: [126, 127], output: /^mesh-init: ((?:cannot run|no command).*)\n$/ };
 
 /** What an image says about its program. Podman omits the fields that are not set. */
 export interface ImageCommand {
@@ -60,6 +62,17 @@ export async function installInit(
   const archive = archiveOf({ [NAME]: initFor(process.arch).toString("latin1") }, 0o555);
   const copy = connection.docker.getContainer(Id).putArchive(archive, { path: "/" });
   await withTimeout(connection, copy);
+}
+
+/** Reports a command that the init could not run as Docker does: as a failure to start. */
+export async function withStartFailure(
+  state: ContainerState,
+  readOutput: () => Promise<string>,
+): Promise<ContainerState> {
+  if (state.phase !== "exited" || state.exit.kind !== "code") return state;
+  if (!START_FAILURE.codes.includes(state.exit.exitCode)) return state;
+  const [, message] = START_FAILURE.output.exec(await readOutput().catch(() => "")) ?? [];
+  return message === undefined ? state : { ...state, exit: { kind: "neverStarted", message } };
 }
 
 /** The init for a value of `process.arch`. */
