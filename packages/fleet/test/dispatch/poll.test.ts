@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { hostOf, IMAGE, onlyTask, startBench, withHost } from "../support/harness.ts";
 
 it("an agent of the first release gets all that its node should have, when that changes", async () => {
@@ -39,7 +39,7 @@ it.each([
     await mesh.createJob("default", { kind: "Job", name: "one", image: IMAGE, backoffLimit: 0 });
     const taskId = await onlyTask(host);
     const topics: string[] = [];
-    fleet.scheduler.subscribe((topic) => topics.push(topic));
+    onTestFinished(fleet.scheduler.subscribe((topic) => topics.push(topic)));
     await host.report(taskId, report);
     expect(topics.filter((topic) => topic === "jobs")).toHaveLength(count);
   },
