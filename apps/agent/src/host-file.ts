@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { parseQuantity } from "@mesh/declaration";
+import { parseQuantity, safeParseImageReference } from "@mesh/declaration";
 import { type AgentConfig, StartError } from "@mesh/host";
 import { describeIssue } from "@mesh/input";
 import * as v from "valibot";
@@ -37,6 +37,16 @@ const unusedSeconds = v.pipe(
     "must be at least 60 seconds, or never",
   ),
   v.transform((value) => value as number | "never"),
+);
+
+/** A tag is refused, because it would not match the images of modules, which run by digest. */
+const repository = v.pipe(
+  v.string(),
+  v.check((name) => name !== "all", "to mean every image, write all without a list"),
+  v.check(isRepository, "must be an image name without a tag or digest, such as ghcr.io/shop/app"),
+);
+const repositories = v.lazy((value) =>
+  Array.isArray(value) ? v.array(repository) : v.literal("all", "must be a list of images, or all"),
 );
 
 /** The host's own file: the only source of what this host allows. */
@@ -95,6 +105,7 @@ const hostFileSchema = v.strictObject({
   registryCredentials: v.optional(
     v.record(text, v.strictObject({ username: v.string(), password: v.string() })),
   ),
+  imagesWithoutInit: v.optional(repositories),
   maxRunSeconds: v.optional(seconds),
   stopGraceSeconds: v.optional(seconds),
   pruneImagesAfterSeconds: v.optional(unusedSeconds),
@@ -221,6 +232,11 @@ function readFile(file: string): string {
       error,
     );
   }
+}
+
+function isRepository(name: string): boolean {
+  const parsed = safeParseImageReference(name);
+  return parsed.ok && parsed.value.tag === undefined && parsed.value.digest === undefined;
 }
 
 function amount(value: string, kind: "cpu" | "memory"): number | undefined {

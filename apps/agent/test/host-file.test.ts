@@ -80,6 +80,25 @@ describe("the host's own file", () => {
     }
   });
 
+  const withoutInit = (value: string) =>
+    readHostConfig(file(`${LEAST}imagesWithoutInit: ${value}\n`), {}).imagesWithoutInit;
+
+  it("lists the images that run without the init", () => {
+    expect(withoutInit("[alpine, localhost:5000/app]")).toEqual(["alpine", "localhost:5000/app"]);
+    expect(withoutInit("all")).toBe("all");
+  });
+
+  it.each([
+    ["alpine", /imagesWithoutInit: .*a list of images, or all/],
+    ["true", /imagesWithoutInit: .*a list of images, or all/],
+    ["[all]", /imagesWithoutInit.0: .*without a list/],
+    ["[busybox, alpine:3]", /imagesWithoutInit.1: .*without a tag or digest/],
+    [`[alpine@sha256:${"a".repeat(64)}]`, /imagesWithoutInit.0: .*without a tag or digest/],
+    ["[ghcr.io/shop/*]", /imagesWithoutInit.0: .*an image name/],
+  ])("refuses imagesWithoutInit: %s", (value, message) => {
+    expect(() => withoutInit(value)).toThrow(message);
+  });
+
   it("limits how much output is sent", () => {
     const path = file(`${LEAST}output: {wholeCharacters: 0, charactersPerSecond: 10}\n`);
     expect(readHostConfig(path, {}).output).toEqual({

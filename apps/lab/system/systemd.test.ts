@@ -283,5 +283,14 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
         expect([await outcomeOf(manager), await outputOf(manager)]).toEqual(STOPPED_GENTLY);
       },
     );
+
+    it("runs a Job as process 1 if the host's file lists its image", async () => {
+      await web2.run(`
+        printf '\\nimagesWithoutInit: [busybox]\\n' >>/etc/mesh/agent.yaml
+        systemctl restart mesh-agent`);
+      const options = "--detach --name first --retries 0 --on mesh/engine=podman";
+      await operate(`mesh run ${options} ${IMAGE} -- sh -c 'trap "kill 0" EXIT; test $$ = 1'`);
+      expect(await outcomeOf("first")).toBe("succeeded 0");
+    });
   });
 });

@@ -45,15 +45,25 @@ static pid_t start(char **command, const sigset_t *original_mask) {
   fail_to_run(command[0]);
 }
 
+static bool is_standard_stop(int number) {
+  return number == SIGINT || number == SIGQUIT || number == SIGTERM;
+}
+
 // A sender outside the container has no process id inside it.
 static bool is_stop(const siginfo_t *info, bool has_custom_signal) {
-  int number = info->si_signo;
-  bool is_standard = number == SIGINT || number == SIGQUIT || number == SIGTERM;
-  return info->si_pid == 0 && (is_standard || has_custom_signal);
+  return info->si_pid == 0 && (is_standard_stop(info->si_signo) || has_custom_signal);
 }
 
 static int exit_code(int status, int stop_signal) {
-  if (WIFSIGNALED(status)) return SIGNAL_BASE + WTERMSIG(status);
+  if (WIFSIGNALED(status)) {
+    // Process 1 would have survived this signal, so the same Job can succeed on Docker.
+    if (stop_signal == 0 && is_standard_stop(WTERMSIG(status))) {
+      print("mesh-init: a signal ended the program, although its container was not stopped\n"
+            "help: if the program signals itself, as with \"kill 0\", make it ignore that signal, "
+            "or add its image to the agent's imagesWithoutInit\n");
+    }
+    return SIGNAL_BASE + WTERMSIG(status);
+  }
   if (WEXITSTATUS(status) != 0 || stop_signal == 0) return WEXITSTATUS(status);
   print("mesh-init: the container was stopped, so the program's exit code 0 is not a success\n");
   return SIGNAL_BASE + stop_signal;

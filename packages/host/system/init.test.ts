@@ -47,9 +47,18 @@ describe.skipIf(!process.env.MESH_TEST_PODMAN).each(Object.keys(builds.programs)
     ["is killed", "kill -KILL $$", 137],
     ["outlives an orphan", "(sh -c 'exit 5' &); sleep 0.1", 0],
     ["signals process 1", "trap 'exit 0' TERM; kill 1; sleep 600 & wait", 0],
+    ["ignores its signal to its own group", `trap "trap '' TERM; kill 0" EXIT; sleep 600 &`, 0],
     ["signals its own group once", "trap 'n=$((n + 1))' TERM; kill 0; sleep 0.2; exit $n", 1],
   ])("reports a program that %s", async (_, script, code) => {
     expect(await run(["sh", "-c", script])).toEqual({ code, errors: "" });
+  });
+
+  it.each([
+    ["trap 'kill 0' EXIT", 143],
+    ["kill -INT $$", 130],
+  ])("names the remedies for a program that ends itself with %s", async (script, code) => {
+    const errors = expect.stringMatching(/^mesh-init: a signal ended .*imagesWithoutInit\n$/s);
+    expect(await run(["sh", "-c", script])).toEqual({ code, errors });
   });
 
   it.each([

@@ -12,6 +12,7 @@ const { MESH_TEST_PODMAN } = process.env;
 const programs = (MESH_TEST_PODMAN || "Podman").split(delimiter);
 const forever = new AbortController().signal;
 const HOST = "podman-test-host";
+const WITHOUT_INIT = "localhost/without-init";
 
 /** Prints each signal that it gets, and exits with 0 a second after the first. */
 const POLITE = `for name in TERM USR1; do trap "echo $name; left=20" $name; done
@@ -29,6 +30,7 @@ const connect = (): Engine =>
     clock: systemClock(),
     host: HOST,
     accountsFolder: join(service.folder, "accounts"),
+    imagesWithoutInit: [WITHOUT_INIT],
   });
 
 type Options = Partial<ContainerSpec> & { isService?: boolean };
@@ -166,6 +168,31 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     const id = await run(`echo $$; ${PROMPT}`, { isService: true });
     await service.podman("stop", id);
     expect(await endOf(id)).toMatchObject({ code: 0, output: ["1", "ready", "TERM"] });
+  });
+
+  describe("an image that is listed in imagesWithoutInit", () => {
+    const image = `${WITHOUT_INIT}:1`;
+    beforeAll(async () => void (await service.podman("tag", IMAGE, image)));
+
+    it("runs a Job as process 1", async () => {
+      expect(await endOf(await run("echo $$", { image }))).toEqual({ ...FINISHED, output: ["1"] });
+    });
+
+    it.each([0, 3])("keeps the exit code %i of a script that signals its group", async (code) => {
+      const id = await run(`trap "kill 0" EXIT; sleep 600 & echo ready; exit ${code}`, { image });
+      expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
+    });
+
+    it.for(["stop", "kill --signal TERM"])("is interrupted by podman %s", async (command, test) => {
+      test.skip(/^4\.[0-6]\./.test(service.found.version), "Podman reports a stop since 4.7");
+      const id = await run(PROMPT, { image });
+      await service.podman(...command.split(" "), id);
+      expect(await endOf(id)).toEqual({ code: 0, isInterrupted: true, output: ["ready", "TERM"] });
+    });
+
+    it.each([[["absent"]], [["/bin"]], [[]]])("never starts the command %j", async (command) => {
+      await expect(start({ image, command })).rejects.toMatchObject({ code: "neverStarted" });
+    });
   });
 
   it("a Job runs the command line that Podman gives a service", async () => {

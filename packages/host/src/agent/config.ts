@@ -7,6 +7,7 @@ import type { HostBound } from "@mesh/declaration";
 import { isLabel } from "@mesh/input";
 import packageFile from "../../package.json" with { type: "json" };
 import type { RegistryCredentials } from "../engine/docker/image-pull.ts";
+import type { ImagesWithoutInit } from "../engine/docker/podman-init.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
@@ -50,6 +51,8 @@ export interface AgentConfig {
   readonly bound?: BoundChanges | undefined;
   readonly offers?: OffersConfig | undefined;
   readonly registryCredentials?: RegistryCredentials | undefined;
+  /** The images whose program is process 1 on Podman, as it always is on Docker; none if absent. */
+  readonly imagesWithoutInit?: ImagesWithoutInit | undefined;
   /** A scheduled run that takes longer is stopped and has failed; unset: no limit. */
   readonly maxRunSeconds?: number | undefined;
   /** 10 if absent. */

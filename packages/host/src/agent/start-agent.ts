@@ -54,6 +54,9 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
+  if (engine.kind !== "podman" && config.imagesWithoutInit !== undefined) {
+    log.warn({ engine: engine.kind }, "imagesWithoutInit has no effect: only Podman uses the init");
+  }
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -141,11 +144,11 @@ interface OpenedEngine {
 }
 
 async function openEngine(config: AgentConfig, host: string, clock: Clock): Promise<OpenedEngine> {
-  const { engine, dataDir, registryCredentials: credentials } = config;
+  const { engine, dataDir, registryCredentials: credentials, imagesWithoutInit } = config;
   if (engine.kind === "raw-exec") {
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
-  return { ...reached, engine: dockerEngine({ ...reached.known, ...own }) };
+  return { ...reached, engine: dockerEngine({ ...reached.known, ...own, imagesWithoutInit }) };
 }

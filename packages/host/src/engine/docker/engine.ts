@@ -19,7 +19,15 @@ import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followLog } from "./logs.ts";
-import { installInit, withInit, withStartFailure } from "./podman-init.ts";
+import {
+  hasInit,
+  type ImagesWithoutInit,
+  type InitOptions,
+  installInit,
+  needsInit,
+  withInit,
+  withStartFailure,
+} from "./podman-init.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -42,13 +50,14 @@ export function dockerEngine(options: {
   host?: string | undefined;
   /** Where the files of tasks' accounts are kept. Without it, no container gets an account. */
   accountsFolder?: string | undefined;
+  imagesWithoutInit?: ImagesWithoutInit | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
   const create = (spec: ContainerSpec): Promise<string> =>
-    createContainer(connection, { kind, host }, spec);
+    createContainer(connection, { ...options, host }, spec);
   const createForWork =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
   const start = (id: string): Promise<void> => startContainer(connection, kind, id);
@@ -81,7 +90,7 @@ export function dockerEngine(options: {
       if (found === undefined) return true;
       const asking =
         kind === "podman"
-          ? wasInterruptedOnPodman(connection, found)
+          ? wasInterruptedOnPodman(connection, found, { hasInit: hasInit(found) })
           : wasInterruptedOnDocker(connection, id, found);
       return asking.catch((error: unknown) => {
         throw unavailable(error);
@@ -149,12 +158,13 @@ function instantOf(text: string | undefined): number | undefined {
 
 async function createContainer(
   connection: Connection,
-  { kind, host }: { readonly kind: "docker" | "podman"; readonly host: string },
+  options: InitOptions & { readonly kind: "docker" | "podman" },
   spec: ContainerSpec,
 ): Promise<string> {
   try {
-    const complete = kind === "podman" ? await withInit(connection, spec, host) : spec;
-    const creating = connection.docker.createContainer(createRequest(kind, complete));
+    const usesInit = options.kind === "podman" && needsInit(spec, options);
+    const complete = usesInit ? await withInit(connection, spec) : spec;
+    const creating = connection.docker.createContainer(createRequest(options.kind, complete));
     return (await withTimeout(connection, creating)).id;
   } catch (error) {
     const status = statusOf(error);

@@ -15,6 +15,11 @@ interface ContainerEvent {
   readonly Actor?: { readonly Attributes?: { readonly signal?: string } };
 }
 
+/** A container in Podman's own API, which has had `StoppedByUser` since version 4.7. */
+interface LibpodContainer {
+  readonly State?: { readonly StoppedByUser?: boolean; readonly Running?: boolean };
+}
+
 /** Whether an image's `STOPSIGNAL` is set to something other than SIGINT, SIGQUIT or SIGTERM. */
 export function isCustomStopSignal(signal: string | undefined): boolean {
   return !/^(|2|3|15|(SIG)?(INT|QUIT|TERM))$/i.test(signal ?? "");
@@ -42,20 +47,45 @@ export async function wasInterruptedOnDocker(
 }
 
 /**
+ * Whether this exited container may have been interrupted on Podman. The init reports a stop in the
+ * exit code. Without it, only the stops that Podman records and restarts can be detected.
+ */
+export async function wasInterruptedOnPodman(
+  connection: Connection,
+  container: Dockerode.ContainerInspectInfo,
+  { hasInit }: { readonly hasInit: boolean },
+): Promise<boolean> {
+  if (await hasMissedExit(connection, container)) return true;
+  if (hasInit) return false;
+  // At a shutdown or logout, systemd signals containers without Podman's knowledge.
+  if (Date.parse(container.State.FinishedAt) < (await podmanStartedAt(connection))) return true;
+  const path = `/v4.0.0/libpod/containers/${container.Id}/json`;
+  const [details] = await query<LibpodContainer>(connection, path);
+  // A removal deletes the flag, and `podman restart` clears it when it starts the container again.
+  return details === undefined || Boolean(details.State?.StoppedByUser || details.State?.Running);
+}
+
+/**
  * Whether Podman missed the container's exit, as at a power failure. It then shows exit code 0 with
  * no end time, or with that of the run before a `podman restart`. A very short run can also end
  * before its recorded start, so that order counts only if the machine or Podman's socket is newer.
  */
-export async function wasInterruptedOnPodman(
-  { clock, socketPath }: Connection,
+async function hasMissedExit(
+  connection: Connection,
   { State }: Dockerode.ContainerInspectInfo,
 ): Promise<boolean> {
   const startedAt = Date.parse(State.StartedAt);
   const finishedAt = Date.parse(State.FinishedAt);
   if (!(finishedAt > 0)) return true;
-  if (finishedAt >= startedAt) return false;
-  const bootedAt = clock.now() - uptime() * 1000;
-  return startedAt < Math.max(bootedAt, (await stat(socketPath)).mtimeMs);
+  return finishedAt < startedAt && startedAt < (await podmanStartedAt(connection));
+}
+
+/** The later of the machine's boot and the creation of Podman's socket. */
+async function podmanStartedAt({ clock, socketPath }: Connection): Promise<number> {
+  const { mtimeMs } = await stat(socketPath);
+  const now = clock.now();
+  // The socket's time is in the future if the clock was set back.
+  return Math.max(now - uptime() * 1000, mtimeMs <= now ? mtimeMs : 0);
 }
 
 function eventsOf(

@@ -1,3 +1,4 @@
+import { safeParseImageReference } from "@mesh/declaration";
 import type Dockerode from "dockerode";
 import type { ContainerSpec, ContainerState } from "../engine.ts";
 import { EngineError } from "../errors.ts";
@@ -23,16 +24,33 @@ export interface ImageCommand {
   readonly StopSignal?: string;
 }
 
-/**
- * Returns the spec with the init as its entrypoint. A service's spec stays as it is, because its
- * exit code is not a result.
- */
+/** The images whose program must be process 1, by name without a tag or digest. */
+export type ImagesWithoutInit = readonly string[] | "all";
+
+export interface InitOptions {
+  readonly host: string;
+  readonly imagesWithoutInit?: ImagesWithoutInit | undefined;
+}
+
+/** Whether a container gets the init. A service does not, because its exit code is not a result. */
+export function needsInit(
+  { image, labels }: Pick<ContainerSpec, "image" | "labels">,
+  { host, imagesWithoutInit = [] }: InitOptions,
+): boolean {
+  if (imagesWithoutInit === "all" || readLabels(host, labels)?.kind === "service") return false;
+  return !imagesWithoutInit.map(repositoryOf).includes(repositoryOf(image));
+}
+
+/** Whether a container was created with the init, whatever the agent's settings are now. */
+export function hasInit({ Path }: Dockerode.ContainerInspectInfo): boolean {
+  return Path === PATH;
+}
+
+/** Returns the spec with the init as its entrypoint. */
 export async function withInit<Spec extends ContainerSpec>(
   connection: Connection,
   spec: Spec,
-  host: string,
 ): Promise<Spec> {
-  if (readLabels(host, spec.labels)?.kind === "service") return spec;
   const image = await withTimeout(connection, connection.docker.getImage(spec.image).inspect());
   const config = (image.Config ?? {}) as ImageCommand;
   const entrypoint = [PATH, isCustomStopSignal(config.StopSignal) ? "custom" : "standard"];
@@ -56,11 +74,11 @@ export function commandLineOf(
  */
 export async function installInit(
   connection: Connection,
-  { Id, Path, State }: Dockerode.ContainerInspectInfo,
+  container: Dockerode.ContainerInspectInfo,
 ): Promise<void> {
-  if (Path !== PATH || State.Running) return;
+  if (!hasInit(container) || container.State.Running) return;
   const archive = archiveOf({ [NAME]: initFor(process.arch).toString("latin1") }, 0o555);
-  const copy = connection.docker.getContainer(Id).putArchive(archive, { path: "/" });
+  const copy = connection.docker.getContainer(container.Id).putArchive(archive, { path: "/" });
   await withTimeout(connection, copy);
 }
 
@@ -83,4 +101,10 @@ export function initFor(arch: string): Buffer {
   const known = Object.keys(programs).join(", ");
   const help = `use Docker, or a 64-bit Node.js for one of ${known}`;
   throw new EngineError("refused", `Mesh cannot run Jobs on Podman on ${arch}: ${help}`);
+}
+
+/** An image's name with its registry, and without its tag or digest. */
+function repositoryOf(image: string): string {
+  const parsed = safeParseImageReference(image);
+  return parsed.ok ? parsed.value.canonical.replace(/[:@][^/]*$/, "") : image;
 }

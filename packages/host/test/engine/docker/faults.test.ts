@@ -223,10 +223,35 @@ describe("an exit with code 0", () => {
     const { startedAt, finishedAt, socketAt } = { socketAt: 0, ...given };
     const State = { StartedAt: at(startedAt), FinishedAt: at(finishedAt), ExitCode: 0 };
     const podman = { kind: "podman", now: now * 1000 } as const;
-    const { engine, socketPath } = await serve({ "/containers/c/json": [200, { State }] }, podman);
+    const replies = { "/containers/c/json": [200, { Path: "/.mesh-init", State }] } as const;
+    const { engine, socketPath } = await serve(replies, podman);
     utimesSync(socketPath, socketAt, socketAt);
     expect(await engine.wasInterrupted?.("c")).toBe(expected);
   });
+
+  it.each([
+    ["by itself", false, {}],
+    ["after a recorded stop", true, { details: [200, { State: { StoppedByUser: true } }] }],
+    ["just before a restart", true, { details: [200, { State: { Running: true } }] }],
+    ["just before a removal", true, { details: [404, {}] }],
+    ["before a boot", true, { finishedAt: bootedAt - 90 }],
+    ["before a logout", true, { socketAt: now }],
+    ["after the clock was set back", false, { socketAt: now + 3600 }],
+  ] as const)(
+    "on Podman without the init, %s, is an interruption: %s",
+    async (_, expected, given) => {
+      const usual = { finishedAt: now - 1, socketAt: 0, details: [200, { State: {} }] } as const;
+      const { finishedAt, socketAt, details } = { ...usual, ...given };
+      const State = { StartedAt: at(finishedAt - 5), FinishedAt: at(finishedAt), ExitCode: 0 };
+      const replies = {
+        "/containers/c/json": [200, { Id: "c", Path: "sh", State }],
+        "/v4.0.0/libpod/containers/c/json": details,
+      } as const;
+      const { engine, socketPath } = await serve(replies, { kind: "podman", now: now * 1000 });
+      utimesSync(socketPath, socketAt, socketAt);
+      expect(await engine.wasInterrupted?.("c")).toBe(expected);
+    },
+  );
 
   it.each(["docker", "podman"] as const)("is an interruption if %s removed it", async (kind) => {
     const { engine } = await serve({ "/containers/c/json": [404, { message: "no" }] }, { kind });

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import builds from "../../../src/engine/docker/init-builds.json" with { type: "json" };
-import { commandLineOf, initFor } from "../../../src/engine/docker/podman-init.ts";
+import { commandLineOf, initFor, needsInit } from "../../../src/engine/docker/podman-init.ts";
 
 it("the init was built from its current source, by `npm run build:init`", () => {
   const source = readFileSync(new URL("../../../init/mesh-init.c", import.meta.url));
@@ -11,6 +11,19 @@ it("the init was built from its current source, by `npm run build:init`", () => 
 
 it("an architecture without an init gets an error that names the others", () => {
   expect(() => initFor("arm")).toThrow(/on Podman on arm: use Docker, or .* arm64, .*x64$/);
+});
+
+it.each([
+  ["docker.io/library/alpine:3", [], true],
+  ["docker.io/library/alpine:3", "all", false],
+  ["docker.io/library/alpine:3", ["busybox", "alpine"], false],
+  ["alpine", ["index.docker.io/library/alpine"], false],
+  [`ghcr.io/shop/app:1@sha256:${"a".repeat(64)}`, ["GHCR.io/shop/app"], false],
+  ["localhost:5000/app:1", ["localhost:5000/app"], false],
+  ["localhost:5000/app:1", ["localhost:5001/app", "app"], true],
+  ["ghcr.io/shop/app-2:1", ["ghcr.io/shop/app", "ghcr.io/shop"], true],
+] as const)("%s, with imagesWithoutInit %j, needs the init: %s", (image, listed, expected) => {
+  expect(needsInit({ image, labels: {} }, { host: "h", imagesWithoutInit: listed })).toBe(expected);
 });
 
 const image = { Entrypoint: ["entry"], Cmd: ["default"] };
