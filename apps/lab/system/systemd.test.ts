@@ -269,28 +269,41 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
       expect([await outcomeOf("stopped"), await outputOf("stopped")]).toEqual(STOPPED_GENTLY);
     });
 
-    // The slow unit keeps the agent running while systemd signals the containers.
-    it.each(["systemd", "cgroupfs"])(
-      "signals and fails a Job at a reboot with the cgroup manager %s",
-      async (manager) => {
-        await web2.run(`
-          sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
-          systemctl restart podman.service podman-restart
-          systemd-run --remain-after-exit -p After=multi-user.target -p 'ExecStop=sleep 5' true`);
-        await startPolite(manager);
-        await web2.reboot();
-        await connect();
-        expect([await outcomeOf(manager), await outputOf(manager)]).toEqual(STOPPED_GENTLY);
-      },
-    );
-
-    it("runs a Job as process 1 if the host's file lists its image", async () => {
+    /** The slow unit would delay the stop of an agent that had systemd's default dependencies. */
+    async function rebootDuring(name: string, manager: string): Promise<string[]> {
       await web2.run(`
-        printf '\\nimagesWithoutInit: [busybox]\\n' >>/etc/mesh/agent.yaml
-        systemctl restart mesh-agent`);
-      const options = "--detach --name first --retries 0 --on mesh/engine=podman";
-      await operate(`mesh run ${options} ${IMAGE} -- sh -c 'trap "kill 0" EXIT; test $$ = 1'`);
-      expect(await outcomeOf("first")).toBe("succeeded 0");
+        sed -i '/^cgroup_manager/s/".*"/"${manager}"/' /etc/podman.conf
+        systemctl restart podman.service podman-restart
+        systemd-run --remain-after-exit -p After=multi-user.target -p 'ExecStop=sleep 5' true`);
+      await startPolite(name);
+      await web2.reboot();
+      await connect();
+      return [await outcomeOf(name), await outputOf(name)];
+    }
+
+    const MANAGERS = ["systemd", "cgroupfs"];
+
+    it.each(MANAGERS)("signals and fails a Job at a reboot, with %s cgroups", async (manager) => {
+      expect(await rebootDuring(manager, manager)).toEqual(STOPPED_GENTLY);
+    });
+
+    describe("with the image in imagesWithoutInit", () => {
+      beforeAll(async () => {
+        await web2.run(`
+          printf '\\nimagesWithoutInit: [busybox]\\n' >>/etc/mesh/agent.yaml
+          systemctl restart mesh-agent`);
+      });
+
+      it("runs a Job as process 1", async () => {
+        const options = "--detach --name first --retries 0 --on mesh/engine=podman";
+        await operate(`mesh run ${options} ${IMAGE} -- sh -c 'trap "kill 0" EXIT; test $$ = 1'`);
+        expect(await outcomeOf("first")).toBe("succeeded 0");
+      });
+
+      it.each(MANAGERS)("signals and fails a Job at a reboot, with %s cgroups", async (manager) => {
+        const failed = expect.stringMatching(/^failed/);
+        expect(await rebootDuring(`listed-${manager}`, manager)).toEqual([failed, "TERM\n"]);
+      });
     });
   });
 });

@@ -56,11 +56,11 @@ static bool is_stop(const siginfo_t *info, bool has_custom_signal) {
 
 static int exit_code(int status, int stop_signal) {
   if (WIFSIGNALED(status)) {
-    // Process 1 would have survived this signal, so the same Job can succeed on Docker.
+    // Process 1 can survive this signal. The text is one line, because summaries show the last.
     if (stop_signal == 0 && is_standard_stop(WTERMSIG(status))) {
-      print("mesh-init: a signal ended the program, although its container was not stopped\n"
-            "help: if the program signals itself, as with \"kill 0\", make it ignore that signal, "
-            "or add its image to the agent's imagesWithoutInit\n");
+      print("mesh-init: a signal ended the program; if it signals itself, as with \"kill 0\", "
+            "make it ignore that signal or, if it works on Docker, "
+            "add its image to the agent's imagesWithoutInit\n");
     }
     return SIGNAL_BASE + WTERMSIG(status);
   }

@@ -57,7 +57,7 @@ describe.skipIf(!process.env.MESH_TEST_PODMAN).each(Object.keys(builds.programs)
     ["trap 'kill 0' EXIT", 143],
     ["kill -INT $$", 130],
   ])("names the remedies for a program that ends itself with %s", async (script, code) => {
-    const errors = expect.stringMatching(/^mesh-init: a signal ended .*imagesWithoutInit\n$/s);
+    const errors = expect.stringMatching(/^mesh-init: a signal ended .*imagesWithoutInit\n$/);
     expect(await run(["sh", "-c", script])).toEqual({ code, errors });
   });
 

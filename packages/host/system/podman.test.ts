@@ -24,13 +24,13 @@ const FINISHED = { code: 0, isInterrupted: false };
 const STOPPED = { code: 143, output: ["ready", "TERM", NOTICE] };
 
 let service: Awaited<ReturnType<typeof startPodman>>;
-const connect = (): Engine =>
+const connect = (imagesWithoutInit: string[] | "all" = [WITHOUT_INIT]): Engine =>
   dockerEngine({
     ...service.found,
     clock: systemClock(),
     host: HOST,
     accountsFolder: join(service.folder, "accounts"),
-    imagesWithoutInit: [WITHOUT_INIT],
+    imagesWithoutInit,
   });
 
 type Options = Partial<ContainerSpec> & { isService?: boolean };
@@ -254,8 +254,8 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect([readdirSync(source), existsSync("/data/copy")]).toEqual([[], false]);
   });
 
-  it("the probe passes, and removes its container", async () => {
-    await connect().probeStart?.();
+  it.each([true, false])("the probe passes and cleans up (init: %s)", async (hasInit) => {
+    await connect(hasInit ? [] : "all").probeStart?.();
     expect(await service.podman("ps", "--all")).not.toContain("mesh-probe");
   });
 

@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { pino } from "pino";
 import { mappedAccounts, ownAccount } from "../containers/accounts.ts";
 import { dockerEngine } from "../engine/docker/engine.ts";
+import { repositoryOf } from "../engine/docker/podman-init.ts";
 import type { Engine } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
@@ -54,9 +55,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
-  if (engine.kind !== "podman" && config.imagesWithoutInit !== undefined) {
-    log.warn({ engine: engine.kind }, "imagesWithoutInit has no effect: only Podman uses the init");
-  }
+  warnOfImagesWithoutInit(config, engine, log);
   const storage = known?.storageFolders ?? [];
   const journal = sqliteJournal(join(config.dataDir, "journal.sqlite"));
   if (known !== undefined) rememberEngine(known, config.dataDir);
@@ -109,6 +108,18 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
     failed: host.failed,
     stop: (options) => host.stop(options).finally(() => probes.abort()),
   };
+}
+
+/** Logs full names, which show why a short name does not match a local image. */
+function warnOfImagesWithoutInit(config: AgentConfig, { kind }: Engine, log: Log): void {
+  const { imagesWithoutInit: listed = [] } = config;
+  if (listed !== "all" && listed.length === 0) return;
+  const images = listed === "all" ? listed : listed.map(repositoryOf);
+  const message =
+    kind === "podman"
+      ? "imagesWithoutInit: some stops count as successes if these images then exit with 0"
+      : "imagesWithoutInit has no effect: only Podman uses the init";
+  log.warn({ images }, message);
 }
 
 /** Returns at once: the start does not wait for a folder. */

@@ -65,6 +65,8 @@ export function versioned({ docker }: Pick<Connection, "docker">, path: string):
 interface ReadOptions {
   readonly socketPath: string;
   readonly timeout?: number;
+  /** Whether a status from 500 rejects, instead of counting as a refusal. */
+  readonly rejectsServerErrors?: boolean;
 }
 
 /**
@@ -72,13 +74,16 @@ interface ReadOptions {
  * when the response is cut off.
  */
 export function read(
-  { socketPath, timeout = TIMEOUT_MS }: ReadOptions,
+  { socketPath, timeout = TIMEOUT_MS, rejectsServerErrors }: ReadOptions,
   path: string,
 ): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     const call = get({ socketPath, path, timeout }, (response) => {
-      const isOk = response.statusCode === 200;
-      text(response).then((body) => resolve(isOk ? body : undefined), reject);
+      const { statusCode = 0 } = response;
+      text(response).then((body) => {
+        if (rejectsServerErrors && statusCode >= 500) reject(new Error(body));
+        else resolve(statusCode === 200 ? body : undefined);
+      }, reject);
     });
     call.on("timeout", () => call.destroy(new Error(`no response in ${timeout / 1000} s`)));
     call.on("error", reject);

@@ -48,7 +48,7 @@ export async function wasInterruptedOnDocker(
 
 /**
  * Whether this exited container may have been interrupted on Podman. The init reports a stop in the
- * exit code. Without it, only the stops that Podman records and restarts can be detected.
+ * exit code. Without it, the evidence is Podman's record of a stop, or a later boot.
  */
 export async function wasInterruptedOnPodman(
   connection: Connection,
@@ -60,7 +60,10 @@ export async function wasInterruptedOnPodman(
   // At a shutdown or logout, systemd signals containers without Podman's knowledge.
   if (Date.parse(container.State.FinishedAt) < (await podmanStartedAt(connection))) return true;
   const path = `/v4.0.0/libpod/containers/${container.Id}/json`;
-  const [details] = await query<LibpodContainer>(connection, path);
+  const [details] = await query<LibpodContainer>(
+    { ...connection, rejectsServerErrors: true },
+    path,
+  );
   // A removal deletes the flag, and `podman restart` clears it when it starts the container again.
   return details === undefined || Boolean(details.State?.StoppedByUser || details.State?.Running);
 }

@@ -99,12 +99,12 @@ export function initFor(arch: string): Buffer {
   const program = programs[arch];
   if (program !== undefined) return Buffer.from(program, "base64");
   const known = Object.keys(programs).join(", ");
-  const help = `use Docker, or a 64-bit Node.js for one of ${known}`;
+  const help = `set imagesWithoutInit to all, or use Docker or a 64-bit Node.js for one of ${known}`;
   throw new EngineError("refused", `Mesh cannot run Jobs on Podman on ${arch}: ${help}`);
 }
 
 /** An image's name with its registry, and without its tag or digest. */
-function repositoryOf(image: string): string {
+export function repositoryOf(image: string): string {
   const parsed = safeParseImageReference(image);
   return parsed.ok ? parsed.value.canonical.replace(/[:@][^/]*$/, "") : image;
 }

@@ -212,6 +212,11 @@ describe("an exit with code 0", () => {
       false,
       { startedAt: now - 1, finishedAt: now - 1.1 },
     ],
+    [
+      "as soon, after the clock was set back",
+      false,
+      { startedAt: now - 1, finishedAt: now - 1.1, socketAt: now + 3600 },
+    ],
     ["with no end time", true, { startedAt: now - 9, finishedAt: Date.parse("0001-01-01") / 1000 }],
     ["in a second run at a boot", true, { startedAt: bootedAt - 9, finishedAt: bootedAt - 10 }],
     [
@@ -252,6 +257,16 @@ describe("an exit with code 0", () => {
       expect(await engine.wasInterrupted?.("c")).toBe(expected);
     },
   );
+
+  it("stays undecided while Podman cannot read its record of stops", async () => {
+    const State = { StartedAt: at(now - 9), FinishedAt: at(now - 1), ExitCode: 0 };
+    const replies = {
+      "/containers/c/json": [200, { Id: "c", Path: "sh", State }],
+      "/v4.0.0/libpod/containers/c/json": [500, { message: "database is locked" }],
+    } as const;
+    const { engine } = await serve(replies, { kind: "podman", now: now * 1000 });
+    await expect(engine.wasInterrupted?.("c")).rejects.toMatchObject({ code: "unavailable" });
+  });
 
   it.each(["docker", "podman"] as const)("is an interruption if %s removed it", async (kind) => {
     const { engine } = await serve({ "/containers/c/json": [404, { message: "no" }] }, { kind });

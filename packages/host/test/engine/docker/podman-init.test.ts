@@ -10,7 +10,7 @@ it("the init was built from its current source, by `npm run build:init`", () => 
 });
 
 it("an architecture without an init gets an error that names the others", () => {
-  expect(() => initFor("arm")).toThrow(/on Podman on arm: use Docker, or .* arm64, .*x64$/);
+  expect(() => initFor("arm")).toThrow(/on Podman on arm: set imagesWithoutInit .* arm64, .*x64$/);
 });
 
 it.each([
