@@ -248,7 +248,9 @@ export function currentText({ status, generation }: NodeView): string {
   if (status === undefined) return "unknown";
   if (status.generation !== generation) return `no (${status.generation} of ${generation})`;
   const { length } = status.problems;
-  return status.current ? "yes" : `no (${length} ${length === 1 ? "problem" : "problems"})`;
+  if (status.current) return "yes";
+  if (length === 0) return "no (applying)";
+  return `no (${length} ${length === 1 ? "problem" : "problems"})`;
 }
 
 export function cpuText(

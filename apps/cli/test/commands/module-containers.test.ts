@@ -183,3 +183,10 @@ describe("a scheduled container", () => {
     }
   });
 });
+
+it("a node that is not current and has no problem shows as applying", async () => {
+  const { cli, client } = await shop();
+  const status = { generation: 2, applied: false, current: false, problems: [] };
+  await client.heartbeat({ node: "n1", status });
+  expect((await cli("get nodes")).out).toContain("no (applying)");
+});

@@ -95,7 +95,7 @@ export interface Journal {
   /** The accepted declaration: allowed by the bound, applied or being applied. */
   declaration(): HostDeclaration | undefined;
   setDeclaration(declaration: HostDeclaration): void;
-  /** The generation that was applied whole; 0 before the first. */
+  /** The generation that was applied whole; 0 before the first, or if it has failed since. */
   appliedGeneration(): number;
   setAppliedGeneration(generation: number): void;
   /** Modules that have anything applied. */

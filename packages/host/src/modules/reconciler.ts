@@ -62,14 +62,18 @@ export function createReconciler(context: ReconcilerContext): Reconciler {
   const { journal, signal, onChange } = context;
   const workers = new Map<string, Worker>();
   let generation = journal.declaration()?.generation ?? 0;
+  /** Until the declaration is resumed, there are no workers, and the last recorded result holds. */
+  let wasApplied: boolean | undefined = journal.appliedGeneration() === generation;
 
   const settle = (): void => {
     for (const worker of workers.values()) {
       const gone = worker.desired === undefined && worker.state === "applied" && !worker.running;
       if (gone) workers.delete(worker.module);
     }
-    const whole = [...workers.values()].every(({ state }) => state === "applied");
-    if (whole && journal.appliedGeneration() !== generation) {
+    const states = [...workers.values()].map(({ state }) => state);
+    if (journal.appliedGeneration() === generation) {
+      if (states.includes("failed")) journal.setAppliedGeneration(0);
+    } else if (states.every((state) => state === "applied")) {
       journal.setAppliedGeneration(generation);
     }
     onChange();
@@ -89,6 +93,7 @@ export function createReconciler(context: ReconcilerContext): Reconciler {
   };
   const spread = (declaration: HostDeclaration, again: boolean): void => {
     generation = declaration.generation;
+    wasApplied = undefined;
     const desired = new Map(declaration.modules.map((one) => [one.module, one]));
     const names = new Set([...desired.keys(), ...journal.appliedModules(), ...workers.keys()]);
     for (const module of names) {
@@ -121,7 +126,7 @@ export function createReconciler(context: ReconcilerContext): Reconciler {
       const all = [...workers.values()];
       return {
         generation,
-        applied: all.every(({ state }) => state === "applied"),
+        applied: wasApplied ?? all.every(({ state }) => state === "applied"),
         problems: all.flatMap(({ problem }) => (problem === undefined ? [] : [problem])),
       };
     },
