@@ -183,12 +183,15 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
       expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
     });
 
-    it.for(["stop", "kill --signal TERM"])("is interrupted by podman %s", async (command, test) => {
-      test.skip(/^4\.[0-6]\./.test(service.found.version), "Podman reports a stop since 4.7");
-      const id = await run(PROMPT, { image });
-      await service.podman(...command.split(" "), id);
-      expect(await endOf(id)).toEqual({ code: 0, isInterrupted: true, output: ["ready", "TERM"] });
-    });
+    it.each(["stop", "kill --signal TERM"])(
+      "shows podman %s since version 4.7",
+      async (command) => {
+        const isInterrupted = !/^4\.[0-6]\./.test(service.found.version);
+        const id = await run(PROMPT, { image });
+        await service.podman(...command.split(" "), id);
+        expect(await endOf(id)).toEqual({ code: 0, isInterrupted, output: ["ready", "TERM"] });
+      },
+    );
 
     it.each([[["absent"]], [["/bin"]], [[]]])("never starts the command %j", async (command) => {
       await expect(start({ image, command })).rejects.toMatchObject({ code: "neverStarted" });

@@ -99,7 +99,7 @@ export function initFor(arch: string): Buffer {
   const program = programs[arch];
   if (program !== undefined) return Buffer.from(program, "base64");
   const known = Object.keys(programs).join(", ");
-  const help = `set imagesWithoutInit to all, or use Docker or a 64-bit Node.js for one of ${known}`;
+  const help = `set imagesWithoutInit to all, or use Docker or a Node.js for one of ${known}`;
   throw new EngineError("refused", `Mesh cannot run Jobs on Podman on ${arch}: ${help}`);
 }
 
