@@ -12,7 +12,7 @@ export interface Outputs {
    * Reads what a container prints, from where an earlier agent stopped. `of` is its task or run.
    */
   follow(of: string, containerId: string): void;
-  /** Resolves when all output of a container that has ended is on disk, or after two seconds. */
+  /** Resolves when all output of a container that has ended is on disk, or a notice of its loss. */
   finish(of: string): Promise<void>;
 }
 
@@ -32,8 +32,10 @@ export interface OutputsContext {
 
 /** How long output is buffered, so that it is sent in batches. */
 const BATCH_MS = 250;
-/** How long the end of a container may wait for the end of its output. */
-const FINISH_MS = 2000;
+/** A followed log can stay open after the exit, so after this silence it is read again. */
+const FOLLOW_IDLE_MS = 2000;
+/** How long each of the two reads may delay the container's result. */
+const LAST_READ_MS = 30_000;
 /** A piece may hold twice as much, but a server limits the size of a request. */
 const PIECE_LENGTH = 32_768;
 /** While so much waits for the server, of each container only the last part is kept. */
@@ -46,13 +48,16 @@ interface Source {
   readonly text: Text;
   /** The elapsed time until which it is rate-limited. */
   quietUntil: number;
-  readonly giveUp: AbortController;
-  /** Settles when all was read. */
-  read: Promise<void>;
+  reading?: Reading;
+}
+
+interface Reading {
+  /** Waits for the log's end, or for a silence this long. Resolves with why it is incomplete. */
+  end(idleMs: number): Promise<string | undefined>;
 }
 
 export function createOutputs(context: OutputsContext): Outputs {
-  const { engine, journal, clock, settings, signal, log } = context;
+  const { journal, clock, signal, log } = context;
   const sources = new Map<string, Source>();
   let isSoon = false;
   const save = (all: readonly Source[]): void => {
@@ -82,33 +87,50 @@ export function createOutputs(context: OutputsContext): Outputs {
     follow: (of, containerId) => {
       if (sources.has(of)) return;
       const state = startOf(context, of, containerId);
-      const giveUp = new AbortController();
-      const text = { start: "", end: "", cut: 0 };
-      const source: Source = { state, text, quietUntil: 0, giveUp, read: Promise.resolve() };
+      const source: Source = { state, text: { start: "", end: "", cut: 0 }, quietUntil: 0 };
       sources.set(of, source);
-      const take = (printed: Printed): void => {
-        add(source, printed, settings.output.charactersPerSecond);
-        saveSoon();
-      };
-      const options = {
-        from: state.position === "" ? undefined : state.position,
-        signal: AbortSignal.any([giveUp.signal, signal]),
-      };
-      source.read = engine.follow(containerId, take, options).catch((error: unknown) => {
-        if (!options.signal.aborted) log.warn({ of, reason: messageOf(error) }, "output is lost");
-      });
+      source.reading = startReading(context, source, saveSoon);
     },
     finish: async (of) => {
       const source = sources.get(of);
       if (source === undefined) return;
-      const enough = new AbortController();
-      await Promise.race([source.read, pause(clock, FINISH_MS, enough.signal)]);
-      enough.abort();
-      source.giveUp.abort();
+      const reason =
+        (await source.reading?.end(FOLLOW_IDLE_MS)) &&
+        (await startReading(context, source, saveSoon).end(LAST_READ_MS));
       sources.delete(of);
-      if (!signal.aborted && !isEmpty(source.text)) save([source]);
+      if (signal.aborted) return;
+      if (reason !== undefined) {
+        log.warn({ of, reason }, "output is lost");
+        source.text.end += `\nmesh: some output may be missing: ${reason}\n`;
+      }
+      if (!isEmpty(source.text)) save([source]);
     },
   };
+}
+
+/** Reads a container's log into the source, from the source's position. */
+function startReading(context: OutputsContext, source: Source, onRead: () => void): Reading {
+  const { engine, clock, settings } = context;
+  const { containerId, position } = source.state;
+  const giveUp = new AbortController();
+  const signal = AbortSignal.any([giveUp.signal, context.signal]);
+  const take = (printed: Printed): void => {
+    if (signal.aborted) return;
+    add(source, printed, settings.output.charactersPerSecond);
+    onRead();
+  };
+  const read = engine
+    .follow(containerId, take, { from: position || undefined, signal })
+    .then(() => undefined, messageOf);
+  const timeOut = async (idleMs: number): Promise<string> => {
+    const deadline = clock.elapsed() + LAST_READ_MS;
+    for (let seen: string | undefined; seen !== source.state.position; ) {
+      seen = source.state.position;
+      if (clock.elapsed() < deadline) await pause(clock, idleMs, signal);
+    }
+    return "the engine did not return the log in time";
+  };
+  return { end: (idleMs) => Promise.race([read, timeOut(idleMs)]).finally(() => giveUp.abort()) };
 }
 
 /** Resumes at the stored position, or after the container of an earlier attempt. */

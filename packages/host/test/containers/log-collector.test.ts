@@ -2,6 +2,7 @@ import { ApiError } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { createOutputs } from "../../src/containers/log-collector.ts";
 import type { Engine } from "../../src/engine/engine.ts";
+import { pause } from "../../src/runtime/clock.ts";
 import { silentLog } from "../../src/runtime/log.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import type { Behaviour } from "../support/simulated-engine.ts";
@@ -214,5 +215,50 @@ describe("the output of a module's containers", () => {
     await world.until("12:00:35");
     const [run] = world.startsOf("kometa-seed");
     expect(world.server.printed(run?.spec.environment.MESH_RUN_ID ?? "")).toMatch(/^try 1;try 2;/);
+  });
+});
+
+describe("the output of a container that has ended", () => {
+  /** Each read of the log begins after the next of these delays. */
+  async function worldWithDelays(delaysMs: number[]): Promise<World> {
+    const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 10, output: "all" }) });
+    const { follow } = world.engine;
+    world.engine.follow = async (id, take, options) => {
+      await pause(world.clock, delaysMs.shift() ?? 0, options.signal);
+      return follow(id, take, options);
+    };
+    await world.start();
+    world.server.setTasks([assignment()]);
+    return world;
+  }
+
+  it.each([
+    [10, 1],
+    [Number.POSITIVE_INFINITY, 2],
+  ])("that arrives for %d seconds is read %i times", async (seconds, count) => {
+    const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 10 }) });
+    let reads = 0;
+    world.engine.follow = async (_, take, { signal }) => {
+      reads += 1;
+      for (let i = 0; i < seconds && !signal.aborted; i += 1) {
+        take({ bytes: Buffer.from("x"), next: String(i) });
+        await pause(world.clock, 1000, signal);
+      }
+    };
+    await world.start();
+    world.server.setTasks([assignment()]);
+    await world.until("09:01:10");
+    expect([reads, reportsOf(world).at(-1)]).toMatchObject([count, { status: "stopped" }]);
+  });
+
+  it.each([
+    ["is whole if the engine is slow", [20_000, 20_000], "09:00:25", /^all$/],
+    ["is read again if the first read hangs", [1e7, 0], "09:00:04", /^all$/],
+    ["has a notice if every read hangs", [1e7, 1e7], "09:00:35", /mesh: .* may be missing/],
+  ])("%s", async (_, delaysMs, time, output) => {
+    const world = await worldWithDelays(delaysMs);
+    await world.until(time);
+    expect(world.server.printed("t1")).toMatch(output);
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "stopped" });
   });
 });

@@ -1,6 +1,7 @@
 import { request } from "node:http";
 import { pause } from "../../runtime/clock.ts";
 import type { ContainerState, Printed } from "../engine.ts";
+import { EngineError } from "../errors.ts";
 import { type Connection, versioned } from "./connection.ts";
 
 /** Longest pause between two tries to read a log. */
@@ -8,6 +9,8 @@ const RETRY_MS = 2000;
 /** Each part of a log has a header of this length: the stream, and how many bytes follow. */
 const HEADER_BYTES = 8;
 const SPACE = 0x20;
+/** The HTTP statuses that another try would get again. */
+const REFUSALS = new Set([401, 403, 405, 501]);
 
 /**
  * Reads a container's log and goes on while it runs. The engine writes the log by itself, so that
@@ -31,7 +34,9 @@ export async function followLog(
         tries = 0;
         take({ bytes, next: `${next.bytes} ${next.firstAt} ${next.lastAt}` });
       });
-      const isComplete = await readLog(connection, id, { isRunning, signal }, read);
+      const result = await readLog(connection, id, { isRunning, signal }, read);
+      if (result === "refused" && !isRunning) break;
+      const isComplete = result === "complete";
       if (isComplete && !isRunning) return;
       // A followed log can end before a last line without a newline, so it is read once more.
       if (isComplete && (await connection.inspect())?.phase !== "running") continue;
@@ -40,22 +45,25 @@ export async function followLog(
     }
     await pause(connection.clock, Math.min(50 * 2 ** tries, RETRY_MS), signal);
   }
+  throw new EngineError("refused", "the engine refuses to return the log");
 }
 
-/** Resolves with whether the whole log was read, or all until the container's end. */
+/** Resolves with `complete` if the whole log was read, or all until the container's end. */
 function readLog(
   connection: Connection,
   id: string,
   { isRunning, signal }: { readonly isRunning: boolean; readonly signal: AbortSignal },
   read: (data: Buffer) => void,
-): Promise<boolean> {
+): Promise<"complete" | "interrupted" | "refused"> {
   return new Promise((resolve, reject) => {
     const query = `stdout=1&stderr=1&timestamps=1&follow=${isRunning ? 1 : 0}`;
     const path = versioned(connection, `/containers/${encodeURIComponent(id)}/logs?${query}`);
     const call = request({ socketPath: connection.socketPath, path, signal }, (response) => {
-      const isLog = response.statusCode === 200;
+      const { statusCode = 0 } = response;
+      const isLog = statusCode === 200;
+      const failure = REFUSALS.has(statusCode) ? "refused" : "interrupted";
       response.on("error", () => undefined);
-      response.on("close", () => resolve(isLog && response.complete));
+      response.on("close", () => resolve(isLog && response.complete ? "complete" : failure));
       if (isLog) response.on("data", read);
       else response.resume();
     });
@@ -69,6 +77,12 @@ interface LogPosition {
   readonly bytes: number;
   readonly firstAt: string;
   readonly lastAt: string;
+}
+
+/** Compares two timestamps to the nanosecond, because many lines can share a millisecond. */
+function isLater(a: string, b: string): boolean {
+  const fraction = (time: string): number => Number(/\.\d+/.exec(time)?.[0] ?? 0);
+  return (Date.parse(a) - Date.parse(b) || fraction(a) - fraction(b)) > 0;
 }
 
 function parsePosition(text: string): LogPosition {
@@ -97,7 +111,7 @@ function logReader(
       isOld = from.bytes > bytes;
       return Math.max(0, from.bytes - bytes);
     }
-    isOld = Date.parse(lastAt) <= Date.parse(from.lastAt);
+    isOld = !isLater(lastAt, from.lastAt);
     return isOld ? left : 0;
   };
   return (data) => {
