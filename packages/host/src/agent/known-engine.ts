@@ -39,13 +39,16 @@ export async function reachEngine(
   { socketPath }: EngineAddress,
   dataDir: string,
 ): Promise<{ readonly known: KnownEngine; readonly problem?: string }> {
+  const stored = lastEngine(dataDir);
+  const last = stored?.socketPath === socketPath ? stored : undefined;
   try {
     const { kind, version } = await queryVersion(socketPath);
-    const storageFolders = [...(await queryStorageFolder(socketPath))];
+    const folders = await queryStorageFolder(socketPath);
+    // An engine that is busy, as after a boot, may not report its storage folders in time.
+    const storageFolders = folders.length > 0 ? [...folders] : (last?.storageFolders ?? []);
     return { known: { kind, socketPath, version, storageFolders } };
   } catch (error) {
-    const last = lastEngine(dataDir);
-    if (last?.socketPath === socketPath) {
+    if (last !== undefined) {
       // An earlier release stored the configured kind. Docker has had no version from 2 to 9.
       const kind = /^[2-9]\./.test(last.version) ? "podman" : last.kind;
       const problem = `${kind} is not available: ${messageOf(error).slice(0, 500)}`;

@@ -8,8 +8,8 @@ export interface FoundEngine {
   readonly version: string;
 }
 
-/** An engine that takes longer to return its version counts as absent. */
-const TIMEOUT_MS = 3000;
+/** An engine that takes longer counts as absent. systemd may first have to start Podman. */
+const TIMEOUT_MS = 10_000;
 const SNAPSHOTTER = "io.containerd.snapshotter.v1";
 /** The defaults of the system's containerd. */
 const CONTAINERD = {
