@@ -86,6 +86,24 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
   });
 
+  it("the end of the output is read after Podman has emptied a full log", async () => {
+    const flood = `yes ${"x".repeat(999)} | head -n 120000`;
+    const id = await run(`echo ready; sleep 1; ${flood}; printf end`);
+    let tail = "";
+    const take = ({ bytes }: { bytes: Buffer }) => {
+      tail = (tail + bytes).slice(-5);
+    };
+    // Without events, Podman 4.3 never ends a followed log.
+    const reading = new AbortController();
+    onTestFinished(() => reading.abort());
+    connect()
+      .follow(id, take, reading)
+      .catch(() => undefined);
+    await expect.poll(() => tail, POLL).toBe("x\nend");
+    const printPath = "podman inspect --format {{.HostConfig.LogConfig.Path}}";
+    expect(Number(await service.shell(`wc -c <$(${printPath} ${id})`))).toBeLessThan(100e6);
+  });
+
   describe.each([
     ["an agent waits", true],
     ["no agent waits", false],

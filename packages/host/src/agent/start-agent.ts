@@ -11,7 +11,7 @@ import { sqliteJournal } from "../journal/sqlite.ts";
 import { moduleFiles } from "../modules/files.ts";
 import { type Clock, systemClock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
-import type { HostOffers } from "../runtime/settings.ts";
+import type { HostOffers, HostSettings } from "../runtime/settings.ts";
 import { nodeClient } from "../server/client.ts";
 import { limitedFetch } from "../server/limited-fetch.ts";
 import { folderProbe } from "../tasks/folder-probe.ts";
@@ -51,7 +51,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const settings = settingsOf(config);
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
-  const { engine, known, problem: engineProblem } = await openEngine(config, settings.host, clock);
+  const { engine, known, problem: engineProblem } = await openEngine(config, settings, clock);
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
@@ -154,12 +154,17 @@ interface OpenedEngine {
   readonly problem?: string;
 }
 
-async function openEngine(config: AgentConfig, host: string, clock: Clock): Promise<OpenedEngine> {
+async function openEngine(
+  config: AgentConfig,
+  { host, bound }: HostSettings,
+  clock: Clock,
+): Promise<OpenedEngine> {
   const { engine, dataDir, registryCredentials: credentials, imagesWithoutInit } = config;
   if (engine.kind === "raw-exec") {
     return { engine: rawExecEngine({ directory: join(dataDir, "raw-exec"), clock }) };
   }
   const reached = await reachEngine(engine, dataDir);
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
-  return { ...reached, engine: dockerEngine({ ...reached.known, ...own, imagesWithoutInit }) };
+  const policy = { imagesWithoutInit, accountRange: bound.accountRange };
+  return { ...reached, engine: dockerEngine({ ...reached.known, ...own, ...policy }) };
 }

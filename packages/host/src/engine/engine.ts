@@ -109,6 +109,8 @@ export interface Mount {
   readonly source: string;
   readonly target: string;
   readonly readOnly: boolean;
+  /** Whether the source belongs to Mesh, so that the engine may change its SELinux label. */
+  readonly isManaged?: boolean;
 }
 
 export interface OwnedContainer {

@@ -47,7 +47,7 @@ export function createContainerSpecs(
       const user = accounts(account);
       const mounts = resource.volumes.map(({ source, target, readOnly }): Mount => {
         files.ensureVolume(source, user);
-        return { source: files.hostPath(source), target, readOnly };
+        return { source: files.hostPath(source), target, readOnly, isManaged: true };
       });
       return {
         ...identity(owner),

@@ -158,7 +158,7 @@ function claimMounts(
       chmodSync(source, 0o700);
       chownSync(source, owner.uid, owner.gid);
     }
-    return { source, target, readOnly };
+    return { source, target, readOnly, isManaged: true };
   });
 }
 
@@ -169,5 +169,5 @@ function secretMounts(
 ): readonly Mount[] {
   if (work.secrets === undefined || work.secrets.length === 0) return [];
   const source = secrets.put(taskId, work.secrets, owner);
-  return [{ source, target: SECRETS_TARGET, readOnly: true }];
+  return [{ source, target: SECRETS_TARGET, readOnly: true, isManaged: true }];
 }

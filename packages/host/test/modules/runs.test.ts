@@ -59,7 +59,7 @@ describe("each run is a run of its own", () => {
     });
     expect(same(first)).toEqual(same(second));
     expect(first.spec.mounts).toEqual([
-      { source: "/var/lib/mesh/kometa", target: "/config", readOnly: false },
+      { source: "/var/lib/mesh/kometa", target: "/config", readOnly: false, isManaged: true },
     ]);
     expect(seen).toEqual([[], []]);
   });

@@ -103,8 +103,8 @@ describe("a task", () => {
       MESH_SECRETS: "/run/secrets",
     });
     expect(spec?.mounts).toEqual([
-      { source: join(folder, "default/data"), target: "/data", readOnly: true },
-      { source: expect.any(String), target: "/run/secrets", readOnly: true },
+      { source: join(folder, "default/data"), target: "/data", readOnly: true, isManaged: true },
+      { source: expect.any(String), target: "/run/secrets", readOnly: true, isManaged: true },
     ]);
     expect(secret).toBe("s3cret");
     expect(JSON.stringify(world.journal.tasks())).not.toContain("s3cret");

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isWithin } from "../../runtime/paths.ts";
-import type { ContainerSpec, Mount } from "../engine.ts";
+import type { Mount } from "../engine.ts";
 import { messageOf } from "../errors.ts";
 import { readLabels } from "../labels.ts";
 import { type Connection, statusOf, withTimeout } from "./connection.ts";
@@ -35,14 +35,15 @@ export function createWithAccount(
   connection: Connection,
   create: Create,
   { host, folder }: AccountOptions,
-): (spec: ContainerSpec) => Promise<string> {
+): Create {
   const accountsOf = imageAccounts(connection, host);
   return async (bare) => {
     const image = await accountsOf(bare.image, bare.uid).catch(ignoreRefusal);
     const { spec, files } = planAccount(bare, image);
     if (readLabels(host, spec.labels)?.kind === "task") {
       const mounts = Object.entries(files).map(([name, text]): Mount => {
-        return { source: store(folder, text), target: `/etc/${name}`, readOnly: true };
+        const source = store(folder, text);
+        return { source, target: `/etc/${name}`, readOnly: true, isManaged: true };
       });
       return create({ ...spec, mounts: [...spec.mounts, ...mounts] }).catch((error: unknown) => {
         // An agent in a container can have its data in a folder that the engine does not see.
@@ -65,7 +66,7 @@ function ignoreRefusal(error: unknown): undefined {
 
 /** The spec with its home, and the account files that must replace the image's. */
 function planAccount(
-  spec: ContainerSpec,
+  spec: DockerSpec,
   image: ImageUser | undefined,
 ): { readonly spec: DockerSpec; readonly files: AccountFiles } {
   const isFree = (path: string): boolean =>

@@ -1,9 +1,20 @@
 import type Dockerode from "dockerode";
 import type { ContainerSpec } from "../engine.ts";
+import { readLabels } from "../labels.ts";
+import { hostNeedsLabels, mountOptions } from "./mounts.ts";
 
 export interface DockerSpec extends ContainerSpec {
   /** The path of an empty, writable folder in memory, which ends with the container. */
   readonly privateHome?: string | undefined;
+  /** Whether rootless Podman must map the container's uid to its own user. */
+  readonly keepsId?: boolean;
+}
+
+/** What a container's options depend on, besides its spec. */
+export interface EngineSetup {
+  readonly kind: "docker" | "podman";
+  readonly host: string;
+  readonly needsLabels?: (() => boolean) | undefined;
 }
 
 /** Below this the engine refuses a limit, and a container's first process may not fit. */
@@ -17,8 +28,8 @@ const LEAST_REDACTED_LENGTH = 6;
  * The argument of `createContainer`. Without `_query` and `_body`, the library copies every option
  * into the URL, where proxies and the engine would log the environment.
  */
-export function createRequest(kind: "docker" | "podman", spec: DockerSpec): object {
-  return { _query: { name: spec.name }, _body: createOptions(kind, spec) };
+export function createRequest(setup: EngineSetup, spec: DockerSpec): object {
+  return { _query: { name: spec.name }, _body: createOptions(setup, spec) };
 }
 
 /** The environment as `NAME=value` entries. */
@@ -49,7 +60,7 @@ export function withoutValues(message: string, environment: readonly string[]): 
 
 /** The bound as engine options: no privilege, no capability, own namespaces, and limits. */
 function createOptions(
-  kind: "docker" | "podman",
+  { kind, host, needsLabels = hostNeedsLabels }: EngineSetup,
   spec: DockerSpec,
 ): Dockerode.ContainerCreateOptions {
   const { entrypoint, memoryBytes, cpuMillicores, privateHome } = spec;
@@ -74,12 +85,7 @@ function createOptions(
     OpenStdin: false,
     Tty: false,
     HostConfig: {
-      Mounts: spec.mounts.map((mount) => ({
-        Type: "bind",
-        Source: mount.source,
-        Target: mount.target,
-        ReadOnly: mount.readOnly,
-      })),
+      ...mountOptions(spec.mounts, needsLabels()),
       ...(privateHome === undefined ? {} : { Tmpfs: { [privateHome]: `exec,mode=700,${owner}` } }),
       ...(network === undefined ? {} : { NetworkMode: network }),
       Privileged: false,
@@ -98,8 +104,19 @@ function createOptions(
             CgroupnsMode: "private",
             LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "2" } },
           }
-        : // Podman can default to the host's PID namespace, where the init would not be process 1.
-          { PidMode: "private" }),
+        : podmanOptions(host, spec)),
     },
+  };
+}
+
+function podmanOptions(host: string, { labels, keepsId }: DockerSpec): Dockerode.HostConfig {
+  const isService = readLabels(host, labels)?.kind === "service";
+  return {
+    // Podman can default to the host's PID namespace, where the init would not be process 1.
+    PidMode: "private",
+    ...(keepsId && { UsernsMode: "keep-id" }),
+    // The usual default, journald, drops lines above its rate limit. The agent does not read the
+    // output of a service, so that stays where the host's owner wants it.
+    ...(!isService && { LogConfig: { Type: "k8s-file", Config: { "max-size": "100m" } } }),
   };
 }

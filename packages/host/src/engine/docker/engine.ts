@@ -14,11 +14,18 @@ import {
   withTimeout,
 } from "./connection.ts";
 import { createWithAccount } from "./container-account.ts";
-import { createRequest, environmentOf, withoutValues } from "./create-options.ts";
+import {
+  createRequest,
+  type DockerSpec,
+  type EngineSetup,
+  environmentOf,
+  withoutValues,
+} from "./create-options.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followLog } from "./logs.ts";
+import { keepIdCheck } from "./mounts.ts";
 import {
   hasInit,
   type ImagesWithoutInit,
@@ -33,6 +40,8 @@ import { probeStart } from "./start-probe.ts";
 
 /** Longest pause between two tries to reach an engine that went away. */
 const RECONNECT_MS = 2000;
+/** For `keep-id`, Podman may copy the whole image when it creates a container. */
+const IMAGE_COPY_MS = 900_000;
 /** How many lines of output are asked for; the characters wanted are cut from them. */
 const TAIL_LINES = 200;
 
@@ -51,15 +60,25 @@ export function dockerEngine(options: {
   /** Where the files of tasks' accounts are kept. Without it, no container gets an account. */
   accountsFolder?: string | undefined;
   imagesWithoutInit?: ImagesWithoutInit | undefined;
+  needsLabels?: EngineSetup["needsLabels"];
+  /** The uids that containers get by default. The start probe uses the latest that one had. */
+  accountRange?: { readonly first: number; readonly last: number } | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
   const connection: Connection = { docker, socketPath, clock };
   const images = createImagePuller(connection, options.credentials ?? {});
-  const create = (spec: ContainerSpec): Promise<string> =>
+  const create = (spec: DockerSpec): Promise<string> =>
     createContainer(connection, { ...options, host }, spec);
-  const createForWork =
+  const createForUser =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
+  const needsKeepId = keepIdCheck(connection);
+  let accountUid: number | undefined;
+  const createForWork = async (spec: ContainerSpec): Promise<string> => {
+    const { accountRange: range } = options;
+    if (range && spec.uid >= range.first && spec.uid <= range.last) accountUid = spec.uid;
+    return createForUser({ ...spec, keepsId: kind === "podman" && (await needsKeepId(spec)) });
+  };
   const start = (id: string): Promise<void> => startContainer(connection, kind, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
   return {
@@ -82,7 +101,7 @@ export function dockerEngine(options: {
       if (kind === "docker") return state;
       return withStartFailure(state, () => outputTail(connection, id, Number.POSITIVE_INFINITY));
     },
-    probeStart: () => probeStart(connection, { create, start }, host),
+    probeStart: () => probeStart(connection, { create, start }, { host, uid: accountUid }),
     inspect,
     wasInterrupted: async (id) => {
       const found = await inspectContainer(connection, id);
@@ -158,14 +177,14 @@ function instantOf(text: string | undefined): number | undefined {
 
 async function createContainer(
   connection: Connection,
-  options: InitOptions & { readonly kind: "docker" | "podman" },
-  spec: ContainerSpec,
+  options: InitOptions & EngineSetup,
+  spec: DockerSpec,
 ): Promise<string> {
   try {
     const usesInit = options.kind === "podman" && needsInit(spec, options);
     const complete = usesInit ? await withInit(connection, spec) : spec;
-    const creating = connection.docker.createContainer(createRequest(options.kind, complete));
-    return (await withTimeout(connection, creating)).id;
+    const creating = connection.docker.createContainer(createRequest(options, complete));
+    return (await withTimeout(connection, creating, spec.keepsId ? IMAGE_COPY_MS : TIMEOUT_MS)).id;
   } catch (error) {
     const status = statusOf(error);
     if (status === undefined) throw unavailable(error);

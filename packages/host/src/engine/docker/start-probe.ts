@@ -6,6 +6,9 @@ import { type Connection, statusOf, withTimeout } from "./connection.ts";
 import { lacksCommand } from "./start-failure.ts";
 
 const ABSENT_COMMAND = "/absent";
+const NOBODY = 65_534;
+/** The messages of crun and runc for an id outside the engine's user namespace. */
+const UNMAPPED_ID = /unmapped|(setgroups|set(res)?[ug]id|chown).*invalid argument/i;
 /** An archive without files is two blocks of zeros. */
 const EMPTY_TAR_BYTES = 1024;
 /** It has limits, as a task has, so that its start needs the same cgroup controllers. */
@@ -13,8 +16,6 @@ const PROBE_SPEC = {
   labels: { "mesh.probe": "start" },
   command: [ABSENT_COMMAND],
   environment: {},
-  uid: 65534,
-  gid: 65534,
   mounts: [],
   memoryBytes: 64 * 1024 ** 2,
   cpuMillicores: 500,
@@ -34,7 +35,7 @@ interface Containers {
 export async function probeStart(
   connection: Connection,
   containers: Containers,
-  host: string,
+  { host, uid = NOBODY }: { readonly host: string; readonly uid?: number | undefined },
 ): Promise<void> {
   const { docker } = connection;
   const name = `mesh-probe-${host.toLowerCase()}`;
@@ -51,7 +52,7 @@ export async function probeStart(
   try {
     const archive = Readable.from([Buffer.alloc(EMPTY_TAR_BYTES)]);
     await withTimeout(connection, docker.importImage(archive, { repo: image }).then(text));
-    id = await containers.create({ ...PROBE_SPEC, name, image });
+    id = await containers.create({ ...PROBE_SPEC, name, image, uid, gid: uid });
     await containers.start(id);
   } catch (error) {
     // A policy that forbids the image or the container says nothing about the engine's state.
@@ -59,8 +60,19 @@ export async function probeStart(
       (statusOf(error) ?? 500) < 500 || (isEngineError(error) && error.code === "neverStarted");
     const hasPassed =
       id === undefined ? isForbidden : lacksCommand(messageOf(error), ABSENT_COMMAND);
-    if (!hasPassed) throw error;
+    if (!hasPassed) throw withHelp(error, uid);
   } finally {
     await remove();
   }
+}
+
+function withHelp(cause: unknown, uid: number): unknown {
+  const message = messageOf(cause);
+  if (!UNMAPPED_ID.test(message)) return cause;
+  const help =
+    uid === NOBODY
+      ? "give its user 65536 ids in /etc/subuid and /etc/subgid"
+      : "add the ids of bound.accountRange to its user namespace, " +
+        "or for rootless Podman, run the agent as its user";
+  return new Error(`the engine cannot use uid ${uid}; ${help} (${message})`, { cause });
 }

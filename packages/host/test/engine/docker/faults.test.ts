@@ -1,8 +1,9 @@
 import { mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir, uptime } from "node:os";
-import { join } from "node:path";
+import { tmpdir, uptime, userInfo } from "node:os";
+import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { reachEngine, rememberEngine } from "../../../src/agent/known-engine.ts";
 import { runEndOfError } from "../../../src/containers/exit-status.ts";
 import { storageFoldersOf } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
@@ -10,6 +11,19 @@ import { writeLabels } from "../../../src/engine/labels.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 type Reply = readonly [status: number, ...lines: unknown[]];
+
+const SPEC = {
+  name: "one",
+  image: "app",
+  labels: {},
+  environment: {},
+  uid: 7,
+  gid: 7,
+  mounts: [],
+  memoryBytes: 1,
+  cpuMillicores: 1,
+  pids: 1,
+};
 
 /** An engine that replies by path, without its version and query, and otherwise with `{}`. */
 async function serve(
@@ -24,7 +38,9 @@ async function serve(
     requests.push(`${method} ${url.replace(/\?.*/, "")}`);
     const reply = replies[url.replace(/^\/v1\.\d+|\?.*/g, "")] ?? [200, {}];
     const [status, ...lines] = typeof reply === "function" ? reply(url) : reply;
-    const body = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+    const body = lines
+      .map((line) => (Buffer.isBuffer(line) ? line : `${JSON.stringify(line)}\n`))
+      .join("");
     request.resume().on("end", () => response.writeHead(status).end(body));
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
@@ -34,7 +50,7 @@ async function serve(
   });
   const clock = virtualClock(now);
   const accountsFolder = join(folder, "accounts");
-  const own = { clock, host: "h", accountsFolder };
+  const own = { clock, host: "h", accountsFolder, accountRange: { first: 200_000, last: 200_009 } };
   const engine = dockerEngine({ kind, socketPath, version: "29", ...own });
   return { engine, requests, socketPath, accountsFolder };
 }
@@ -46,6 +62,49 @@ it.each([
 ])("a pull that ends with %j fails", async (entry, text) => {
   const { engine } = await serve({ "/images/create": [200, { status: "Pulling" }, entry] });
   await expect(engine.ensureImage("app:1", { policy: "Always" })).rejects.toThrow(text);
+});
+
+it("the engine's folders are remembered while it does not name them", async () => {
+  const replies: Reply[] = [[200, { DockerRootDir: "/images" }]];
+  const { socketPath } = await serve({
+    "/version": [200, { Version: "29" }],
+    "/info": () => replies.shift() ?? [500, {}],
+  });
+  const reach = () => reachEngine({ kind: "docker", socketPath }, dirname(socketPath));
+  rememberEngine((await reach()).known, dirname(socketPath));
+  expect((await reach()).known.storageFolders).toEqual(["/images"]);
+});
+
+it("reading a log that a proxy forbids fails after the exit", async () => {
+  const { engine } = await serve({
+    "/containers/c/json": [200, { State: { StartedAt: "2026-01-01" } }],
+    "/containers/c/logs": [403, {}],
+  });
+  const reading = engine.follow("c", () => undefined, new AbortController());
+  await expect(reading).rejects.toThrow("refuses to return the log");
+});
+
+it("a rotated log resumes within a millisecond", async () => {
+  const at = (fraction: string) => `2026-01-01T00:00:00.${fraction}Z`;
+  const parts = ["0001", "0002", "00021"].map((fraction) => {
+    const line = Buffer.from(`${at(fraction)} ${fraction}`);
+    return Buffer.concat([Buffer.from([1, 0, 0, 0, 0, 0, 0, line.length]), line]);
+  });
+  const { engine } = await serve({
+    "/containers/c/json": [200, { State: { StartedAt: "2026-01-01" } }],
+    "/containers/c/logs": [200, ...parts],
+  });
+  const read: Buffer[] = [];
+  const options = { from: `99 ${at("0")} ${at("0002")}`, signal: new AbortController().signal };
+  await engine.follow("c", ({ bytes }) => read.push(bytes), options);
+  expect(read.join("")).toBe("00021");
+});
+
+it("a container with mounts is created on a Podman whose proxy forbids /info", async () => {
+  const replies = { "/info": [403, {}], "/containers/create": [201, { Id: "c" }] } as const;
+  const { engine } = await serve(replies, { kind: "podman" });
+  const mounts = [{ source: "/a", target: "/a", readOnly: true }];
+  expect(await engine.create({ ...SPEC, uid: userInfo().uid, mounts })).toBe("c");
 });
 
 describe("the API version", () => {
@@ -121,9 +180,7 @@ it("a task runs without an account if the engine cannot see the agent's data", a
   const message = `bind source path does not exist: ${accountsFolder}/1`;
   replies.push([201, { Id: "reader" }], [400, { message }], [201, { Id: "task" }]);
   const labels = writeLabels("h", { kind: "task", taskId: "one" });
-  const limits = { memoryBytes: 1, cpuMillicores: 1, pids: 1 };
-  const spec = { name: "one", image: "app", environment: {}, uid: 7, gid: 7, mounts: [] };
-  expect(await engine.create({ ...spec, labels, ...limits })).toBe("task");
+  expect(await engine.create({ ...SPEC, labels })).toBe("task");
 });
 
 describe("the start probe", () => {
@@ -160,6 +217,17 @@ describe("the start probe", () => {
     await expect(engine.probeStart?.()).rejects.toThrow("input/output error");
     // Only a container that gets the init needs its image's command.
     expect(requests).toContain("GET /images/localhost/mesh-probe-h/json");
+  });
+
+  it.each([
+    "crun: setgroups: Invalid argument: OCI runtime error",
+    `${RUNC} unable to setup user: cannot set uid to unmapped user in user namespace`,
+  ])("uses an account's uid once a container had one, and explains %s", async (message) => {
+    const { engine } = await serve(failingStart(500, message));
+    await engine.create({ ...SPEC, uid: 1000 });
+    await expect(engine.probeStart?.()).rejects.toThrow(/uid 65534.*subuid/);
+    await engine.create({ ...SPEC, uid: 200_003 });
+    await expect(engine.probeStart?.()).rejects.toThrow(/uid 200003.*bound.accountRange/);
   });
 
   it("passes if the import is forbidden", async () => {

@@ -1,11 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
+import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { queryVersion } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
+import { writeLabels } from "../../../src/engine/labels.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 const Env = ["TOKEN=made-up\nvalue", "PIN=42"];
@@ -23,7 +24,9 @@ const spec = {
 };
 
 /** An engine on a socket of its own. While `error` is set, every POST fails with it. */
-async function serve(state: { hasImage?: boolean; error?: string | undefined } = {}) {
+async function serve(
+  state: { hasImage?: boolean; error?: string | undefined; Rootless?: boolean } = {},
+) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-requests-"));
   const socketPath = join(folder, "socket");
   const clock = virtualClock(0);
@@ -35,7 +38,7 @@ async function serve(state: { hasImage?: boolean; error?: string | undefined } =
     if (method === "POST" && state.error) response.statusCode = 500;
     if (method === "GET" && url.startsWith("/images") && !state.hasImage) response.statusCode = 404;
     const json = { Id: "c1", Version: "29", Config: { Env }, State: {}, message: state.error };
-    response.end(`${JSON.stringify(json)}\n`);
+    response.end(`${JSON.stringify({ ...json, Rootless: state.Rootless })}\n`);
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
   onTestFinished(() => {
@@ -43,7 +46,8 @@ async function serve(state: { hasImage?: boolean; error?: string | undefined } =
     rmSync(folder, { recursive: true, force: true });
     vi.unstubAllEnvs();
   });
-  const connect = () => dockerEngine({ kind: "docker", socketPath, version: "29", clock });
+  const connect = (more = {}) =>
+    dockerEngine({ kind: "docker", socketPath, version: "29", clock, ...more });
   return { engine: connect(), connect, socketPath, folder, posts, clock, state };
 }
 
@@ -70,6 +74,47 @@ describe("environment values", () => {
     const message = 'error 42: ["TOKEN=$TOKEN","PIN=$PIN"], $TOKEN';
     await expect(engine.create(spec)).rejects.toMatchObject({ message });
     await expect(engine.start("c1")).rejects.toMatchObject({ message });
+  });
+});
+
+describe("a container's options", () => {
+  const offered = { source: "/srv", target: "/srv", readOnly: false };
+  const secrets = { source: "/secrets", target: "/run/secrets", readOnly: true, isManaged: true };
+
+  async function optionsOf(engine: object, more: object, Rootless = false) {
+    const { connect, posts } = await serve({ hasImage: true, Rootless });
+    await connect(engine).create({ ...spec, ...more });
+    return JSON.parse(posts[0]?.body ?? "").HostConfig;
+  }
+
+  it.each([
+    [true, ["/secrets:/run/secrets:ro,z"], ["/srv", "/a:rw"]],
+    [false, undefined, ["/srv", "/run/secrets", "/a:rw"]],
+  ])("with SELinux %s ask for the labels %j", async (usesSelinux, labelled, plain) => {
+    const mounts = [offered, secrets, { ...secrets, target: "/a:rw" }];
+    const { Binds, Mounts } = await optionsOf({ needsLabels: () => usesSelinux }, { mounts });
+    expect(Binds).toEqual(labelled);
+    expect(Mounts).toMatchObject(plain.map((Target) => ({ Target })));
+  });
+
+  it.each([
+    ["rootless Podman", "keep-id", "podman", true, {}],
+    ["rootless Podman without mounts", undefined, "podman", true, { mounts: [] }],
+    ["rootless Podman with another uid", undefined, "podman", true, { uid: 200_000 }],
+    ["Podman as root", undefined, "podman", false, {}],
+    ["rootless Docker", undefined, "docker", true, {}],
+  ])("on %s have the user namespace %s", async (_, mode, kind, isRootless, more) => {
+    const own = { uid: userInfo().uid, mounts: [offered], ...more };
+    expect((await optionsOf({ kind }, own, isRootless)).UsernsMode).toBe(mode);
+  });
+
+  it.each([
+    [{ kind: "task", taskId: "t" }, "k8s-file"],
+    [{ kind: "service", module: "m", container: "c", hash: "0" }, undefined],
+  ] as const)("on Podman give %j the log driver %s", async (owner, driver) => {
+    const labels = writeLabels("h", owner);
+    const { LogConfig } = await optionsOf({ kind: "podman", host: "h" }, { labels });
+    expect(LogConfig?.Type).toBe(driver);
   });
 });
 
