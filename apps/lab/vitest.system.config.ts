@@ -11,8 +11,8 @@ const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supe
  */
 const IN_CHROMIUM = ["system/dashboard-*.test.ts"];
 
-/** Installing the packages and booting two machines takes both cores, so this file runs alone. */
-const UNDER_SYSTEMD = ["system/systemd.test.ts"];
+/** Installing the packages and booting machines takes both cores, so each file runs alone. */
+const UNDER_SYSTEMD = ["system/systemd.test.ts", "system/virtual-machine.test.ts"];
 
 class LongWaitsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -54,6 +54,7 @@ const systemd = {
     ...shared.test,
     name: "systemd",
     include: UNDER_SYSTEMD,
+    maxWorkers: 1,
     sequence: { groupOrder: 3 },
     testTimeout: 420_000,
     hookTimeout: 600_000,

@@ -3,11 +3,14 @@ import { eventually, execute, needProgram, type Stoppable } from "./service-proc
 
 // A machine is a container with systemd as PID 1 and a Docker Engine of its own.
 
-export interface Machine extends Stoppable {
+export interface Shell {
   /** Runs a Bash script as root and returns its standard output. Throws if a command fails. */
   readonly run: (script: string, environment?: Readonly<Record<string, string>>) => Promise<string>;
   /** Writes a file, and creates its folder. */
   readonly write: (path: string, text: string) => Promise<void>;
+}
+
+export interface Machine extends Shell, Stoppable {
   /** Shuts down in order and boots again, without its cable and its entries in /etc/hosts. */
   readonly reboot: () => Promise<void>;
   /** The process id of its systemd, as this process sees it. */
@@ -103,9 +106,6 @@ export async function startMachine(
     const shell = ["bash", "-eo", "pipefail", "-c", script];
     return docker(socket, ["exec", "--workdir=/root", ...variables, id, ...shell]);
   };
-  const write: Machine["write"] = async (FILE, TEXT) => {
-    await run('mkdir -p "$(dirname "$FILE")"; printf %s "$TEXT" >"$FILE"', { FILE, TEXT });
-  };
   let pid = 0;
   const boot = async (): Promise<void> => {
     await docker(socket, ["start", id]);
@@ -121,11 +121,16 @@ export async function startMachine(
   };
   try {
     await boot();
-    return { run, write, reboot, pid: () => pid, stop };
+    return { ...shellOf(run), reboot, pid: () => pid, stop };
   } catch (error) {
     await stop();
     throw error;
   }
+}
+
+export function shellOf(run: Shell["run"]): Shell {
+  const script = 'mkdir -p "$(dirname "$FILE")"; printf %s "$TEXT" >"$FILE"';
+  return { run, write: async (FILE, TEXT) => void (await run(script, { FILE, TEXT })) };
 }
 
 /** Joins two machines with a virtual cable, of which neither end is in this process's network. */

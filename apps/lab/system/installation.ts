@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Machine } from "../src/machine.ts";
+import type { Shell } from "../src/machine.ts";
 import { execute } from "../src/service-process.ts";
 
 // What an operator does with docs/fleet/install.md. The commands come from the packed manual.
@@ -34,14 +34,14 @@ export async function installPrograms(folder: string): Promise<{ prefix: string;
 }
 
 /** Starts the server on loopback, as the guide does first. */
-export async function installServer(machine: Machine, guide: Guide): Promise<void> {
+export async function installServer(machine: Shell, guide: Guide): Promise<void> {
   const [install = ""] = guide("Start the server");
   await machine.write("/opt/editor", `sed -i 's/^MESH_OPERATOR_TOKEN=/&${OPERATOR_TOKEN}/' "$@"`);
   await machine.run(install, { SUDO_EDITOR: "/bin/sh /opt/editor" });
 }
 
 /** Opens the server to the network, with a certificate of a new authority, which it returns. */
-export async function enableTls(machine: Machine, guide: Guide): Promise<string> {
+export async function enableTls(machine: Shell, guide: Guide): Promise<string> {
   const [settings = "", install = ""] = guide("TLS");
   const certify = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
   await machine.run(`
@@ -55,7 +55,7 @@ export async function enableTls(machine: Machine, guide: Guide): Promise<string>
 
 /** Follows a section that adds a node, with `edit` applied to its configuration file. */
 export async function installAgent(
-  machine: Machine,
+  machine: Shell,
   [config = "", install = ""]: readonly string[],
   edit: (config: string) => string,
 ): Promise<void> {
