@@ -86,20 +86,24 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
   });
 
-  it("the end of the output is read after Podman has emptied a full log", async () => {
+  it("a log that is read while it is written is whole", async () => {
+    const id = await run("echo ready; sleep 1; for i in $(seq 20); do seq 5000; sleep 0.1; done");
+    const parts: Buffer[] = [];
+    await connect().follow(id, ({ bytes }) => parts.push(bytes), { signal: forever });
+    const lines = parts.join("").split("\n").slice(1, -1);
+    const firstWrong = lines.findIndex((line, index) => line !== String((index % 5000) + 1));
+    expect([lines.length, firstWrong]).toEqual([100_000, -1]);
+  });
+
+  it("a log that Podman truncates while it is read is whole", async () => {
     const flood = `yes ${"x".repeat(999)} | head -n 120000`;
-    const id = await run(`echo ready; sleep 1; ${flood}; printf end`);
-    let tail = "";
+    const id = await run(`echo ready; sleep 5; ${flood}; printf end`);
+    let length = 0;
     const take = ({ bytes }: { bytes: Buffer }) => {
-      tail = (tail + bytes).slice(-5);
+      length += bytes.length;
     };
-    // Without events, Podman 4.3 never ends a followed log.
-    const reading = new AbortController();
-    onTestFinished(() => reading.abort());
-    connect()
-      .follow(id, take, reading)
-      .catch(() => undefined);
-    await expect.poll(() => tail, POLL).toBe("x\nend");
+    await connect().follow(id, take, { signal: forever });
+    expect(length).toBe(120e6 + "ready\nend".length);
     const printPath = "podman inspect --format {{.HostConfig.LogConfig.Path}}";
     expect(Number(await service.shell(`wc -c <$(${printPath} ${id})`))).toBeLessThan(100e6);
   });

@@ -35,6 +35,7 @@ import {
   withInit,
   withStartFailure,
 } from "./podman-init.ts";
+import { followLogFile, logFileOf } from "./podman-log.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -124,9 +125,22 @@ export function dockerEngine(options: {
       return ignoreAbsent(withTimeout(connection, call));
     },
     list: (labels) => listContainers(connection, labels),
-    follow: (id, take, position) =>
-      followLog({ ...connection, inspect: () => inspect(id) }, id, take, position),
+    follow: followOutput(connection, kind),
     outputTail: (id, limit) => outputTail(connection, id, limit),
+  };
+}
+
+function followOutput(connection: Connection, kind: EngineSetup["kind"]): Engine["follow"] {
+  return async (id, take, position) => {
+    const find = (): Promise<Inspected> => inspectContainer(connection, id);
+    const found = kind === "podman" ? await find().catch(() => undefined) : undefined;
+    const path = await logFileOf(connection, found, position.from);
+    if (path === undefined) {
+      const inspect = async () => containerStateOf(await find());
+      return followLog({ ...connection, inspect }, id, take, position);
+    }
+    const ended = waitForEnd(connection, id, position.signal);
+    return followLogFile({ ...connection, path, ended }, take, position);
   };
 }
 
