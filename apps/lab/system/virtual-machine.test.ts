@@ -46,6 +46,7 @@ async function addNode(section: string, node: string, settings = "") {
       .replace(/web-1\S*/, node)
       .replace(/https:.*/, OPERATOR.MESH_SERVER)
       .replace("TOKEN", joinToken)
+      .replace(/^engine:.*/m, (line) => (settings.startsWith("engine:") ? "" : line))
       .concat(settings),
   );
   await until(`mesh describe node ${node} -o json | grep '"ready": *true'`);
@@ -164,6 +165,35 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
       await machine.run("systemctl stop user@1000; systemctl start user@1000");
       const ended = "mesh describe job logout -o json >job; grep -q completedAt job; cat job";
       expect(JSON.parse(await until(ended)).state.job.status).toBe("failed");
+    });
+  });
+
+  describe("on rootless Docker", () => {
+    const docker = `${AS_JOE} docker --host unix:///run/user/1000/docker.sock`;
+    beforeAll(async () => {
+      await machine.run(`
+        loginctl enable-linger joe
+        systemctl start user@1000
+        ${AS_JOE} systemd-run --user --unit docker --property Delegate=yes \
+          /usr/share/docker.io/contrib/dockerd-rootless.sh --iptables=false --ip6tables=false`);
+      await until(`${docker} import /opt/image.tar ${IMAGE}`);
+      const engine = "engine: {kind: docker, socket: /run/user/1000/docker.sock}";
+      return addNode("Add a node on rootless Podman", "rootless-docker", engine);
+    });
+
+    afterAll(() => machine.run(`${AS_JOE} systemctl --user stop docker`));
+
+    it("gives a Job its secret and claim, but no capability", async () => {
+      const script = `exec 2>&1; touch ~/file; cp /run/secrets/password /data
+        grep CapEff /proc/self/status; cat /data/password`;
+      const output = await outputOf("--secret password -v rootless-docker:/data", script);
+      expect(output).toMatch(/^CapEff:\s+0+\nhunter2\n$/);
+      const owner = "find /home/joe/mesh -path '*/rootless-docker/password' -printf %u";
+      expect(await machine.run(owner)).toBe("joe");
+    });
+
+    it("keeps the uid of a Job that needs no private files", async () => {
+      expect(await outputOf("", "id -u; whoami")).toBe("1000\nmesh\n");
     });
   });
 

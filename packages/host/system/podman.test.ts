@@ -1,8 +1,16 @@
-import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import {
+  appendFileSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  symlinkSync,
+} from "node:fs";
 import { delimiter, join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
-import type { ContainerSpec, Engine } from "../src/engine/engine.ts";
+import type { ContainerSpec, Engine, Printed } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
 import { POLL, untilPrinted } from "../test/support/shell-programs.ts";
@@ -75,6 +83,12 @@ async function endOf(id: string) {
   return { code, isInterrupted, output };
 }
 
+/** The agent does not read a file whose owner is not the socket's. */
+function hideLogFiles() {
+  chownSync(service.found.socketPath, 1, 0);
+  onTestFinished(() => chownSync(service.found.socketPath, 0, 0));
+}
+
 describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
   beforeAll(async () => {
     service = await startPodman(program);
@@ -86,13 +100,47 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
     expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
   });
 
-  it("a log that is read while it is written is whole", async () => {
+  it.each(["file", "API"])("a growing log is read whole from the %s", async (source) => {
+    if (source === "API") hideLogFiles();
     const id = await run("echo ready; sleep 1; for i in $(seq 20); do seq 5000; sleep 0.1; done");
     const parts: Buffer[] = [];
     await connect().follow(id, ({ bytes }) => parts.push(bytes), { signal: forever });
     const lines = parts.join("").split("\n").slice(1, -1);
     const firstWrong = lines.findIndex((line, index) => line !== String((index % 5000) + 1));
     expect([lines.length, firstWrong]).toEqual([100_000, -1]);
+  });
+
+  it("records that are written in two halves are read whole from the API", async () => {
+    hideLogFiles();
+    const id = await run("echo ready; exec sleep 600");
+    const path = (await service.podman("inspect", "-f{{.HostConfig.LogConfig.Path}}", id)).trim();
+    const parts: Buffer[] = [];
+    const reading = connect().follow(id, ({ bytes }) => parts.push(bytes), { signal: forever });
+    for (let i = 0; i < 5; i += 1) {
+      appendFileSync(path, `${new Date().toISOString().replace("Z", "000000Z")} stdout F two`);
+      await setTimeout(400);
+      appendFileSync(path, " halves\n");
+    }
+    await service.podman("kill", id);
+    await reading;
+    expect(parts.join("")).toBe(`ready\n${"two halves\n".repeat(5)}`);
+  });
+
+  it("the API gives a running container's lines, after those from the file", async () => {
+    const id = await run("trap 'echo more' USR1; echo ready; while :; do sleep 0.05; done");
+    onTestFinished(() => connect().remove(id));
+    const readUntil = async (text: string, from?: string) => {
+      const [all, stop] = [[] as Printed[], new AbortController()];
+      const reading = connect().follow(id, (one) => all.push(one), { from, signal: stop.signal });
+      await expect.poll(() => all.map(({ bytes }) => bytes).join(""), POLL).toBe(text);
+      stop.abort();
+      await expect(reading).rejects.toThrow("abort");
+      return all.at(-1)?.next;
+    };
+    const position = await readUntil("ready\n");
+    await service.podman("kill", "--signal", "USR1", id);
+    hideLogFiles();
+    await readUntil("more\n", position);
   });
 
   it("a log that Podman truncates while it is read is whole", async () => {

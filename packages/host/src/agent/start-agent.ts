@@ -51,7 +51,9 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   const settings = settingsOf(config);
   const clock = config.clock ?? systemClock();
   const log = pino({ name: "agent", level: config.log ?? "info", base: { node: config.node } });
-  const { engine, known, problem: engineProblem } = await openEngine(config, settings, clock);
+  const isAccount = (uid: number): boolean => [...journal.accounts().values()].includes(uid);
+  const opened = await openEngine(config, { host: settings.host, clock, isAccount });
+  const { engine, known, problem: engineProblem } = opened;
   if (engine.kind !== config.engine.kind) {
     log.info({ socket: known?.socketPath }, `the engine on this socket is ${engine.kind}`);
   }
@@ -61,6 +63,8 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
   if (known !== undefined) rememberEngine(known, config.dataDir);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const isRoot = owner.uid === 0;
+  const mapsAccounts = isRoot && config.accounts !== "own";
+  if (mapsAccounts) warnOfAccounts(journal.accounts(), settings, log);
   if (!engine.isolates) {
     log.warn({}, "raw-exec: commands run as plain processes on this host, without isolation");
   }
@@ -85,10 +89,9 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
       prefix: config.hostPrefix,
       chown: isRoot,
     }),
-    accounts:
-      isRoot && config.accounts !== "own"
-        ? mappedAccounts(journal, settings.bound.accountRange)
-        : ownAccount(owner),
+    accounts: mapsAccounts
+      ? mappedAccounts(journal, settings.bound.accountRange)
+      : ownAccount(owner),
     secrets: secretFiles(settings.secretsFolder),
     checkFolder,
     checkDisks: diskCheck([config.dataDir, settings.volumesFolder, ...storage]),
@@ -120,6 +123,19 @@ function warnOfImagesWithoutInit(config: AgentConfig, { kind }: Engine, log: Log
       ? "imagesWithoutInit: some stops count as successes if these images then exit with 0"
       : "imagesWithoutInit has no effect: only Podman uses the init";
   log.warn({ images }, message);
+}
+
+function warnOfAccounts(
+  uids: ReadonlyMap<string, number>,
+  { bound }: HostSettings,
+  log: Log,
+): void {
+  const { first, last } = bound.accountRange;
+  const outside = [...uids].filter(([, uid]) => uid < first || uid > last);
+  if (outside.length === 0) return;
+  const help = "to assign new uids, drain the node and join it again with an empty dataDir";
+  const message = "these accounts keep uids outside bound.accountRange, because they may own files";
+  log.warn({ accounts: Object.fromEntries(outside), help }, message);
 }
 
 /** Returns at once: the start does not wait for a folder. */
@@ -156,8 +172,7 @@ interface OpenedEngine {
 
 async function openEngine(
   config: AgentConfig,
-  { host, bound }: HostSettings,
-  clock: Clock,
+  { host, clock, isAccount }: { host: string; clock: Clock; isAccount: (uid: number) => boolean },
 ): Promise<OpenedEngine> {
   const { engine, dataDir, registryCredentials: credentials, imagesWithoutInit } = config;
   if (engine.kind === "raw-exec") {
@@ -165,6 +180,6 @@ async function openEngine(
   }
   const reached = await reachEngine(engine, dataDir);
   const own = { clock, credentials, host, accountsFolder: join(dataDir, "accounts") };
-  const policy = { imagesWithoutInit, accountRange: bound.accountRange };
+  const policy = { imagesWithoutInit, isAccount };
   return { ...reached, engine: dockerEngine({ ...reached.known, ...own, ...policy }) };
 }

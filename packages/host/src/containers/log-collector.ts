@@ -101,11 +101,15 @@ export function createOutputs(context: OutputsContext): Outputs {
       if (signal.aborted) return;
       if (reason !== undefined) {
         log.warn({ of, reason }, "output is lost");
-        source.text.end += `\nmesh: some output may be missing: ${reason}\n`;
+        source.text.end += lossNotice(reason);
       }
       if (!isEmpty(source.text)) save([source]);
     },
   };
+}
+
+function lossNotice(reason: string): string {
+  return `\nmesh: some output may be missing: ${reason}\n`;
 }
 
 /** Reads a container's log into the source, from the source's position. */
@@ -157,12 +161,17 @@ function isEmpty({ start, end, cut }: Text): boolean {
 }
 
 /** Adds what was printed. Of what is more than a second's share, the middle is left out. */
-function add(source: Source, { bytes, next, missed = 0 }: Printed, perSecond: number): void {
+function add(
+  source: Source,
+  { bytes, next, missed = 0, followsGap }: Printed,
+  perSecond: number,
+): void {
   const { state, text } = source;
   const all = Buffer.concat([Buffer.from(state.rest, "hex"), bytes]);
   const length = all.length - unfinishedBytes(all);
   source.state = { ...state, position: next, rest: all.toString("hex", length) };
   let printed = all.toString("utf8", 0, length).replaceAll("\0", "\uFFFD");
+  if (followsGap) printed = lossNotice("the log exceeded the engine's size limit") + printed;
   if (missed > 0) {
     text.cut += text.end.length + missed;
     text.end = "";

@@ -78,6 +78,8 @@ export interface Printed {
   readonly next: string;
   /** How many bytes the engine has dropped before these, unread. */
   readonly missed?: number;
+  /** Whether the engine may have dropped an unknown amount before these. */
+  readonly followsGap?: boolean;
 }
 
 export type Labels = Readonly<Record<string, string>>;

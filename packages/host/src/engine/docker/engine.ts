@@ -24,8 +24,7 @@ import {
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
-import { followLog } from "./logs.ts";
-import { keepIdCheck } from "./mounts.ts";
+import { followLog, pollLog } from "./logs.ts";
 import {
   hasInit,
   type ImagesWithoutInit,
@@ -36,6 +35,7 @@ import {
   withStartFailure,
 } from "./podman-init.ts";
 import { followLogFile, logFileOf } from "./podman-log.ts";
+import { rootlessMapper } from "./rootless.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
@@ -62,8 +62,8 @@ export function dockerEngine(options: {
   accountsFolder?: string | undefined;
   imagesWithoutInit?: ImagesWithoutInit | undefined;
   needsLabels?: EngineSetup["needsLabels"];
-  /** The uids that containers get by default. The start probe uses the latest that one had. */
-  accountRange?: { readonly first: number; readonly last: number } | undefined;
+  /** Whether a uid is an account's. The start probe uses the latest such uid of a container. */
+  isAccount?: ((uid: number) => boolean) | undefined;
 }): Engine {
   const { socketPath, clock, kind, host = "default", accountsFolder: folder } = options;
   const docker = negotiatingClient({ socketPath });
@@ -73,12 +73,11 @@ export function dockerEngine(options: {
     createContainer(connection, { ...options, host }, spec);
   const createForUser =
     folder === undefined ? create : createWithAccount(connection, create, { host, folder });
-  const needsKeepId = keepIdCheck(connection);
+  const mapRootless = rootlessMapper(connection, kind);
   let accountUid: number | undefined;
   const createForWork = async (spec: ContainerSpec): Promise<string> => {
-    const { accountRange: range } = options;
-    if (range && spec.uid >= range.first && spec.uid <= range.last) accountUid = spec.uid;
-    return createForUser({ ...spec, keepsId: kind === "podman" && (await needsKeepId(spec)) });
+    if (options.isAccount?.(spec.uid)) accountUid = spec.uid;
+    return createForUser(await mapRootless(spec));
   };
   const start = (id: string): Promise<void> => startContainer(connection, kind, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));
@@ -130,18 +129,45 @@ export function dockerEngine(options: {
   };
 }
 
+/** Podman garbles a log file that it follows, so the agent reads that file, or else polls it. */
 function followOutput(connection: Connection, kind: EngineSetup["kind"]): Engine["follow"] {
   return async (id, take, position) => {
-    const find = (): Promise<Inspected> => inspectContainer(connection, id);
-    const found = kind === "podman" ? await find().catch(() => undefined) : undefined;
-    const path = await logFileOf(connection, found, position.from);
-    if (path === undefined) {
-      const inspect = async () => containerStateOf(await find());
+    const { signal } = position;
+    const inspect = async () => containerStateOf(await inspectContainer(connection, id));
+    const found = kind === "podman" && (await inspectWhenReachable(connection, id, signal));
+    if (!found || found.HostConfig?.LogConfig?.Type === "journald") {
       return followLog({ ...connection, inspect }, id, take, position);
     }
-    const ended = waitForEnd(connection, id, position.signal);
-    return followLogFile({ ...connection, path, ended }, take, position);
+    const path = await logFileOf(connection, found, position.from);
+    const isRunning = containerStateOf(found)?.phase === "running";
+    const exit = isRunning ? exitSignal(connection, id, signal) : AbortSignal.abort();
+    if (path !== undefined) return followLogFile({ ...connection, path, exit }, take, position);
+    const from = await pollLog({ ...connection, exit }, id, take, position);
+    return followLog({ ...connection, inspect }, id, take, { from, signal });
   };
+}
+
+/** Aborts when the container has ended, and also with `signal`. */
+function exitSignal(connection: Connection, id: string, signal: AbortSignal): AbortSignal {
+  const exit = new AbortController();
+  const abort = (): void => exit.abort();
+  waitForEnd(connection, id, signal).then(abort, abort);
+  return AbortSignal.any([exit.signal, signal]);
+}
+
+async function inspectWhenReachable(
+  connection: Connection,
+  id: string,
+  signal: AbortSignal,
+): Promise<Inspected> {
+  for (let failures = 0; ; failures += 1) {
+    signal.throwIfAborted();
+    try {
+      return await inspectContainer(connection, id);
+    } catch {
+      await pause(connection.clock, Math.min(50 * 2 ** failures, RECONNECT_MS), signal);
+    }
+  }
 }
 
 type Inspected = Dockerode.ContainerInspectInfo | undefined;

@@ -1,14 +1,18 @@
+import { createHash } from "node:crypto";
 import { request } from "node:http";
 import { pause } from "../../runtime/clock.ts";
 import type { ContainerState, Printed } from "../engine.ts";
 import { EngineError } from "../errors.ts";
 import { type Connection, versioned } from "./connection.ts";
+import { formatPosition, type LogChunk, logReader, parsePosition } from "./log-reader.ts";
 
 /** Longest pause between two tries to read a log. */
 const RETRY_MS = 2000;
-/** Each part of a log has a header of this length: the stream, and how many bytes follow. */
-const HEADER_BYTES = 8;
-const SPACE = 0x20;
+/** With a shorter pause, a repeated line could have the same timestamp and go unnoticed. */
+const POLL_MS = { least: 1000, most: 60_000 };
+/** Each poll of a changed log reads all of it, so the pause is this many times as long. */
+const PAUSE_FACTOR = 9;
+const NEWLINE = 0x0a;
 /** The HTTP statuses that another try would get again. */
 const REFUSALS = new Set([401, 403, 405, 501]);
 
@@ -29,12 +33,13 @@ export async function followLog(
       const before = await connection.inspect();
       if (before === undefined) return;
       const isRunning = before.phase === "running";
-      const read = logReader(position, (bytes, next) => {
-        position = next;
+      const read = logReader(position, (chunk) => {
+        position = chunk.position;
         tries = 0;
-        take({ bytes, next: `${next.bytes} ${next.firstAt} ${next.lastAt}` });
+        take(printedOf(chunk));
       });
-      const result = await readLog(connection, id, { isRunning, signal }, read);
+      const option = isRunning ? "follow=1" : "follow=0";
+      const result = await readLog(connection, id, { option, signal }, read);
       if (result === "refused" && !isRunning) break;
       const isComplete = result === "complete";
       if (isComplete && !isRunning) return;
@@ -48,15 +53,87 @@ export async function followLog(
   throw new EngineError("refused", "the engine refuses to return the log");
 }
 
+/**
+ * Reads a log again whenever its last line has changed, until `exit` aborts, and resolves with the
+ * position. Podman adds a newline to a record that is only half written, so the last newline counts
+ * only when two reads end with it.
+ */
+export async function pollLog(
+  connection: Connection & { readonly exit: AbortSignal },
+  id: string,
+  take: (printed: Printed) => void,
+  { from }: { readonly from?: string | undefined },
+): Promise<string | undefined> {
+  const { clock, exit: signal } = connection;
+  let position = from === undefined ? undefined : parsePosition(from);
+  const pass = (chunk: LogChunk): void => {
+    position = chunk.position;
+    take(printedOf(chunk));
+  };
+  let previousEnd: string | undefined;
+  /** Resolves with whether the log has not grown since the previous read. */
+  const readAgain = async (): Promise<boolean> => {
+    let newline: LogChunk | undefined;
+    const read = logReader(position, (chunk) => {
+      if (newline !== undefined) pass(newline);
+      const parts = splitLastNewline(chunk);
+      pass(parts.text);
+      newline = parts.newline;
+    });
+    const result = await readLog(connection, id, { option: "follow=0", signal }, read);
+    const end = JSON.stringify(newline?.position ?? position);
+    const isUnchanged = result === "complete" && end === previousEnd;
+    previousEnd = end;
+    if (isUnchanged && newline !== undefined) pass(newline);
+    return isUnchanged;
+  };
+  for (let known: string | undefined; !signal.aborted; ) {
+    const since = clock.elapsed();
+    const last = await lastLineHash(connection, id, signal);
+    if (last === undefined || last !== known) known = (await readAgain()) ? last : undefined;
+    const pauseMs = Math.max(POLL_MS.least, (clock.elapsed() - since) * PAUSE_FACTOR);
+    await pause(clock, Math.min(pauseMs, POLL_MS.most), signal);
+  }
+  return position && formatPosition(position);
+}
+
+function splitLastNewline(chunk: LogChunk): { text: LogChunk; newline?: LogChunk } {
+  const { bytes, position } = chunk;
+  if (bytes.at(-1) !== NEWLINE) return { text: chunk };
+  const before = { ...position, bytes: position.bytes - 1 };
+  return {
+    text: { ...chunk, bytes: bytes.subarray(0, -1), position: before },
+    newline: { bytes: bytes.subarray(-1), position, followsGap: false },
+  };
+}
+
+async function lastLineHash(
+  connection: Connection,
+  id: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const hash = createHash("sha256");
+  const add = (data: Buffer): unknown => hash.update(data);
+  const result = await readLog(connection, id, { option: "tail=1", signal }, add);
+  return result === "complete" ? hash.digest("hex") : undefined;
+}
+
+function printedOf({ position, ...chunk }: LogChunk): Printed {
+  return { ...chunk, next: formatPosition(position) };
+}
+
 /** Resolves with `complete` if the whole log was read, or all until the container's end. */
 function readLog(
   connection: Connection,
   id: string,
-  { isRunning, signal }: { readonly isRunning: boolean; readonly signal: AbortSignal },
+  {
+    option,
+    signal,
+  }: { readonly option: "follow=0" | "follow=1" | "tail=1"; readonly signal: AbortSignal },
   read: (data: Buffer) => void,
 ): Promise<"complete" | "interrupted" | "refused"> {
-  return new Promise((resolve, reject) => {
-    const query = `stdout=1&stderr=1&timestamps=1&follow=${isRunning ? 1 : 0}`;
+  return new Promise((resolve) => {
+    const query = `stdout=1&stderr=1&timestamps=1&${option}`;
     const path = versioned(connection, `/containers/${encodeURIComponent(id)}/logs?${query}`);
     const call = request({ socketPath: connection.socketPath, path, signal }, (response) => {
       const { statusCode = 0 } = response;
@@ -67,78 +144,7 @@ function readLog(
       if (isLog) response.on("data", read);
       else response.resume();
     });
-    call.on("error", reject);
+    call.on("error", () => resolve("interrupted"));
     call.end();
   });
-}
-
-/** A position in a log: bytes since its first line, and the times of its first and last line. */
-interface LogPosition {
-  readonly bytes: number;
-  readonly firstAt: string;
-  readonly lastAt: string;
-}
-
-/** Compares two timestamps to the nanosecond, because many lines can share a millisecond. */
-function isLater(a: string, b: string): boolean {
-  const fraction = (time: string): number => Number(/\.\d+/.exec(time)?.[0] ?? 0);
-  return (Date.parse(a) - Date.parse(b) || fraction(a) - fraction(b)) > 0;
-}
-
-function parsePosition(text: string): LogPosition {
-  const [bytes = "", firstAt = "", lastAt = ""] = text.split(" ");
-  return { bytes: Number(bytes), firstAt, lastAt };
-}
-
-/**
- * Reads a log from its start and passes on what comes after `from`. If the log has another first
- * line than before, the engine has dropped its oldest part; reading then resumes by timestamp.
- */
-function logReader(
-  from: LogPosition | undefined,
-  take: (bytes: Buffer, position: LogPosition) => void,
-): (data: Buffer) => void {
-  let rest: Buffer = Buffer.alloc(0);
-  /** Bytes of the present part that are still to come. */
-  let left = 0;
-  let bytes = 0;
-  let [firstAt, lastAt] = ["", ""];
-  let isOld = from !== undefined;
-  /** How many of the next bytes were passed on before. */
-  const known = (): number => {
-    if (from === undefined || !isOld) return 0;
-    if (firstAt === from.firstAt) {
-      isOld = from.bytes > bytes;
-      return Math.max(0, from.bytes - bytes);
-    }
-    isOld = !isLater(lastAt, from.lastAt);
-    return isOld ? left : 0;
-  };
-  return (data) => {
-    const raw = rest.length === 0 ? data : Buffer.concat([rest, data]);
-    const printed = Buffer.allocUnsafe(raw.length);
-    let length = 0;
-    let at = 0;
-    let time = { from: 0, to: 0 };
-    while (at < raw.length) {
-      if (left === 0) {
-        const space = raw.indexOf(SPACE, at + HEADER_BYTES);
-        if (space < 0) break;
-        time = { from: at + HEADER_BYTES, to: space };
-        left = raw.readUInt32BE(at + 4) - (space + 1 - time.from);
-        if (isOld || firstAt === "") lastAt = raw.toString("latin1", time.from, time.to);
-        if (firstAt === "") firstAt = lastAt;
-        at = space + 1;
-      }
-      const count = Math.min(left, raw.length - at);
-      const skipped = Math.min(count, known());
-      length += raw.copy(printed, length, at + skipped, at + count);
-      bytes += count;
-      left -= count;
-      at += count;
-    }
-    if (time.to > 0) lastAt = raw.toString("latin1", time.from, time.to);
-    rest = raw.subarray(at);
-    if (length > 0) take(printed.subarray(0, length), { bytes, firstAt, lastAt });
-  };
 }

@@ -4,6 +4,7 @@ import type Dockerode from "dockerode";
 import { pause } from "../../runtime/clock.ts";
 import type { Printed } from "../engine.ts";
 import type { Connection } from "./connection.ts";
+import { formatPosition, parsePosition } from "./log-reader.ts";
 
 // Reads a container's log from Podman's file. Podman 5 garbles and skips lines of a log that it
 // follows, whenever it reaches a record that is only half written.
@@ -12,8 +13,8 @@ const POLL_MS = 100;
 const READ_BYTES = 256 * 1024;
 /** The time, the stream, whether the line is full or partial, and the text. */
 const RECORD = /^(\S+) std(?:out|err) ([FP]) (.*)$/s;
-/** The offset, and the time of the file's first record. The API's reader can resume from it too. */
-const POSITION = /^(\d+) file:(\S+) /;
+/** A position is that of the API's reader, followed by the offset in the file. */
+const OFFSET = / offset:(\d+)$/;
 const TIME_BYTES = 40;
 
 type Take = (printed: Printed) => void;
@@ -27,7 +28,7 @@ export async function logFileOf(
   container: Dockerode.ContainerInspectInfo | undefined,
   from: string | undefined,
 ): Promise<string | undefined> {
-  if (!container?.LogPath || (from !== undefined && !POSITION.test(from))) return undefined;
+  if (!container?.LogPath || (from !== undefined && !OFFSET.test(from))) return undefined;
   try {
     const file = await openLog(container.LogPath);
     const found = await file.stat().finally(() => file.close());
@@ -38,18 +39,16 @@ export async function logFileOf(
   }
 }
 
-/** Passes on the file's output until `ended` has settled and all is read. */
+/** Passes on the file's output until `exit` has aborted and all is read. */
 export async function followLogFile(
-  { clock, path, ended }: Pick<Connection, "clock"> & { path: string; ended: Promise<unknown> },
+  { clock, path, exit }: Pick<Connection, "clock"> & { path: string; exit: AbortSignal },
   take: Take,
   { from, signal }: { readonly from?: string | undefined; readonly signal: AbortSignal },
 ): Promise<void> {
-  const exit = new AbortController();
-  ended.finally(() => exit.abort()).catch(() => undefined);
   let file = await openLog(path);
   try {
     for (let readNew = recordReader(file, take, from); ; ) {
-      const hasEnded = exit.signal.aborted;
+      const hasEnded = exit.aborted;
       // Podman replaces a full log with an empty file.
       const [opened, current] = [await file.stat(), await stat(path).catch(() => undefined)];
       do signal.throwIfAborted();
@@ -59,7 +58,7 @@ export async function followLogFile(
         file = await openLog(path);
         readNew = recordReader(file, take);
       } else if (hasEnded) return;
-      else await pause(clock, POLL_MS, exit.signal);
+      else await pause(clock, POLL_MS, exit);
     }
   } finally {
     await file.close();
@@ -75,13 +74,13 @@ function recordReader(file: FileHandle, take: Take, from = ""): () => Promise<bo
   const buffer = Buffer.allocUnsafe(READ_BYTES);
   const read = async (at: number, length: number): Promise<string> =>
     buffer.toString("latin1", 0, (await file.read(buffer, 0, length, at)).bytesRead);
-  let [, storedOffset = 0, knownFirstAt] = POSITION.exec(from) ?? [];
-  let offset = Number(storedOffset);
+  let position = parsePosition(from);
+  let offset = Number(OFFSET.exec(from)?.[1] ?? 0);
   return async () => {
     const [, firstAt] = /^(\S+) /.exec(await read(0, TIME_BYTES)) ?? [];
     if (firstAt === undefined) return false;
-    if (firstAt !== knownFirstAt) offset = 0;
-    knownFirstAt = firstAt;
+    const isNewLog = firstAt !== position.firstAt;
+    if (isNewLog) offset = 0;
     const text = await read(offset, READ_BYTES);
     const lines = text.split("\n").slice(0, -1);
     if (lines.length === 0) return false;
@@ -89,7 +88,10 @@ function recordReader(file: FileHandle, take: Take, from = ""): () => Promise<bo
     const records = lines.map((line) => RECORD.exec(line)).filter((record) => record !== null);
     const output = records.map(([, , kind, part]) => (kind === "F" ? `${part}\n` : part)).join("");
     const lastAt = records.at(-1)?.[1] ?? firstAt;
-    take({ bytes: Buffer.from(output, "latin1"), next: `${offset} file:${firstAt} ${lastAt}` });
+    const followsGap = isNewLog && position.firstAt !== "";
+    position = { bytes: (isNewLog ? 0 : position.bytes) + output.length, firstAt, lastAt };
+    const next = `${formatPosition(position)} offset:${offset}`;
+    take({ bytes: Buffer.from(output, "latin1"), next, followsGap });
     return true;
   };
 }

@@ -50,7 +50,7 @@ async function serve(
   });
   const clock = virtualClock(now);
   const accountsFolder = join(folder, "accounts");
-  const own = { clock, host: "h", accountsFolder, accountRange: { first: 200_000, last: 200_009 } };
+  const own = { clock, host: "h", accountsFolder, isAccount: (uid: number) => uid === 200_003 };
   const engine = dockerEngine({ kind, socketPath, version: "29", ...own });
   return { engine, requests, socketPath, accountsFolder };
 }

@@ -20,21 +20,18 @@ function logWith(text: string) {
 
 function follow(path: string, from?: string) {
   const all: Printed[] = [];
-  let exit = () => {};
-  const ended = new Promise<void>((resolve) => {
-    exit = resolve;
-  });
+  const exit = new AbortController();
   const options = { from, signal: new AbortController().signal };
   const done = followLogFile(
-    { clock: systemClock(), path, ended },
+    { clock: systemClock(), path, exit: exit.signal },
     (one) => all.push(one),
     options,
   );
   const text = () => Buffer.concat(all.map(({ bytes }) => bytes)).toString();
   const end = async () => {
-    exit();
+    exit.abort();
     await done;
-    return { text: text(), position: all.at(-1)?.next };
+    return { text: text(), position: all.at(-1)?.next, hasGap: all.some((one) => one.followsGap) };
   };
   return { text, end };
 }
@@ -54,23 +51,28 @@ it("reads a replaced file to its end, and then the new one", async () => {
   await expect.poll(reader.text, POLL).toBe("one\n");
   appendFileSync(path, record(2, "two"));
   renameSync(logWith(record(3, "three")), path);
-  expect((await reader.end()).text).toBe("one\ntwo\nthree\n");
+  expect(await reader.end()).toMatchObject({ text: "one\ntwo\nthree\n", hasGap: false });
 });
 
 it.each([
-  ["grown", appendFileSync],
-  ["been replaced", writeFileSync],
-])("resumes in a file that has %s", async (_, write) => {
+  ["grown", appendFileSync, false],
+  ["been replaced", writeFileSync, true],
+])("resumes in a file that has %s", async (_, write, hasGap) => {
   const path = logWith(record(1, "one"));
   const { position } = await follow(path).end();
   write(path, record(2, "two") + record(3, "three"));
-  expect((await follow(path, position).end()).text).toBe("two\nthree\n");
+  expect(await follow(path, position).end()).toMatchObject({ text: "two\nthree\n", hasGap });
 });
 
 it("leaves a missing file, and a position from the API, to the API", async () => {
   const path = logWith("");
   const find = (LogPath: string, from?: string) =>
     logFileOf({ socketPath: path } as never, { LogPath } as never, from);
-  const found = [find(path), find(path, "4 file:a b"), find(path, "4 a b"), find(`${path}.absent`)];
+  const found = [
+    find(path),
+    find(path, "4 a b offset:9"),
+    find(path, "4 a b"),
+    find(`${path}.absent`),
+  ];
   expect(await Promise.all(found)).toEqual([path, path, undefined, undefined]);
 });

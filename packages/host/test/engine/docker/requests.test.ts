@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ const spec = {
 
 /** An engine on a socket of its own. While `error` is set, every POST fails with it. */
 async function serve(
-  state: { hasImage?: boolean; error?: string | undefined; Rootless?: boolean } = {},
+  state: { hasImage?: boolean; error?: string | undefined; info?: object } = {},
 ) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-requests-"));
   const socketPath = join(folder, "socket");
@@ -38,7 +38,7 @@ async function serve(
     if (method === "POST" && state.error) response.statusCode = 500;
     if (method === "GET" && url.startsWith("/images") && !state.hasImage) response.statusCode = 404;
     const json = { Id: "c1", Version: "29", Config: { Env }, State: {}, message: state.error };
-    response.end(`${JSON.stringify({ ...json, Rootless: state.Rootless })}\n`);
+    response.end(`${JSON.stringify({ ...json, ...state.info })}\n`);
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
   onTestFinished(() => {
@@ -82,7 +82,7 @@ describe("a container's options", () => {
   const secrets = { source: "/secrets", target: "/run/secrets", readOnly: true, isManaged: true };
 
   async function optionsOf(engine: object, more: object, Rootless = false) {
-    const { connect, posts } = await serve({ hasImage: true, Rootless });
+    const { connect, posts } = await serve({ hasImage: true, info: { Rootless } });
     await connect(engine).create({ ...spec, ...more });
     return JSON.parse(posts[0]?.body ?? "").HostConfig;
   }
@@ -106,6 +106,23 @@ describe("a container's options", () => {
   ])("on %s have the user namespace %s", async (_, mode, kind, isRootless, more) => {
     const own = { uid: userInfo().uid, mounts: [offered], ...more };
     expect((await optionsOf({ kind }, own, isRootless)).UsernsMode).toBe(mode);
+  });
+
+  it.each([
+    ["a private folder", true, "700", {}, true],
+    ["a folder that only its owner can write to", true, "755", { readOnly: false }, true],
+    ["a folder that all can read", false, "755", {}, true],
+    ["a folder that all can write to", false, "777", { readOnly: false }, true],
+    ["an offered folder", false, "700", { isManaged: false }, true],
+    ["a private folder and an engine that runs as root", false, "700", {}, false],
+  ])("on Docker with %s have uid 0: %s", async (_, isZero, mode, more, isRootless) => {
+    const info = { SecurityOptions: isRootless ? ["name=rootless"] : null };
+    const { engine, posts, folder, socketPath } = await serve({ hasImage: true, info });
+    const uid = userInfo().uid || 1000;
+    chownSync(socketPath, uid, -1);
+    chmodSync(folder, mode);
+    await engine.create({ ...spec, uid, mounts: [{ ...secrets, source: folder, ...more }] });
+    expect(JSON.parse(posts[0]?.body ?? "").User).toBe(isZero ? "0:0" : `${uid}:1`);
   });
 
   it.each([
