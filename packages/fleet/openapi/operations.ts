@@ -61,8 +61,8 @@ export const object = (properties: Readonly<Record<string, Schema>>): Schema => 
 });
 const text: Schema = { type: "string" };
 const nextCursor: Schema = { ...text, description: "The `cursor` of the next page, if any." };
-const page = (item: Schema): Schema => ({
-  ...object({ items: list(item), nextCursor }),
+const page = (item: Schema, more: Record<string, Schema> = {}): Schema => ({
+  ...object({ items: list(item), nextCursor, ...more }),
   required: ["items"],
 });
 export const items = (name: string): Schema => page(ref(name));
@@ -102,7 +102,12 @@ const JOBS: Operations = {
   "GET /v1/output/{run}": {
     does: "Returns the output of a task or scheduled container, from a given chunk",
     query: limited(outputQuery),
-    response: items("OutputPiece"),
+    response: page(ref("OutputPiece"), {
+      isPending: {
+        type: "boolean",
+        description: "True on an empty page if the run has ended and its node has more to send",
+      },
+    }),
   },
 };
 

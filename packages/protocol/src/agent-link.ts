@@ -204,10 +204,14 @@ export const reportSchema = v.variant("kind", [
   }),
 ]);
 
+const pieceNumber = v.pipe(count, v.maxValue(2 ** 31 - 1));
+
 /** `POST /v1/agent/reports`: sends at most 500 reports. Send one again until it is acknowledged. */
 export const reportsRequestSchema = v.strictObject({
   node: name,
   reports: list(reportSchema, 500),
+  /** The last piece of each run whose end is reported ahead of its output. Version 4. */
+  pendingOutput: v.optional(list(v.strictObject({ of: name, number: pieceNumber }), 500)),
 });
 
 /**
@@ -220,7 +224,7 @@ export const outputRequestSchema = v.strictObject({
   pieces: list(
     v.strictObject({
       of: name,
-      number: v.pipe(count, v.maxValue(2 ** 31 - 1)),
+      number: pieceNumber,
       at: instant,
       text: v.pipe(v.string(), v.maxLength(65_536)),
       cut: v.optional(count),

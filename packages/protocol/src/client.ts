@@ -126,6 +126,14 @@ export interface MeshClient extends DashboardCalls {
     run: string,
     options?: { from?: number | undefined; limit?: number | undefined } & Wait,
   ): Promise<readonly OutputPiece[]>;
+  /**
+   * Up to 100 pieces of `output`. If there are none, `isPending` tells that the run has ended and
+   * its node has more to send.
+   */
+  outputPage(
+    run: string,
+    options?: { from?: number | undefined } & Wait,
+  ): Promise<{ readonly items: readonly OutputPiece[]; readonly isPending?: boolean }>;
   /** `only` leaves runs that failed, or occurrences that were missed, or both. */
   runs(filter?: {
     namespace?: string | undefined;
@@ -182,7 +190,7 @@ export function createClient(options: {
   fetch: Fetch;
   token?: string | undefined;
 }): MeshClient {
-  const { call, list } = caller(options);
+  const { call, list, readPage } = caller(options);
   const job = (ns: string, name?: string) => at("namespaces", ns, "jobs", name);
   const secret = (ns: string, name?: string) => at("namespaces", ns, "secrets", name);
   const cron = (ns: string, name?: string, verb?: string) =>
@@ -218,6 +226,7 @@ export function createClient(options: {
     decisions: (ns, name, o) => list(cron(ns, name, "decisions"), o),
     tasks: (ns, filter) => list(at("namespaces", ns, "tasks"), filter),
     output: (run, o) => list(at("output", run), o),
+    outputPage: (run, { signal, ...o } = {}) => readPage(withQuery(at("output", run), o), signal),
     runs: (filter) => list(at("runs"), filter),
     applyModule: (manifest, o) =>
       call("PUT", withQuery(at("modules", manifest.module), { ...o }), manifest),
@@ -282,7 +291,7 @@ function caller(options: { baseUrl: string; fetch: Fetch; token?: string | undef
     if (Array.isArray(response?.items)) return response;
     throw linkError(base, new TypeError("the response has no list of items"));
   };
-  return { call, list: lister(readPage) };
+  return { call, readPage, list: lister(readPage) };
 }
 
 /** A server that is not well says so with a status that every monitor understands. */

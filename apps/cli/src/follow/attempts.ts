@@ -4,12 +4,7 @@ import { formatDuration } from "@mesh/views";
 import { whyText } from "../describe/job.ts";
 import { isNotFound } from "../errors/report.ts";
 import { printableLine } from "../output/paint.ts";
-import type { Context } from "../runtime/command-context.ts";
-import { type Printing, printOutput } from "./output.ts";
-
-export interface Following extends Printing {
-  readonly context: Context;
-}
+import { type Following, printOutput } from "./output.ts";
 
 /** How long an attempt may wait to start before the reason is printed. */
 const MOMENT_SECONDS = 2;

@@ -5,8 +5,7 @@ import { type CommandError, cannot } from "../errors/command-error.ts";
 import { failureOf, isNotFound } from "../errors/report.ts";
 import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
-import type { Following } from "./attempts.ts";
-import { printOutput } from "./output.ts";
+import { type Following, printOutput } from "./output.ts";
 
 /** Prints what was asked for, and goes on until its end if it is followed. */
 export type Printer = (following: Following, isFollowed: boolean) => Promise<unknown>;

@@ -1,9 +1,11 @@
-import type { MeshClient } from "@mesh/protocol";
+import type { MeshClient, OutputPiece } from "@mesh/protocol";
 import type { Ask } from "../client/retry.ts";
 import { printable } from "../output/paint.ts";
+import type { Context } from "../runtime/command-context.ts";
 
 /** How output is read, and where it goes. */
-export interface Printing {
+export interface Following {
+  readonly context: Context;
   readonly client: MeshClient;
   readonly ask: Ask;
   /** Takes one line of output. */
@@ -18,47 +20,73 @@ export interface Printing {
 
 /** The timeout of the long poll for output. */
 const WAIT_SECONDS = 20;
+const INCOMPLETE =
+  "warning: the output is incomplete, because its node has not sent the rest; try mesh logs later";
+
+type Page = Awaited<ReturnType<MeshClient["outputPage"]>>;
 
 /**
  * Prints a run's output in whole lines; with `over`, also new output until that aborts. An
  * unterminated line is printed at the end. Returns whether there was any output.
  */
 export async function printOutput(
-  { client, ask, print, since = 0, signal, pendingPrompt }: Printing,
+  following: Following,
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
+  const { context, client, ask, signal, pendingPrompt } = following;
+  const { s, paint } = context;
+  const lines = linePrinter(following);
+  let from = 0;
+  const printPage = async (waitSeconds: number, until?: AbortSignal): Promise<Page> => {
+    const gone = AbortSignal.any([signal, until].filter((one) => one !== undefined));
+    const question = () => client.outputPage(run, { from, waitSeconds, signal: gone });
+    const page = await ask(question, gone).catch((error: unknown): Page => {
+      if (!until?.aborted) throw error;
+      return { items: [] };
+    });
+    await pendingPrompt?.();
+    signal?.throwIfAborted();
+    for (const piece of page.items) {
+      from = piece.number + 1;
+      lines.add(piece);
+    }
+    return page;
+  };
+  while (over?.aborted === false) await printPage(WAIT_SECONDS, over);
+  let page: Page;
+  let hasWaited = false;
+  do {
+    page = await printPage(0);
+    if (page.isPending && over !== undefined) {
+      if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
+      hasWaited = true;
+      page = await printPage(WAIT_SECONDS);
+    }
+  } while (page.items.length > 0);
+  lines.end();
+  if (page.isPending) s.terminal.err(INCOMPLETE);
+  return from > 0;
+}
+
+function linePrinter({ print, since = 0 }: Following): {
+  add(piece: OutputPiece): void;
+  end(): void;
+} {
   let rest = "";
   const end = (): void => {
     if (rest !== "") print(printable(rest));
     rest = "";
   };
-  const ends = [signal, over].filter((one) => one !== undefined);
-  for (let from = 0; ; ) {
-    // What it printed last is on the server before the report of its end.
-    const isLast = over === undefined || over.aborted;
-    const gone = isLast ? signal : AbortSignal.any(ends);
-    const waitSeconds = isLast ? 0 : WAIT_SECONDS;
-    const question = () => client.output(run, { from, waitSeconds, signal: gone });
-    const pieces = await ask(question, gone).catch((error: unknown) => {
-      if (isLast || !over.aborted) throw error;
-      return [];
-    });
-    await pendingPrompt?.();
-    signal?.throwIfAborted();
-    for (const { number, at, text, cut = 0 } of pieces) {
-      from = number + 1;
-      if (at < since) continue;
-      if (cut > 0) {
-        end();
-        print(`… ${cut} characters truncated …`);
-      }
-      const lines = (rest + text).split("\n");
-      rest = lines.pop() ?? "";
-      for (const line of lines) print(printable(line.replace(/\r$/, "")));
+  const add = ({ at, text, cut = 0 }: OutputPiece): void => {
+    if (at < since) return;
+    if (cut > 0) {
+      end();
+      print(`… ${cut} characters truncated …`);
     }
-    if (pieces.length > 0 || !isLast) continue;
-    end();
-    return from > 0;
-  }
+    const lines = (rest + text).split("\n");
+    rest = lines.pop() ?? "";
+    for (const line of lines) print(printable(line.replace(/\r$/, "")));
+  };
+  return { add, end };
 }

@@ -61,7 +61,7 @@ async function startNext(): Promise<string> {
 
 function reportTask(
   taskId: string,
-  report: { status: "running" } | { status: "stopped"; exitCode: 143 },
+  report: { status: "running" } | { status: "stopped"; exitCode: number },
 ) {
   const id = `${taskId}/${report.status}`;
   const reports = [{ kind: "task", id, at: Date.now(), taskId, report }] as const;
@@ -227,6 +227,37 @@ describe("mesh run", () => {
     );
     await server.client.deleteJob("default", "lost");
   }, 30_000);
+});
+
+describe("output that arrives after the end", () => {
+  async function endAheadOfOutput(): Promise<string> {
+    const of = await startNext();
+    await server.client.report({ node: "n1", reports: [], pendingOutput: [{ of, number: 0 }] });
+    await reportTask(of, { status: "stopped", exitCode: 0 });
+    return of;
+  }
+
+  it("is printed", async () => {
+    const running = start(["run", image, "--name", "late"]);
+    const of = await endAheadOfOutput();
+    await Promise.race([running.exitCode, running.line("waiting for the rest")]);
+    const pieces = [{ of, number: 0, at: Date.now(), text: "last\n" }];
+    await server.client.sendOutput({ node: "n1", pieces });
+    expect([await running.exitCode, running.out]).toEqual([0, ["last"]]);
+    expect(running.err.join()).not.toContain("incomplete");
+  });
+
+  it("gets a warning if it does not come, also from mesh logs", async () => {
+    const impatient: typeof fetch = (url, init) =>
+      fetch(String(url).replace(/waitSeconds=[1-9]\d+/, "waitSeconds=1"), init);
+    const running = start(["run", image, "--name", "never"], { fetch: impatient });
+    await endAheadOfOutput();
+    expect(await running.exitCode).toBe(0);
+    expect(running.err.at(-1)).toContain("the output is incomplete");
+    const logs = start(["logs", "never"]);
+    await logs.exitCode;
+    expect(logs.err).toEqual([running.err.at(-1)]);
+  });
 });
 
 describe("mesh run and signals", () => {

@@ -16,7 +16,7 @@ import {
 } from "@mesh/scheduler/control-plane";
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
-import { storeOutput } from "../jobs/logs.ts";
+import { expectOutput, storeOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
@@ -34,7 +34,7 @@ type ContainerReport = Exclude<Report, TaskReport>;
  */
 export async function acceptReports(
   fleet: Fleet,
-  { node, reports }: ReportsRequest,
+  { node, reports, pendingOutput = [] }: ReportsRequest,
 ): Promise<ReportsAnswer> {
   await requireNode(fleet, node);
   const tasks = reports.filter((report) => report.kind === "task");
@@ -43,6 +43,8 @@ export async function acceptReports(
     text === undefined ? [] : [{ of, number: 0, at, text }],
   );
   if (last.length > 0) await storeOutput(fleet, { node, pieces: last });
+  // A reader that sees a run's end must already see that more output follows.
+  if (pendingOutput.length > 0) await expectOutput(fleet, node, pendingOutput);
   if (tasks.length > 0) await acceptTaskReports(fleet, node, tasks);
   if (containers.length > 0) await acceptContainerReports(fleet, node, containers);
   return { acknowledged: reports.map(({ id }) => id) };

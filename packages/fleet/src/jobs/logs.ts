@@ -1,4 +1,4 @@
-import type { OutputPiece, OutputRequest } from "@mesh/protocol";
+import type { OutputPiece, OutputRequest, ReportsRequest } from "@mesh/protocol";
 import { type Columns, keyText, type Row, type Run } from "@mesh/scheduler/control-plane";
 import { keyNumber, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { fromRow, insertRows, selectList, unqualified } from "../db/rows.ts";
@@ -23,7 +23,7 @@ const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
  */
 export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
   const { database, scheduler } = fleet;
-  const kindOf = await ownRuns(fleet, request);
+  const kindOf = await ownRuns(fleet, request.node, request.pieces);
   // PostgreSQL cannot store NUL in a string.
   const items = request.pieces
     .filter(({ of }) => kindOf(of) !== undefined)
@@ -62,6 +62,22 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
   await database.notify("output");
 }
 
+/** Records the number of each run's last chunk, which the node has yet to send. */
+export async function expectOutput(
+  fleet: Fleet,
+  node: string,
+  pending: NonNullable<ReportsRequest["pendingOutput"]>,
+): Promise<void> {
+  const { database, scheduler } = fleet;
+  const kindOf = await ownRuns(fleet, node, pending);
+  const text = `insert into ${database.table("output_sizes")} (of_run, at, size, last_number)
+    values ($1, $2, 0, $3) on conflict (of_run) do update set last_number = excluded.last_number`;
+  // One row at a time, because a batch could deadlock with the node's upload of those chunks.
+  for (const { of, number } of pending) {
+    if (kindOf(of) !== undefined) await database.run(text, [of, scheduler.now(), number]);
+  }
+}
+
 /**
  * An agent that has lost its journal repeats run-once steps under the same id, and numbers their
  * chunks from 0 again. They would be taken for duplicates.
@@ -80,7 +96,8 @@ async function dropEarlierOutput(
 /** Which runs are the node's own, and whether each is a task or a module's container. */
 async function ownRuns(
   fleet: Fleet,
-  { node, pieces }: OutputRequest,
+  node: string,
+  pieces: readonly { readonly of: string }[],
 ): Promise<(of: string) => "task" | "container" | undefined> {
   // A container's run is named after node, module and container, a task after namespace and Job.
   const isContainers = (of: string): boolean => of.startsWith(`${node}.`) && CONTAINER.test(of);
@@ -187,10 +204,16 @@ export async function readOutputPage(
   fleet: Fleet,
   run: string,
   query: PageQuery & Parameters<typeof readOutput>[2],
-): Promise<Page<OutputPiece>> {
+): Promise<Page<OutputPiece> & { readonly isPending?: boolean }> {
   const from = Math.max(query.from, (PIECES.after(query) ?? -1) + 1);
   const pieces = await readOutput(fleet, run, { ...query, from, limit: query.limit + 1 });
-  return PIECES.page(pieces, query, ({ number }) => number);
+  if (pieces.length > 0) return PIECES.page(pieces, query, ({ number }) => number);
+  const expected = await fleet.database.run(
+    `select of_run from ${fleet.database.table("output_sizes")}
+      where of_run = $1 and last_number >= cast($2 as bigint)`,
+    [run, from],
+  );
+  return expected.length > 0 ? { items: [], isPending: true } : { items: [] };
 }
 
 const TAIL = 4096;

@@ -44,6 +44,24 @@ describe("what runs print", () => {
     expect(await textsOf(bench, "other")).toEqual([]);
   });
 
+  it("is pending up to the piece that its own node has announced", async () => {
+    const { bench, print } = await printing();
+    await hostOf(bench, "b").join();
+    const of = runOf("one");
+    const announce = (node: string) =>
+      bench.mesh.report({ node, reports: [], pendingOutput: [{ of, number: 1 }] });
+    const isPending = async (from: number) => (await bench.mesh.outputPage(of, { from })).isPending;
+    await announce("b");
+    expect(await isPending(0)).toBeUndefined();
+    await announce("a");
+    await print("one", 0, "first\n");
+    expect(await isPending(1)).toBe(true);
+    await print("one", 1, "last\n");
+    await announce("a");
+    expect(await isPending(2)).toBeUndefined();
+    expect(await textsOf(bench, "one")).toEqual(["first\n", "last\n"]);
+  });
+
   it("is waited for", async () => {
     const { bench, print } = await printing();
     const waiting = bench.mesh.output(runOf("one"), { waitSeconds: 20 });

@@ -128,6 +128,8 @@ export interface Journal {
   /** The oldest pieces, each with the key by which it is removed. */
   pieces(limit: number): readonly { readonly key: number; readonly piece: OutputPiece }[];
   hasPieces(of: string): boolean;
+  /** The number of a run's newest piece, unless all have been sent. */
+  lastPieceNumber(of: string): number | undefined;
   removePieces(keys: readonly number[]): void;
   /** How many characters all pieces have together. */
   piecesLength(): number;

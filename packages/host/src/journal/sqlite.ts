@@ -296,7 +296,10 @@ CREATE TABLE IF NOT EXISTS pieces (
 CREATE INDEX IF NOT EXISTS pieces_run ON pieces (run);
 `;
 
-type Pieces = Pick<Journal, "addPiece" | "pieces" | "hasPieces" | "removePieces" | "piecesLength">;
+type Pieces = Pick<
+  Journal,
+  "addPiece" | "pieces" | "hasPieces" | "lastPieceNumber" | "removePieces" | "piecesLength"
+>;
 
 /** The pieces of output that the server does not have yet. */
 function createPieces(database: DatabaseSyncInstance): Pieces {
@@ -304,6 +307,9 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
   const add = database.prepare("INSERT INTO pieces (run, length, body) VALUES (?, ?, ?)");
   const oldest = database.prepare("SELECT key, body FROM pieces ORDER BY key LIMIT ?");
   const ofRun = database.prepare("SELECT 1 FROM pieces WHERE run = ? LIMIT 1");
+  const newest = database.prepare(
+    "SELECT body ->> 'number' AS number FROM pieces WHERE run = ? ORDER BY key DESC LIMIT 1",
+  );
   const remove = database.prepare("DELETE FROM pieces WHERE key = ?");
   const total = database.prepare("SELECT coalesce(sum(length), 0) AS length FROM pieces");
   return {
@@ -316,6 +322,7 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
         piece: JSON.parse(body) as OutputPiece,
       })),
     hasPieces: (of) => ofRun.get(of) !== undefined,
+    lastPieceNumber: (of) => (newest.get(of) as { number: number } | undefined)?.number,
     removePieces: (keys) => {
       for (const key of keys) remove.run(key);
     },

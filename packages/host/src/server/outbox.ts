@@ -1,4 +1,4 @@
-import { type ApiError, isApiError, type Report } from "@mesh/protocol";
+import { type ApiError, isApiError, type Report, type ReportsRequest } from "@mesh/protocol";
 import type { LinkContext } from "./context.ts";
 
 /** A queue of items to send to the server. */
@@ -17,19 +17,18 @@ const BATCH_BYTES = 200_000;
 const REFUSALS = [400, 413, 422, 500];
 /** When a report is sent again that the server refused. */
 const REFUSED_MS = 60_000;
-/** How long the report of an end waits for the output before it. */
+/** How long the report of an end waits for its output. Deadlines and schedules allow no more. */
 const OUTPUT_MS = 2000;
 
 /** A report that the server refuses is put aside for a while and holds up no other. */
 export function createOutbox(context: LinkContext): Outbox {
-  const { client, registration, journal, clock, log, signal } = context;
-  const { node } = registration;
+  const { client, journal, clock, log, signal } = context;
   /** For each rejected report, the elapsed time before which it is not resent. */
   const aside = new Map<string, number>();
   /** Whether some wait for the output of their runs. */
   let isWaiting = false;
   const deliver = async (reports: readonly Report[]): Promise<void> => {
-    const { acknowledged } = await client.report({ node, reports: [...reports] });
+    const { acknowledged } = await client.report(requestOf(context, reports));
     const sent = new Set(reports.map(({ id }) => id));
     const known = acknowledged.filter((id) => sent.has(id));
     if (known.length === 0) throw new Error("the server acknowledged no report");
@@ -78,6 +77,20 @@ export function createOutbox(context: LinkContext): Outbox {
       );
     },
   };
+}
+
+/** Names the output that these reports overtake, so that its readers wait for it. */
+function requestOf(
+  { registration: { node }, journal }: LinkContext,
+  reports: readonly Report[],
+): ReportsRequest {
+  const pendingOutput = reports
+    .flatMap((report) => endedRun(report) ?? [])
+    .flatMap((of) => {
+      const number = journal.lastPieceNumber(of);
+      return number === undefined ? [] : { of, number };
+    });
+  return { node, reports: [...reports], ...(pendingOutput.length > 0 && { pendingOutput }) };
 }
 
 /** The output of containers. What the server cannot read is given up. */

@@ -1,5 +1,5 @@
 import { ApiError } from "@mesh/protocol";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { createOutputs } from "../../src/containers/log-collector.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { pause } from "../../src/runtime/clock.ts";
@@ -83,6 +83,23 @@ describe("the output of a task", () => {
     expect(reportsOf(world).at(-1)).toMatchObject({ status: "running" });
     await world.until("09:00:03.500");
     expect(reportsOf(world).at(-1)).toMatchObject({ status: "stopped" });
+  });
+
+  it.each([
+    [0, []],
+    [8000, [{ of: "t1", number: 1 }]],
+  ])("that takes %i ms to send is announced with the end as %j", async (delayMs, announced) => {
+    const world = await worldWith({ afterMs: 1000, prints: prints(5) });
+    const { client } = world.server;
+    const { sendOutput } = client;
+    client.sendOutput = async (request) => {
+      await new Promise<void>((resolve) => world.clock.after(delayMs, resolve));
+      return sendOutput(request);
+    };
+    const { calls } = vi.spyOn(client, "report").mock;
+    await world.until("09:00:03.500");
+    expect(reportsOf(world).at(-1)).toMatchObject({ status: "stopped" });
+    expect(calls.flatMap(([request]) => request.pendingOutput ?? [])).toEqual(announced);
   });
 
   it("is neither lost nor doubled while the server is away for a while", async () => {
@@ -231,6 +248,16 @@ describe("the output of a container that has ended", () => {
     world.server.setTasks([assignment()]);
     return world;
   }
+
+  it("has a notice where the engine has dropped a part", async () => {
+    const world = await worldWithDelays([]);
+    world.engine.follow = async (_, take) => {
+      take({ bytes: Buffer.from("first"), next: "1" });
+      take({ bytes: Buffer.from("last"), next: "2", followsGap: true });
+    };
+    await world.until("09:00:05");
+    expect(world.server.printed("t1")).toMatch(/^first\nmesh: .* missing: .* size limit\nlast$/);
+  });
 
   it.each([
     [10, 1],
