@@ -21,7 +21,7 @@ interface Formats {
 
 /** A problem in the words that `mesh status` and the dashboard show. */
 export function describeAttention(item: Attention, formats: Formats): AttentionText {
-  const { schedule, work, jobId, count, attempts = 1 } = item;
+  const { schedule, work, jobId, count, failedAt, attempts = 1 } = item;
   const { time, latestTime = time, work: formatWork = (name) => name } = formats;
   const firstAt = Date.parse(item.firstAt);
   const since = latestTime(firstAt);
@@ -30,8 +30,13 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const total = `${item.countIsExact ? "" : bound}${count}`;
   const when = time(firstAt) === last ? `at ${last}` : `from ${time(firstAt)} to ${last}`;
   const span = count === 1 ? `at ${last}` : `${total} times, ${when}`;
+  const failures =
+    failedAt &&
+    (count === 1
+      ? `at ${latestTime(Date.parse(failedAt))}`
+      : `${total} times, in Jobs created ${when}`);
   const summaries = {
-    failed: `failed ${span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
+    failed: `failed ${failures ?? span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
     missed: `did not run ${span}`,
     waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
     problem: "cannot be evaluated",

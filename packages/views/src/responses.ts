@@ -110,6 +110,8 @@ export interface Attention {
   readonly countIsExact: boolean;
   /** The last run that failed, the Job that waits longest, or the run that blocks a schedule. */
   readonly jobId?: string | undefined;
+  /** When that Job failed, if it has no schedule. */
+  readonly failedAt?: At | undefined;
   /** What to run again so that all is done, oldest first: the last ten at most. */
   readonly jobIds?: readonly string[] | undefined;
   /** A node that would take what waits, were it not cordoned. */

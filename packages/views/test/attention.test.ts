@@ -15,6 +15,11 @@ const failure: Attention = {
 
 it.each<[Partial<Attention>, string]>([
   [{ jobId: "backup-1", attempts: 3 }, "backup-1 failed at 03:00, after 3 attempts"],
+  [{ failedAt: "2026-01-01T05:00:00Z" }, "backup failed at 05:00"],
+  [
+    { failedAt: "2026-01-01T05:00:00Z", count: 2 },
+    "backup failed 2 times, in Jobs created from 01:00 to 03:00",
+  ],
   [{ jobId: "backup-1", count: 2 }, "backup failed 2 times, from 01:00 to 03:00"],
   [
     { kind: "missed", schedule: "sync", count: 9, countIsExact: false },

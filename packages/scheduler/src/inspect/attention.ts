@@ -76,14 +76,14 @@ async function failureOf(
   const [first, last] = [failed[0], failed.at(-1)];
   const job = last && lastJobs.get(keyText(last.job));
   if (first === undefined || last === undefined || job === undefined) return undefined;
-  const { attempts, explanation, silentTaskId, exitCode, reason } = summaryOf(job);
+  const { attempts, explanation, silentTaskId, exitCode, reason, endedAt } = summaryOf(job);
   const printed = silentTaskId && (await naming.lastLine?.(naming.attemptId(job, silentTaskId)));
   const dependents = dependentsOf(jobsOf(group));
   return {
     kind: "failed",
     namespace: last.job.namespace,
     work: naming.workOf(last.job),
-    ...(schedule === undefined ? {} : { schedule }),
+    ...(schedule === undefined ? { failedAt: isoText(endedAt ?? last.at) } : { schedule }),
     firstAt: isoText(first.at),
     lastAt: isoText(last.at),
     count: failed.length,

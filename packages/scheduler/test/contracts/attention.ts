@@ -3,6 +3,7 @@ import { attentionOf, stripsOf } from "../../src/inspect/attention.ts";
 import { clearCache } from "../../src/inspect/cache.ts";
 import { jobPage, PLAIN } from "../../src/inspect/job-page.ts";
 import { jobRows } from "../../src/inspect/list.ts";
+import { summaryOf } from "../../src/inspect/views.ts";
 import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord, LedgerRecord, ScheduleFacts } from "../../src/model/records.ts";
@@ -103,6 +104,23 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       await rerunJob(runtime, { namespace: "long-ago", id: "each-202610131202" });
       await until(31);
       expect(await attention()).toMatchObject([expect.stringMatching(/^failed 28 /)]);
+    });
+
+    it("the newest standalone Job has the time at which it failed", async () => {
+      const { runtime, until } = open("ended");
+      for (const minute of [5, 9]) {
+        const job = { work: "ended", id: `at-${minute}`, backoffLimit: 0 };
+        await under.store.insertJobs([recordOfJob(runtime, job, "ended")]);
+        await until(minute, true);
+      }
+      const found = (await attentionOf(runtime, PLAIN)).find((one) => one.namespace === "ended");
+      // The store dates an attempt by its own clock.
+      const [newest] = await under.store.loadJobs([{ namespace: "ended", id: "at-9" }]);
+      const { endedAt = 0 } = summaryOf(newest as JobRecord);
+      expect(found).toMatchObject({
+        lastAt: "2026-10-13T12:05:00.000Z",
+        failedAt: new Date(endedAt).toISOString(),
+      });
     });
 
     it("a standalone Job needs attention until its rerun succeeds", async () => {
