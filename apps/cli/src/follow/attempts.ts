@@ -46,7 +46,12 @@ export async function followAttempt(
   { attempt, run }: { readonly attempt: number; readonly run: string },
 ): Promise<JobView | undefined> {
   const over = new AbortController();
-  const ending = untilEnd(following, view, attempt).finally(() => over.abort());
+  const ending = untilEnd(following, view, attempt)
+    .then((now) => {
+      if (now === undefined || isTerminalJob(now.state.job.status)) following.onJobEnd?.();
+      return now;
+    })
+    .finally(() => over.abort());
   const [ended] = await Promise.all([ending, printOutput(following, run, over.signal)]);
   return ended;
 }

@@ -81,9 +81,9 @@ async function followToEnd(
   const { name } = view.state.job.spec;
   const leaving = new AbortController();
   const ask = createRetry(context, RETRY_TIMEOUT_MS);
-  const { left, pendingPrompt } = handleSignals(context, view, { ...signals, leaving, ask });
+  const { left, ...hooks } = handleSignals(context, view, { ...signals, leaving, ask });
   const print = json ? s.terminal.err : s.terminal.out;
-  const following = { context, client, ask, print, pendingPrompt, signal: leaving.signal };
+  const following = { context, client, ask, print, ...hooks, signal: leaving.signal };
   try {
     const last = await Promise.race([followAttempts(following, view, 1), left]);
     if (last === undefined) return await toldEnd(context, view);

@@ -115,7 +115,8 @@ async function outputWithoutRun(
 ): Promise<Printer> {
   const { runId } = filter;
   if (runId === undefined) throw noRunError(context, view, filter);
-  if ((await context.client.output(runId, { limit: 1 })).length > 0) {
+  const { items, isPending } = await context.client.outputPage(runId);
+  if (items.length > 0 || isPending) {
     return (following) => printOutput(following, runId);
   }
   const help = `${context.lineFor(`get runs --module ${view.module}`)} lists them`;

@@ -14,6 +14,10 @@ export interface Following {
   readonly since?: number | undefined;
   /** Ends it at once, with a failure. */
   readonly signal?: AbortSignal | undefined;
+  /** Called when the Job has ended, which can be before all its output is printed. */
+  readonly onJobEnd?: (() => void) | undefined;
+  /** Ends the wait for output that is pending after the run's end. */
+  readonly stopWaiting?: AbortSignal | undefined;
   /** A pending prompt, which must end before anything more is printed. */
   readonly pendingPrompt?: (() => Promise<unknown> | undefined) | undefined;
 }
@@ -21,7 +25,7 @@ export interface Following {
 /** The timeout of the long poll for output. */
 const WAIT_SECONDS = 20;
 const INCOMPLETE =
-  "warning: the output is incomplete, because its node has not sent the rest; try mesh logs later";
+  "warning: the output is incomplete, and mesh logs will show the rest if its node delivers it";
 
 type Page = Awaited<ReturnType<MeshClient["outputPage"]>>;
 
@@ -34,7 +38,7 @@ export async function printOutput(
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
-  const { context, client, ask, signal, pendingPrompt } = following;
+  const { context, client, ask, signal, stopWaiting, pendingPrompt } = following;
   const { s, paint } = context;
   const lines = linePrinter(following);
   let from = 0;
@@ -43,7 +47,7 @@ export async function printOutput(
     const question = () => client.outputPage(run, { from, waitSeconds, signal: gone });
     const page = await ask(question, gone).catch((error: unknown): Page => {
       if (!until?.aborted) throw error;
-      return { items: [] };
+      return { items: [], isPending: true };
     });
     await pendingPrompt?.();
     signal?.throwIfAborted();
@@ -61,7 +65,7 @@ export async function printOutput(
     if (page.isPending && over !== undefined) {
       if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
       hasWaited = true;
-      page = await printPage(WAIT_SECONDS);
+      page = await printPage(WAIT_SECONDS, stopWaiting);
     }
   } while (page.items.length > 0);
   lines.end();

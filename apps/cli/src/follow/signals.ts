@@ -23,6 +23,9 @@ interface Handled {
   readonly left: Promise<"left running" | "being stopped">;
   /** The pending prompt, if there is one. */
   readonly pendingPrompt: () => Promise<unknown> | undefined;
+  readonly onJobEnd: () => void;
+  /** Aborts at the first signal after the Job's end. */
+  readonly stopWaiting: AbortSignal;
 }
 
 /**
@@ -43,7 +46,13 @@ export function handleSignals(
   const { choice, first, leaving, ask } = options;
   const { id, namespace, spec } = view.state.job;
   let asking: Promise<Action> | undefined;
+  let hasEnded = false;
+  const waiting = new AbortController();
   const actionFor = async (signal: string): Promise<Action> => {
+    if (hasEnded && !waiting.signal.aborted) {
+      waiting.abort();
+      return "watch";
+    }
     if (choice !== "ask") return choice;
     if (signal !== "SIGINT" || s.ask === undefined) return "cancel";
     const over = new AbortController();
@@ -74,7 +83,10 @@ export function handleSignals(
     leaving.abort();
     return "being stopped";
   };
-  return { left: heed(), pendingPrompt: () => asking };
+  const onJobEnd = (): void => {
+    hasEnded = true;
+  };
+  return { left: heed(), pendingPrompt: () => asking, onJobEnd, stopWaiting: waiting.signal };
 }
 
 /** Accepts the whole word or its first letter, so that a typo cancels nothing. */

@@ -247,6 +247,15 @@ describe("output that arrives after the end", () => {
     expect(running.err.join()).not.toContain("incomplete");
   });
 
+  it("is not waited for after a signal, which cancels nothing", async () => {
+    const running = start(["run", image, "--name", "hurried"]);
+    await endAheadOfOutput();
+    await running.line("waiting for the rest");
+    await running.signal("SIGTERM");
+    expect(await running.exitCode).toBe(0);
+    expect(running.err.slice(2)).toEqual([expect.stringContaining("the output is incomplete")]);
+  });
+
   it("gets a warning if it does not come, also from mesh logs", async () => {
     const impatient: typeof fetch = (url, init) =>
       fetch(String(url).replace(/waitSeconds=[1-9]\d+/, "waitSeconds=1"), init);

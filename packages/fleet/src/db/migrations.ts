@@ -46,7 +46,11 @@ export const MIGRATIONS: readonly Migration[] = [
   // A claim that a task has run with must not be created again.
   ({ of }) => [`alter table ${of("claims")} add column has_data boolean not null default false`],
   // A run's end can be reported before its last chunk of output has arrived.
-  ({ of }) => [`alter table ${of("output_sizes")} add column last_number int`],
+  ({ of }) => [
+    `alter table ${of("output_sizes")} add column last_number int`,
+    `alter table ${of("output_sizes")} add column tail text`,
+    `alter table ${of("output")} add column is_tail boolean`,
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

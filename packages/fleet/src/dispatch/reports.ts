@@ -16,7 +16,7 @@ import {
 } from "@mesh/scheduler/control-plane";
 import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
-import { expectOutput, storeOutput } from "../jobs/logs.ts";
+import { storeReportedOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
@@ -32,19 +32,13 @@ type ContainerReport = Exclude<Report, TaskReport>;
  * Commits a batch of reports and acknowledges all of them. Duplicate and late reports change
  * nothing, so resending them would not help.
  */
-export async function acceptReports(
-  fleet: Fleet,
-  { node, reports, pendingOutput = [] }: ReportsRequest,
-): Promise<ReportsAnswer> {
+export async function acceptReports(fleet: Fleet, request: ReportsRequest): Promise<ReportsAnswer> {
+  const { node, reports } = request;
   await requireNode(fleet, node);
   const tasks = reports.filter((report) => report.kind === "task");
   const containers = reports.filter((report) => report.kind !== "task");
-  const last = tasks.flatMap(({ taskId: of, at, output: text }) =>
-    text === undefined ? [] : [{ of, number: 0, at, text }],
-  );
-  if (last.length > 0) await storeOutput(fleet, { node, pieces: last });
-  // A reader that sees a run's end must already see that more output follows.
-  if (pendingOutput.length > 0) await expectOutput(fleet, node, pendingOutput);
+  // A reader that sees a run's end must already see whether more output follows.
+  await storeReportedOutput(fleet, request);
   if (tasks.length > 0) await acceptTaskReports(fleet, node, tasks);
   if (containers.length > 0) await acceptContainerReports(fleet, node, containers);
   return { acknowledged: reports.map(({ id }) => id) };

@@ -14,6 +14,8 @@ const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPU
 
 /** The overhead of a chunk, so that many small ones count toward the limit. */
 const PIECE = 200;
+const TAIL = 4096;
+const NEW_OUTPUT: Columns = [...OUTPUT, ["isTail", "is_tail", "boolean"]];
 const RUN: Columns = [["of", "of_run", "text"]];
 const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
 
@@ -21,22 +23,29 @@ const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
  * Stores output chunks, ignoring duplicates. Chunks of other nodes' runs are dropped, because they
  * could displace the real ones.
  */
-export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise<void> {
+export async function storeOutput(
+  fleet: Fleet,
+  request: OutputRequest,
+  { isTail } = { isTail: false },
+): Promise<void> {
   const { database, scheduler } = fleet;
   const kindOf = await ownRuns(fleet, request.node, request.pieces);
-  // PostgreSQL cannot store NUL in a string.
+  // PostgreSQL refuses an upsert that has one key twice.
   const items = request.pieces
+    .filter((a, i, all) => i === all.findIndex((b) => a.number === b.number && a.of === b.of))
     .filter(({ of }) => kindOf(of) !== undefined)
-    .map((piece) => ({ ...piece, text: piece.text.replaceAll("\0", "\ufffd") }));
+    .map((piece) => ({ ...piece, text: withoutNul(piece.text), isTail }));
   if (items.length === 0) return;
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   const beginnings = items.filter(({ of, number }) => number === 0 && kindOf(of) === "container");
+  const replaceTail = `update set at = excluded.at, text = excluded.text, cut = excluded.cut,
+    is_tail = false where ${unqualified(pieces)}.is_tail`;
   await database.transact(async (run) => {
     for (const piece of beginnings) await dropEarlierOutput(fleet, run, piece);
     const fresh = await run(
-      `${insertRows(database, pieces, OUTPUT)}
-      on conflict do nothing returning of_run as "of", number`,
-      [{ columns: OUTPUT, items }],
+      `${insertRows(database, pieces, NEW_OUTPUT)} on conflict (of_run, number)
+      do ${isTail ? "nothing" : replaceTail} returning of_run as "of", number`,
+      [{ columns: NEW_OUTPUT, items }],
     );
     const isFresh = new Set(fresh.map(({ of, number }) => `${number} ${of}`));
     const added = new Map<string, number>();
@@ -62,21 +71,37 @@ export async function storeOutput(fleet: Fleet, request: OutputRequest): Promise
   await database.notify("output");
 }
 
-/** Records the number of each run's last chunk, which the node has yet to send. */
-export async function expectOutput(
+/**
+ * Stores what a node's reports say about output. A task's result carries the tail of its output.
+ * Unless more is announced, that tail serves as chunk 0 until a real one arrives, because the
+ * oldest agents send no chunks, and later ones send them without an announcement.
+ */
+export async function storeReportedOutput(
   fleet: Fleet,
-  node: string,
-  pending: NonNullable<ReportsRequest["pendingOutput"]>,
+  { node, reports, pendingOutput = [] }: ReportsRequest,
 ): Promise<void> {
   const { database, scheduler } = fleet;
-  const kindOf = await ownRuns(fleet, node, pending);
-  const text = `insert into ${database.table("output_sizes")} (of_run, at, size, last_number)
-    values ($1, $2, 0, $3) on conflict (of_run) do update set last_number = excluded.last_number`;
+  const tails = reports.flatMap((report) =>
+    report.kind === "task" && report.output !== undefined
+      ? { of: report.taskId, number: 0, at: report.at, text: withoutNul(report.output) }
+      : [],
+  );
+  const pieces = tails.filter(({ of }) => !pendingOutput.some((pending) => pending.of === of));
+  if (pieces.length > 0) await storeOutput(fleet, { node, pieces }, { isTail: true });
+  if (pendingOutput.length === 0) return;
+  const kindOf = await ownRuns(fleet, node, pendingOutput);
+  const text = `insert into ${database.table("output_sizes")} (of_run, at, size, last_number, tail)
+    values ($1, $2, $3, $4, $5)
+    on conflict (of_run) do update set last_number = excluded.last_number, tail = excluded.tail`;
   // One row at a time, because a batch could deadlock with the node's upload of those chunks.
-  for (const { of, number } of pending) {
-    if (kindOf(of) !== undefined) await database.run(text, [of, scheduler.now(), number]);
+  for (const { of, number } of pendingOutput.filter((one) => kindOf(one.of) !== undefined)) {
+    const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL) || null;
+    await database.run(text, [of, scheduler.now(), tail?.length ?? 0, number, tail]);
   }
 }
+
+/** PostgreSQL cannot store NUL in a string. */
+const withoutNul = (text: string): string => text.replaceAll("\0", "\ufffd");
 
 /**
  * An agent that has lost its journal repeats run-once steps under the same id, and numbers their
@@ -206,17 +231,22 @@ export async function readOutputPage(
   query: PageQuery & Parameters<typeof readOutput>[2],
 ): Promise<Page<OutputPiece> & { readonly isPending?: boolean }> {
   const from = Math.max(query.from, (PIECES.after(query) ?? -1) + 1);
-  const pieces = await readOutput(fleet, run, { ...query, from, limit: query.limit + 1 });
-  if (pieces.length > 0) return PIECES.page(pieces, query, ({ number }) => number);
+  const readPage = async (waitSeconds: number): Promise<Page<OutputPiece>> => {
+    const options = { ...query, from, waitSeconds, limit: query.limit + 1 };
+    return PIECES.page(await readOutput(fleet, run, options), query, ({ number }) => number);
+  };
+  const page = await readPage(query.waitSeconds);
+  if (page.items.length > 0) return page;
   const expected = await fleet.database.run(
     `select of_run from ${fleet.database.table("output_sizes")}
       where of_run = $1 and last_number >= cast($2 as bigint)`,
     [run, from],
   );
-  return expected.length > 0 ? { items: [], isPending: true } : { items: [] };
+  if (expected.length === 0) return { items: [] };
+  // The expected chunks may have arrived between the two queries.
+  const again = await readPage(0);
+  return again.items.length > 0 ? again : { items: [], isPending: true };
 }
-
-const TAIL = 4096;
 
 /** The last characters that each of these runs has printed. */
 export async function outputTails(
@@ -224,16 +254,18 @@ export async function outputTails(
   runs: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {
   const output = database.table("output");
-  const text = `select ${selectList(OUTPUT, "o")} from ${database.rows(RUN)} i
-    join ${output} o on o.of_run = i."of"
-    where o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20
+  const text = `select i."of" as "of", o.text, s.tail from ${database.rows(RUN)} i
+    left join ${database.table("output_sizes")} s on s.of_run = i."of"
+    left join ${output} o on o.of_run = i."of" and s.tail is null
+      and o.number > (select max(m.number) from ${output} m where m.of_run = i."of") - 20
+    where s.tail is not null or o.text is not null
     order by o.number`;
   const items = runs.map((of) => ({ of }));
   const rows = items.length === 0 ? [] : await database.run(text, [{ columns: RUN, items }]);
   const tails = new Map<string, string>();
   for (const row of rows) {
-    const { of } = fromRow<{ readonly of: string }>(OUTPUT, row);
-    tails.set(of, `${tails.get(of) ?? ""}${pieceOf(row).text}`.slice(-TAIL));
+    const { of, text: part, tail } = row as { of: string; text: string; tail: string | null };
+    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-TAIL));
   }
   return tails;
 }

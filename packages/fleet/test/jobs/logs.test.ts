@@ -62,6 +62,31 @@ describe("what runs print", () => {
     expect(await textsOf(bench, "one")).toEqual(["first\n", "last\n"]);
   });
 
+  it.each([
+    ["announces it", true, []],
+    ["is too old to announce it", false, ["last\n"]],
+  ])("is whole if it follows the result of an agent that %s", async (_, announces, meanwhile) => {
+    const { mesh, host, settle, clock } = await withHost();
+    await mesh.createJob("default", { kind: "Job", name: "late", image: IMAGE });
+    await settle();
+    const [of, at] = [await onlyTask(host), clock.now()];
+    const report = { status: "stopped", exitCode: 0 } as const;
+    const end = () =>
+      mesh.report({
+        node: "a",
+        reports: [{ kind: "task", id: "end", at, taskId: of, report, output: "last\n" }],
+        ...(announces && { pendingOutput: [{ of, number: 1 }] }),
+      });
+    const texts = async () => (await mesh.output(of)).map(({ text }) => text);
+    await end();
+    expect(await texts()).toEqual(meanwhile);
+    expect(await mesh.tasks("default")).toMatchObject([{ output: "last\n" }]);
+    const pieces = ["first\n", "last\n"].map((text, number) => ({ of, number, at, text }));
+    await mesh.sendOutput({ node: "a", pieces: [...pieces, ...pieces] });
+    await end();
+    expect(await texts()).toEqual(["first\n", "last\n"]);
+  });
+
   it("is waited for", async () => {
     const { bench, print } = await printing();
     const waiting = bench.mesh.output(runOf("one"), { waitSeconds: 20 });
