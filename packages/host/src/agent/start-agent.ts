@@ -133,7 +133,7 @@ function warnOfAccounts(
   const { first, last } = bound.accountRange;
   const outside = [...uids].filter(([, uid]) => uid < first || uid > last);
   if (outside.length === 0) return;
-  const help = "to assign new uids, drain the node and join it again with an empty dataDir";
+  const help = "keep these uids reserved on this host, or widen the range to include them";
   const message = "these accounts keep uids outside bound.accountRange, because they may own files";
   log.warn({ accounts: Object.fromEntries(outside), help }, message);
 }

@@ -41,6 +41,7 @@ const PIECE_LENGTH = 32_768;
 /** While so much waits for the server, of each container only the last part is kept. */
 const MOST_WAITING = { usually: 64 * 1024 * 1024, onFullDisk: 256 * 1024 };
 const LAST_PART = 4096;
+const GAP_NOTICE = lossNotice("the log exceeded the engine's size limit");
 
 /** What was read of a container's output and is not on disk yet. */
 interface Source {
@@ -48,6 +49,8 @@ interface Source {
   readonly text: Text;
   /** The elapsed time until which it is rate-limited. */
   quietUntil: number;
+  /** Whether the text got a `GAP_NOTICE`, which must survive a cut. */
+  hasGap?: boolean | undefined;
   reading?: Reading;
 }
 
@@ -171,7 +174,8 @@ function add(
   const length = all.length - unfinishedBytes(all);
   source.state = { ...state, position: next, rest: all.toString("hex", length) };
   let printed = all.toString("utf8", 0, length).replaceAll("\0", "\uFFFD");
-  if (followsGap) printed = lossNotice("the log exceeded the engine's size limit") + printed;
+  if (followsGap) printed = GAP_NOTICE + printed;
+  source.hasGap ||= followsGap;
   if (missed > 0) {
     text.cut += text.end.length + missed;
     text.end = "";
@@ -200,7 +204,11 @@ function isDue({ journal, clock }: OutputsContext, { state, quietUntil }: Source
 function put({ journal, clock, settings, isDiskFull }: OutputsContext, source: Source): void {
   const { state, text } = source;
   const mostWaiting = isDiskFull() ? MOST_WAITING.onFullDisk : MOST_WAITING.usually;
-  const { start, end, cut } = journal.piecesLength() > mostWaiting ? lastPart(text) : text;
+  const kept = journal.piecesLength() > mostWaiting ? lastPart(text) : text;
+  const { start, cut } = kept;
+  const lacksNotice = source.hasGap && !(start + kept.end).includes(GAP_NOTICE);
+  const end = lacksNotice ? GAP_NOTICE + kept.end : kept.end;
+  source.hasGap = false;
   const pieces = [
     ...split(start).map((part) => ({ text: part })),
     ...(cut > 0 ? split(end, true) : split(end)).map((part, index) =>

@@ -1,4 +1,5 @@
 import { type ApiError, isApiError, type Report, type ReportsRequest } from "@mesh/protocol";
+import { batchSizer } from "./batch-size.ts";
 import type { LinkContext } from "./context.ts";
 
 /** A queue of items to send to the server. */
@@ -11,18 +12,17 @@ export interface Outbox {
 
 /** At most this many at a time; the protocol allows 500 reports and 100 pieces of output. */
 const BATCH = 100;
-/** At most this many bytes of JSON at a time: servers limit what they read at once. */
-const BATCH_BYTES = 200_000;
 /** Refusals that a single item's content can cause, so that others must not wait behind it. */
 const REFUSALS = [400, 413, 422, 500];
 /** When a report is sent again that the server refused. */
 const REFUSED_MS = 60_000;
-/** How long the report of an end waits for its output. Deadlines and schedules allow no more. */
+/** How long an end waits for its output. A longer wait could make the Job miss its deadline. */
 const OUTPUT_MS = 2000;
 
 /** A report that the server refuses is put aside for a while and holds up no other. */
 export function createOutbox(context: LinkContext): Outbox {
   const { client, journal, clock, log, signal } = context;
+  const batches = batchSizer(clock);
   /** For each rejected report, the elapsed time before which it is not resent. */
   const aside = new Map<string, number>();
   /** Whether some wait for the output of their runs. */
@@ -59,10 +59,10 @@ export function createOutbox(context: LinkContext): Outbox {
         .filter(({ id }) => (aside.get(id) ?? 0) <= clock.elapsed());
       const ready = pending.filter((report) => !hasOutputBefore(report));
       isWaiting = ready.length < pending.length;
-      const batch = fitting(ready.slice(0, BATCH));
+      const batch = batches.fit(ready.slice(0, BATCH));
       if (batch.length === 0) return 0;
       try {
-        await deliver(batch);
+        await batches.time(() => deliver(batch));
       } catch (error) {
         if (!isRefusal(error)) throw error;
         await deliverEach(batch);
@@ -97,6 +97,7 @@ function requestOf(
 export function createOutputBox(context: LinkContext): Outbox {
   const { client, registration, journal, log, signal } = context;
   const { node } = registration;
+  const batches = batchSizer(context.clock);
   type Piece = ReturnType<typeof journal.pieces>[number];
   const deliver = async (found: readonly Piece[]): Promise<void> => {
     await client.sendOutput({ node, pieces: found.map(({ piece }) => piece) });
@@ -123,10 +124,10 @@ export function createOutputBox(context: LinkContext): Outbox {
   };
   return {
     send: async () => {
-      const batch = fitting(journal.pieces(BATCH));
+      const batch = batches.fit(journal.pieces(BATCH));
       if (batch.length === 0) return 0;
       try {
-        await deliver(batch);
+        await batches.time(() => deliver(batch));
       } catch (error) {
         if (!isRefusal(error)) throw error;
         await deliverEach(batch, error);
@@ -149,14 +150,4 @@ function endedRun(report: Report): string | undefined {
   }
   const { outcome } = report.record;
   return outcome === "succeeded" || outcome === "failed" ? report.record.runId : undefined;
-}
-
-/** The first of these that one request can hold; at least one. */
-function fitting<Item>(pending: readonly Item[]): readonly Item[] {
-  let bytes = 0;
-  const end = pending.findIndex((item, index) => {
-    bytes += Buffer.byteLength(JSON.stringify(item));
-    return index > 0 && bytes > BATCH_BYTES;
-  });
-  return end < 0 ? pending : pending.slice(0, end);
 }

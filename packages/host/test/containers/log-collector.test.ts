@@ -102,6 +102,22 @@ describe("the output of a task", () => {
     expect(calls.flatMap(([request]) => request.pendingOutput ?? [])).toEqual(announced);
   });
 
+  it("arrives over a connection on which a full request times out", async () => {
+    const world = await worldWith({ output: "last" });
+    const { client } = world.server;
+    const { sendOutput } = client;
+    client.sendOutput = async (request) => {
+      const ms = JSON.stringify(request).length / 8;
+      await new Promise<void>((resolve) => world.clock.after(Math.min(ms, 8000), resolve));
+      return ms < 8000 ? sendOutput(request) : Promise.reject(new Error("no response"));
+    };
+    for (let number = 0; number < 8; number += 1) {
+      world.journal.addPiece({ of: "other", number, at: 0, text: "x".repeat(30_000) });
+    }
+    await world.until("09:01:00");
+    expect(world.server.printed("other")).toHaveLength(240_000);
+  });
+
   it("is neither lost nor doubled while the server is away for a while", async () => {
     const all = prints(150);
     const world = await worldWith({ prints: all, afterMs: 20_000 });
@@ -257,6 +273,16 @@ describe("the output of a container that has ended", () => {
     };
     await world.until("09:00:05");
     expect(world.server.printed("t1")).toMatch(/^first\nmesh: .* missing: .* size limit\nlast$/);
+  });
+
+  it("keeps that notice above the rate limit", async () => {
+    const world = await worldWithDelays([]);
+    world.engine.follow = async (_, take) => {
+      take({ bytes: Buffer.alloc(9000, "a"), next: "1" });
+      take({ bytes: Buffer.alloc(9000, "b"), next: "2", followsGap: true });
+    };
+    await world.until("09:00:05");
+    expect(world.server.printed("t1")).toMatch(/size limit\nb+$/);
   });
 
   it.each([

@@ -124,13 +124,16 @@ export function dockerEngine(options: {
       return ignoreAbsent(withTimeout(connection, call));
     },
     list: (labels) => listContainers(connection, labels),
-    follow: followOutput(connection, kind),
+    follow: followOutput(connection, options),
     outputTail: (id, limit) => outputTail(connection, id, limit),
   };
 }
 
 /** Podman garbles a log file that it follows, so the agent reads that file, or else polls it. */
-function followOutput(connection: Connection, kind: EngineSetup["kind"]): Engine["follow"] {
+function followOutput(
+  connection: Connection,
+  { kind, version }: Pick<Engine, "kind" | "version">,
+): Engine["follow"] {
   return async (id, take, position) => {
     const { signal } = position;
     const inspect = async () => containerStateOf(await inspectContainer(connection, id));
@@ -142,7 +145,7 @@ function followOutput(connection: Connection, kind: EngineSetup["kind"]): Engine
     const isRunning = containerStateOf(found)?.phase === "running";
     const exit = isRunning ? exitSignal(connection, id, signal) : AbortSignal.abort();
     if (path !== undefined) return followLogFile({ ...connection, path, exit }, take, position);
-    const from = await pollLog({ ...connection, exit }, id, take, position);
+    const from = await pollLog({ ...connection, exit, version }, id, take, position);
     return followLog({ ...connection, inspect }, id, take, { from, signal });
   };
 }

@@ -18,16 +18,6 @@ export interface LogChunk {
   readonly followsGap: boolean;
 }
 
-/**
- * Compares two timestamps to the nanosecond, because many lines can share a millisecond. The API of
- * some Podman versions gives only whole seconds.
- */
-function compareTimes(a: string, b: string): number {
-  const second = (time: string): number => Math.floor(Date.parse(time) / 1000);
-  const fraction = (time: string): number => Number(/\.\d+/.exec(time)?.[0]);
-  return second(a) - second(b) || fraction(a) - fraction(b) || 0;
-}
-
 export function formatPosition({ bytes, firstAt, lastAt }: LogPosition): string {
   return `${bytes} ${firstAt} ${lastAt}`;
 }
@@ -99,4 +89,15 @@ export function logReader(
     take({ bytes: printed.subarray(0, length), position: { bytes, firstAt, lastAt }, followsGap });
     followsGap = false;
   };
+}
+
+/**
+ * Compares two timestamps to the nanosecond, because many lines can share a millisecond. The API of
+ * some Podman versions gives only whole seconds.
+ */
+function compareTimes(a: string, b: string): number {
+  const second = (time: string): number => Math.floor(Date.parse(time) / 1000);
+  const fraction = (time: string): number => Number(/\.\d+/.exec(time)?.[0]);
+  // A missing fraction gives NaN, so such a time equals every time in its second.
+  return second(a) - second(b) || fraction(a) - fraction(b) || 0;
 }

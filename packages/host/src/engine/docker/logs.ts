@@ -10,8 +10,10 @@ import { formatPosition, type LogChunk, logReader, parsePosition } from "./log-r
 const RETRY_MS = 2000;
 /** With a shorter pause, a repeated line could have the same timestamp and go unnoticed. */
 const POLL_MS = { least: 1000, most: 60_000 };
-/** Each poll of a changed log reads all of it, so the pause is this many times as long. */
-const PAUSE_FACTOR = 9;
+/** Each poll of a changed log reads all of it, so the pause grows with the log. */
+const BYTES_PER_PAUSE_MS = 500;
+/** These versions of Podman leave the log open after each request for its last lines. */
+const LEAKS_ON_TAIL = /^([0-3]|4\.[0-6])\./;
 const NEWLINE = 0x0a;
 /** The HTTP statuses that another try would get again. */
 const REFUSALS = new Set([401, 403, 405, 501]);
@@ -59,18 +61,19 @@ export async function followLog(
  * only when two reads end with it.
  */
 export async function pollLog(
-  connection: Connection & { readonly exit: AbortSignal },
+  connection: Connection & { readonly exit: AbortSignal; readonly version: string },
   id: string,
   take: (printed: Printed) => void,
   { from }: { readonly from?: string | undefined },
 ): Promise<string | undefined> {
-  const { clock, exit: signal } = connection;
+  const { clock, exit: signal, version } = connection;
   let position = from === undefined ? undefined : parsePosition(from);
   const pass = (chunk: LogChunk): void => {
     position = chunk.position;
     take(printedOf(chunk));
   };
   let previousEnd: string | undefined;
+  let bytesRead = 0;
   /** Resolves with whether the log has not grown since the previous read. */
   const readAgain = async (): Promise<boolean> => {
     let newline: LogChunk | undefined;
@@ -80,7 +83,10 @@ export async function pollLog(
       pass(parts.text);
       newline = parts.newline;
     });
-    const result = await readLog(connection, id, { option: "follow=0", signal }, read);
+    const result = await readLog(connection, id, { option: "follow=0", signal }, (data) => {
+      bytesRead += data.length;
+      read(data);
+    });
     const end = JSON.stringify(newline?.position ?? position);
     const isUnchanged = result === "complete" && end === previousEnd;
     previousEnd = end;
@@ -88,10 +94,12 @@ export async function pollLog(
     return isUnchanged;
   };
   for (let known: string | undefined; !signal.aborted; ) {
-    const since = clock.elapsed();
-    const last = await lastLineHash(connection, id, signal);
+    bytesRead = 0;
+    const last = LEAKS_ON_TAIL.test(version)
+      ? undefined
+      : await lastLineHash(connection, id, signal);
     if (last === undefined || last !== known) known = (await readAgain()) ? last : undefined;
-    const pauseMs = Math.max(POLL_MS.least, (clock.elapsed() - since) * PAUSE_FACTOR);
+    const pauseMs = Math.max(POLL_MS.least, bytesRead / BYTES_PER_PAUSE_MS);
     await pause(clock, Math.min(pauseMs, POLL_MS.most), signal);
   }
   return position && formatPosition(position);

@@ -40,7 +40,8 @@ function queryRootless(connection: Connection): Promise<boolean> {
 
 /** Whether other users lack the access that the mount asks for. */
 async function isPrivate({ source, readOnly }: Mount): Promise<boolean> {
-  const needed = readOnly ? constants.S_IROTH : constants.S_IWOTH;
+  const access = readOnly ? constants.S_IROTH : constants.S_IWOTH;
   const found = await stat(source).catch(() => undefined);
-  return found !== undefined && (found.mode & needed) === 0;
+  const needed = found?.isDirectory() ? access | constants.S_IXOTH : access;
+  return found !== undefined && (found.mode & needed) !== needed;
 }

@@ -73,6 +73,6 @@ function withHelp(cause: unknown, uid: number): unknown {
     uid === NOBODY
       ? "give its user 65536 ids in /etc/subuid and /etc/subgid"
       : "add the ids of bound.accountRange to its user namespace, " +
-        "or for rootless Podman, run the agent as its user";
+        "or for a rootless engine, run the agent as its user";
   return new Error(`the engine cannot use uid ${uid}; ${help} (${message})`, { cause });
 }

@@ -15,7 +15,10 @@ function frameOf(record: string) {
 }
 
 /** Follows a running container on a Podman whose log is the next of `logs` at each whole read. */
-async function follow(logs: string[][], { file = "", failedInspections = 0, Type = "" } = {}) {
+async function follow(
+  logs: string[][],
+  { file = "", failedInspections = 0, Type = "", version = "4.10.0" } = {},
+) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-polled-"));
   const [socketPath, LogPath] = [join(folder, "socket"), join(folder, "log")];
   if (file !== "") writeFileSync(LogPath, file);
@@ -36,9 +39,13 @@ async function follow(logs: string[][], { file = "", failedInspections = 0, Type
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
   const real = systemClock();
-  const after = (ms: number, action: () => void) => real.after(ms <= 2000 ? 1 : ms, action);
+  const pauses: number[] = [];
+  const after = (ms: number, action: () => void) => {
+    pauses.push(ms);
+    return real.after(ms <= 2000 ? 1 : ms, action);
+  };
   const clock = { ...real, after };
-  const engine = dockerEngine({ kind: "podman", socketPath, version: "5", clock });
+  const engine = dockerEngine({ kind: "podman", socketPath, version, clock });
   const [all, stop] = [[] as Printed[], new AbortController()];
   const reading = engine.follow("c", (one) => all.push(one), stop);
   onTestFinished(async () => {
@@ -48,7 +55,7 @@ async function follow(logs: string[][], { file = "", failedInspections = 0, Type
     rmSync(folder, { recursive: true });
   });
   const text = () => all.map(({ bytes, followsGap }) => (followsGap ? "|" : "") + bytes).join("");
-  return { text, counts };
+  return { text, counts, pauses };
 }
 
 it.each([
@@ -82,4 +89,15 @@ it("a log in the system's journal is followed", async () => {
   const { text, counts } = await follow([["1 one\n"]], { Type: "journald" });
   await expect.poll(text, POLL).toBe("one\n");
   expect(counts).toMatchObject({ reads: 0, tails: 0 });
+});
+
+it("a Podman that leaks a file at each request for the last line gets none", async () => {
+  const { text, counts } = await follow([["1 one\n"]], { version: "4.6.2" });
+  await expect.poll(text, POLL).toBe("one\n");
+  expect(counts.tails).toBe(0);
+});
+
+it("a large log is read less often", async () => {
+  const { pauses } = await follow([Array(20_000).fill(`1 ${"x".repeat(70)}\n`)]);
+  await expect.poll(() => pauses, POLL).toContain(4000);
 });

@@ -111,6 +111,7 @@ describe("a container's options", () => {
   it.each([
     ["a private folder", true, "700", {}, true],
     ["a folder that only its owner can write to", true, "755", { readOnly: false }, true],
+    ["a folder that only its owner can enter", true, "744", {}, true],
     ["a folder that all can read", false, "755", {}, true],
     ["a folder that all can write to", false, "777", { readOnly: false }, true],
     ["an offered folder", false, "700", { isManaged: false }, true],
