@@ -24,6 +24,8 @@ export interface Following {
 
 /** The timeout of the long poll for output. */
 const WAIT_SECONDS = 20;
+/** How long to wait for pending output. Its node may first have to send that of other runs. */
+const PENDING_MS = 5 * 60_000;
 const INCOMPLETE =
   "warning: the output is incomplete, and mesh logs will show the rest if its node delivers it";
 
@@ -62,7 +64,8 @@ export async function printOutput(
   let hasWaited = false;
   do {
     page = await printPage(0);
-    if (page.isPending && over !== undefined) {
+    const deadline = s.now() + PENDING_MS;
+    while (page.isPending && over !== undefined && !stopWaiting?.aborted && s.now() < deadline) {
       if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
       hasWaited = true;
       page = await printPage(WAIT_SECONDS, stopWaiting);

@@ -257,11 +257,18 @@ describe("output that arrives after the end", () => {
   });
 
   it("gets a warning if it does not come, also from mesh logs", async () => {
-    const impatient: typeof fetch = (url, init) =>
-      fetch(String(url).replace(/waitSeconds=[1-9]\d+/, "waitSeconds=1"), init);
-    const running = start(["run", image, "--name", "never"], { fetch: impatient });
+    // The server answers each long poll early, and by the CLI's clock it takes a minute.
+    let polls = 0;
+    const early: typeof fetch = (url, init) => {
+      const isWaiting = running.err.join().includes("waiting for the rest");
+      if (!isWaiting || !String(url).includes("waitSeconds=20")) return fetch(url, init);
+      polls += 1;
+      return fetch(String(url).replace("waitSeconds=20", "waitSeconds=0"), init);
+    };
+    const now = () => Date.now() + polls * 60_000;
+    const running = start(["run", image, "--name", "never"], { fetch: early, now });
     await endAheadOfOutput();
-    expect(await running.exitCode).toBe(0);
+    expect([await running.exitCode, polls]).toEqual([0, 5]);
     expect(running.err.at(-1)).toContain("the output is incomplete");
     const logs = start(["logs", "never"]);
     await logs.exitCode;
