@@ -2,7 +2,7 @@ import { get } from "node:http";
 import { text } from "node:stream/consumers";
 import Dockerode from "dockerode";
 import type { Clock } from "../../runtime/clock.ts";
-import { EngineError, messageOf } from "../errors.ts";
+import { EngineError, isEngineError, messageOf } from "../errors.ts";
 
 export interface Connection {
   readonly docker: Dockerode;
@@ -135,4 +135,15 @@ export function withTimeout<T>(
     });
     call.then(resolve, reject).finally(cancel);
   });
+}
+
+/** The engine's error message, without the client's preamble about the status. */
+export function engineText(error: unknown): string {
+  const body = (error as { json?: { message?: unknown } }).json?.message;
+  return typeof body === "string" && body !== "" ? body : messageOf(error);
+}
+
+export function unavailable(error: unknown): EngineError {
+  if (isEngineError(error)) return error;
+  return new EngineError("unavailable", engineText(error), { cause: error });
 }

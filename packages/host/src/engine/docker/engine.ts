@@ -1,19 +1,18 @@
-import { request } from "node:http";
-import type Dockerode from "dockerode";
 import type { Clock } from "../../runtime/clock.ts";
-import { pause } from "../../runtime/clock.ts";
-import type { ContainerSpec, ContainerState, Engine, Labels, OwnedContainer } from "../engine.ts";
-import { EngineError, isEngineError, messageOf } from "../errors.ts";
+import type { ContainerSpec, Engine, Labels, OwnedContainer } from "../engine.ts";
+import { EngineError, messageOf } from "../errors.ts";
 import { demultiplex, lastCharacters } from "../output.ts";
 import {
   type Connection,
+  engineText,
   negotiatingClient,
   statusOf,
   TIMEOUT_MS,
-  versioned,
+  unavailable,
   withTimeout,
 } from "./connection.ts";
 import { createWithAccount } from "./container-account.ts";
+import { containerStateOf, inspectContainer, waitForEnd } from "./container-state.ts";
 import {
   createRequest,
   type DockerSpec,
@@ -24,7 +23,7 @@ import {
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
-import { followLog, pollLog } from "./logs.ts";
+import { followOutput } from "./output-source.ts";
 import {
   hasInit,
   type ImagesWithoutInit,
@@ -34,13 +33,10 @@ import {
   withInit,
   withStartFailure,
 } from "./podman-init.ts";
-import { followLogFile, logFileOf } from "./podman-log.ts";
 import { rootlessMapper } from "./rootless.ts";
 import { failureCodeOf } from "./start-failure.ts";
 import { probeStart } from "./start-probe.ts";
 
-/** Longest pause between two tries to reach an engine that went away. */
-const RECONNECT_MS = 2000;
 /** For `keep-id`, Podman may copy the whole image when it creates a container. */
 const IMAGE_COPY_MS = 900_000;
 /** How many lines of output are asked for; the characters wanted are cut from them. */
@@ -129,95 +125,6 @@ export function dockerEngine(options: {
   };
 }
 
-/** Podman garbles a log file that it follows, so the agent reads that file, or else polls it. */
-function followOutput(
-  connection: Connection,
-  { kind, version }: Pick<Engine, "kind" | "version">,
-): Engine["follow"] {
-  return async (id, take, position) => {
-    const { signal } = position;
-    const inspect = async () => containerStateOf(await inspectContainer(connection, id));
-    const found = kind === "podman" && (await inspectWhenReachable(connection, id, signal));
-    if (!found || found.HostConfig?.LogConfig?.Type === "journald") {
-      return followLog({ ...connection, inspect }, id, take, position);
-    }
-    const path = await logFileOf(connection, found, position.from);
-    const isRunning = containerStateOf(found)?.phase === "running";
-    const exit = isRunning ? exitSignal(connection, id, signal) : AbortSignal.abort();
-    if (path !== undefined) return followLogFile({ ...connection, path, exit }, take, position);
-    const from = await pollLog({ ...connection, exit, version }, id, take, position);
-    return followLog({ ...connection, inspect }, id, take, { from, signal });
-  };
-}
-
-/** Aborts when the container has ended, and also with `signal`. */
-function exitSignal(connection: Connection, id: string, signal: AbortSignal): AbortSignal {
-  const exit = new AbortController();
-  const abort = (): void => exit.abort();
-  waitForEnd(connection, id, signal).then(abort, abort);
-  return AbortSignal.any([exit.signal, signal]);
-}
-
-async function inspectWhenReachable(
-  connection: Connection,
-  id: string,
-  signal: AbortSignal,
-): Promise<Inspected> {
-  for (let failures = 0; ; failures += 1) {
-    signal.throwIfAborted();
-    try {
-      return await inspectContainer(connection, id);
-    } catch {
-      await pause(connection.clock, Math.min(50 * 2 ** failures, RECONNECT_MS), signal);
-    }
-  }
-}
-
-type Inspected = Dockerode.ContainerInspectInfo | undefined;
-
-async function inspectContainer(connection: Connection, id: string): Promise<Inspected> {
-  try {
-    return await withTimeout(connection, connection.docker.getContainer(id).inspect());
-  } catch (error) {
-    if (statusOf(error) === 404) return undefined;
-    throw unavailable(error);
-  }
-}
-
-/**
- * Converts an inspection into a state. A container that the engine refused to start stays
- * `created`. Only the flag shows an out-of-memory kill, since the exit code may be 0.
- */
-function containerStateOf(
-  found: Dockerode.ContainerInspectInfo | undefined,
-): ContainerState | undefined {
-  if (found === undefined) return undefined;
-  const { State } = found;
-  const startedAt = instantOf(State.StartedAt);
-  if (State.Running || State.Paused || State.Restarting || isStopping(found)) {
-    return { phase: "running", ...(startedAt === undefined ? {} : { startedAt }) };
-  }
-  if (startedAt === undefined) return { phase: "created" };
-  const finishedAt = instantOf(State.FinishedAt);
-  return {
-    phase: "exited",
-    exit: { kind: "code", exitCode: State.ExitCode, outOfMemory: State.OOMKilled === true },
-    startedAt,
-    ...(finishedAt === undefined ? {} : { finishedAt }),
-  };
-}
-
-/** Podman clears `Running` as soon as a stop begins. Version 5 still calls the status `running`. */
-function isStopping({ State }: Dockerode.ContainerInspectInfo): boolean {
-  return !State.Running && (State.Status === "stopping" || State.Status === "running");
-}
-
-/** The engine writes year 1 for "not yet". */
-function instantOf(text: string | undefined): number | undefined {
-  const at = Date.parse(text ?? "");
-  return Number.isFinite(at) && at > 0 ? at : undefined;
-}
-
 async function createContainer(
   connection: Connection,
   options: InitOptions & EngineSetup,
@@ -283,53 +190,6 @@ async function startContainer(
   }
 }
 
-/**
- * The response to `wait` is only a hint: it breaks when the engine restarts, and its code hides an
- * out-of-memory kill. The state comes from an inspection afterwards.
- */
-async function waitForEnd(
-  connection: Connection,
-  id: string,
-  signal: AbortSignal,
-): Promise<ContainerState> {
-  const { clock } = connection;
-  for (let failures = 0; ; failures += 1) {
-    signal.throwIfAborted();
-    try {
-      const state = containerStateOf(await inspectContainer(connection, id));
-      if (state === undefined) return gone();
-      if (state.phase !== "running") return state;
-      const since = clock.elapsed();
-      const path = versioned(connection, `/containers/${encodeURIComponent(id)}/wait`);
-      await hangingWait(connection, path, signal);
-      if (clock.elapsed() - since > RECONNECT_MS) failures = 0;
-    } catch {
-      signal.throwIfAborted();
-    }
-    if (failures > 0) await pause(clock, Math.min(50 * 2 ** failures, RECONNECT_MS), signal);
-  }
-}
-
-/**
- * Resolves when the engine responds or the connection breaks. It bypasses the client library, which
- * never settles when a response is cut off.
- */
-function hangingWait({ socketPath }: Connection, path: string, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const call = request({ socketPath, path, method: "POST", signal }, (response) => {
-      response.on("error", () => undefined);
-      response.on("close", resolve);
-      response.resume();
-    });
-    call.on("error", reject);
-    call.end();
-  });
-}
-
-function gone(): ContainerState {
-  return { phase: "exited", exit: { kind: "unknown", message: "the container is gone" } };
-}
-
 async function listContainers(
   connection: Connection,
   labels: Labels,
@@ -375,15 +235,4 @@ async function ignoreAbsent(action: Promise<unknown>): Promise<void> {
 
 function hasLabels(found: Labels | undefined, wanted: Labels): boolean {
   return Object.entries(wanted).every(([key, value]) => found?.[key] === value);
-}
-
-/** The engine's error message, without the client's preamble about the status. */
-export function engineText(error: unknown): string {
-  const body = (error as { json?: { message?: unknown } }).json?.message;
-  return typeof body === "string" && body !== "" ? body : messageOf(error);
-}
-
-function unavailable(error: unknown): EngineError {
-  if (isEngineError(error)) return error;
-  return new EngineError("unavailable", engineText(error), { cause: error });
 }
