@@ -36,8 +36,8 @@ const BATCH_MS = 250;
 const FOLLOW_IDLE_MS = 2000;
 /** How long each of the two reads may delay the container's result. */
 const LAST_READ_MS = 30_000;
-/** A piece may hold twice as much, but a server limits the size of a request. */
-const PIECE_LENGTH = 32_768;
+/** A piece cannot be divided later, so its JSON must fit one request on a slow connection. */
+const PIECE_BYTES = 32_768;
 /** While so much waits for the server, of each container only the last part is kept. */
 const MOST_WAITING = { usually: 64 * 1024 * 1024, onFullDisk: 256 * 1024 };
 const LAST_PART = 4096;
@@ -237,9 +237,12 @@ function lastPart({ start, end, cut }: Text): Text {
 function split(text: string, orEmpty = false): readonly string[] {
   const parts: string[] = [];
   for (let from = 0; from < text.length; ) {
-    const to = from + boundary(text.slice(from, from + PIECE_LENGTH + 1), PIECE_LENGTH);
-    parts.push(text.slice(from, to));
-    from = to;
+    let part = text.slice(from, boundary(text, from + PIECE_BYTES));
+    while (Buffer.byteLength(JSON.stringify(part)) > PIECE_BYTES) {
+      part = part.slice(0, boundary(part, part.length * 0.75));
+    }
+    parts.push(part);
+    from += part.length;
   }
   return parts.length === 0 && orEmpty ? [""] : parts;
 }

@@ -118,6 +118,20 @@ describe("the output of a task", () => {
     expect(world.server.printed("other")).toHaveLength(240_000);
   });
 
+  it.each(["x", "語", "😀", "\u0001"])("of %j has no piece above 32 KiB of JSON", async (text) => {
+    const printed = text.repeat(40_000);
+    const settings = { output: { wholeCharacters: 100_000, charactersPerSecond: 100 } };
+    const world = createWorld({ now: "09:00:00", settings, behave: () => ({ output: printed }) });
+    await world.start();
+    world.server.setTasks([assignment()]);
+    const { calls } = vi.spyOn(world.server.client, "sendOutput").mock;
+    await world.until("09:00:05");
+    const pieces = calls.flatMap(([request]) => request.pieces.map((piece) => piece.text));
+    const sizes = pieces.map((piece) => Buffer.byteLength(JSON.stringify(piece)));
+    expect(pieces.join("")).toBe(printed);
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(32_768);
+  });
+
   it("is neither lost nor doubled while the server is away for a while", async () => {
     const all = prints(150);
     const world = await worldWith({ prints: all, afterMs: 20_000 });
