@@ -30,7 +30,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const total = `${item.countIsExact ? "" : bound}${count}`;
   const when = time(firstAt) === last ? `at ${last}` : `from ${time(firstAt)} to ${last}`;
   const span = count === 1 ? `at ${last}` : `${total} times, ${when}`;
-  const several = count === 1 ? "" : `${total} times, the newest Job `;
+  const several = count === 1 ? "" : `${total} times; the newest Job failed `;
   const failures = failedAt && `${several}at ${latestTime(Date.parse(failedAt))}`;
   const summaries = {
     failed: `failed ${failures ?? span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,

@@ -18,7 +18,7 @@ it.each<[Partial<Attention>, string]>([
   [{ failedAt: "2026-01-01T05:00:00Z" }, "backup failed at 05:00"],
   [
     { failedAt: "2026-01-01T05:00:00Z", count: 2 },
-    "backup failed 2 times, the newest Job at 05:00",
+    "backup failed 2 times; the newest Job failed at 05:00",
   ],
   [{ jobId: "backup-1", count: 2 }, "backup failed 2 times, from 01:00 to 03:00"],
   [
