@@ -61,7 +61,7 @@ async function joinAttic({ agent }: ControlPlane): Promise<void> {
 }
 
 /** Plays the agent for one Job, which prints something and fails. */
-async function failJob({ operator, agent }: ControlPlane): Promise<void> {
+async function failJob({ operator, agent }: ControlPlane): Promise<string> {
   const command = ["echo", markup("input")];
   const job = { kind: "Job", name: "report", image, command, backoffLimit: 0 } as const;
   await operator.createJob("default", job);
@@ -78,6 +78,7 @@ async function failJob({ operator, agent }: ControlPlane): Promise<void> {
   const piece = { of: taskId, number: 0, at: Date.now(), text: `${markup("output")}\n` };
   await agent.sendOutput({ node: "attic", pieces: [piece] });
   await report(2, { status: "failed", exitCode: 3, message: markup("message") });
+  return taskId;
 }
 
 /** Nothing of it has become a part of the document, or has run. */
@@ -123,6 +124,21 @@ inChromium("the dashboard of a control plane", () => {
     await waitForText(page, "nightly");
     const other = await open(url);
     await waitForText(other.page, "signed out");
+  });
+
+  it("shows the last lines of output that is pending, until it arrives", async () => {
+    const plane = await startControlPlane({ dev: true });
+    await joinAttic(plane);
+    const [of, node, at] = [await failJob(plane), "attic", Date.now()];
+    const report = { status: "failed", exitCode: 3 } as const;
+    const reports = [{ kind: "task", id: "r3", at, taskId: of, report, output: "last\n" } as const];
+    await plane.agent.report({ node, reports, pendingOutput: [{ of, number: 1 }] });
+    const { page } = await open(`${plane.url}#/jobs?status=failed`);
+    await page.getByRole("link", { name: "report" }).click();
+    const text = () => page.locator("pre.terminal").textContent();
+    await expect.poll(text, { timeout: 10_000 }).toMatch(/>\n… The node has not sent.*\nlast\n$/);
+    await plane.agent.sendOutput({ node, pieces: [{ of, number: 1, at, text: "next\nlast\n" }] });
+    await expect.poll(text, { timeout: 10_000 }).toBe(`${markup("output")}\nnext\nlast\n`);
   });
 
   it("reports of a node what is wrong with it, and of a run what it printed, as text", async () => {

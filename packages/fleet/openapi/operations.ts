@@ -107,6 +107,7 @@ const JOBS: Operations = {
         type: "boolean",
         description: "True on an empty page if the run has ended and its node has more to send",
       },
+      tail: { ...text, description: "With `isPending`, the last lines of a task's output" },
     }),
   },
 };

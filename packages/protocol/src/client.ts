@@ -128,12 +128,16 @@ export interface MeshClient extends DashboardCalls {
   ): Promise<readonly OutputPiece[]>;
   /**
    * Up to 100 pieces of `output`. If there are none, `isPending` tells that the run has ended and
-   * its node has more to send.
+   * its node has more to send, and `tail` has a task's last lines.
    */
   outputPage(
     run: string,
     options?: { from?: number | undefined } & Wait,
-  ): Promise<{ readonly items: readonly OutputPiece[]; readonly isPending?: boolean }>;
+  ): Promise<{
+    readonly items: readonly OutputPiece[];
+    readonly isPending?: boolean;
+    readonly tail?: string;
+  }>;
   /** `only` leaves runs that failed, or occurrences that were missed, or both. */
   runs(filter?: {
     namespace?: string | undefined;

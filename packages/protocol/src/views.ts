@@ -38,6 +38,8 @@ export interface OutputPiece {
   readonly text: string;
   /** How many characters before this chunk were truncated. */
   readonly cut?: number;
+  /** Only in the dashboard's API: a placeholder for pending chunks, with a task's last lines. */
+  readonly isPending?: boolean;
 }
 
 export interface CronJobView {

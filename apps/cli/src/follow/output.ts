@@ -1,9 +1,10 @@
 import type { MeshClient, OutputPiece } from "@mesh/protocol";
 import type { Ask } from "../client/retry.ts";
+import { outputLines } from "../describe/job.ts";
 import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
 
-/** How output is read, and where it goes. */
+/** How a run is followed: where its output goes, and what interrupts it. */
 export interface Following {
   readonly context: Context;
   readonly client: MeshClient;
@@ -16,8 +17,8 @@ export interface Following {
   readonly signal?: AbortSignal | undefined;
   /** Called when the Job has ended, which can be before all its output is printed. */
   readonly onJobEnd?: (() => void) | undefined;
-  /** Ends the wait for output that is pending after the run's end. */
-  readonly stopWaiting?: AbortSignal | undefined;
+  /** Called when a wait for pending output begins. The signal that it returns ends the wait. */
+  readonly onWait?: (() => AbortSignal) | undefined;
   /** A pending prompt, which must end before anything more is printed. */
   readonly pendingPrompt?: (() => Promise<unknown> | undefined) | undefined;
 }
@@ -40,10 +41,11 @@ export async function printOutput(
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
-  const { context, client, ask, signal, stopWaiting, pendingPrompt } = following;
+  const { context, client, ask, signal, onWait, pendingPrompt } = following;
   const { s, paint } = context;
   const lines = linePrinter(following);
   let from = 0;
+  let tail: string | undefined;
   const printPage = async (waitSeconds: number, until?: AbortSignal): Promise<Page> => {
     const gone = AbortSignal.any([signal, until].filter((one) => one !== undefined));
     const question = () => client.outputPage(run, { from, waitSeconds, signal: gone });
@@ -53,6 +55,7 @@ export async function printOutput(
     });
     await pendingPrompt?.();
     signal?.throwIfAborted();
+    tail = page.tail ?? tail;
     for (const piece of page.items) {
       from = piece.number + 1;
       lines.add(piece);
@@ -62,18 +65,28 @@ export async function printOutput(
   while (over?.aborted === false) await printPage(WAIT_SECONDS, over);
   let page: Page;
   let hasWaited = false;
+  let stopWaiting: AbortSignal | undefined;
   do {
     page = await printPage(0);
     const deadline = s.now() + PENDING_MS;
     while (page.isPending && over !== undefined && !stopWaiting?.aborted && s.now() < deadline) {
       if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
       hasWaited = true;
+      stopWaiting = onWait?.();
       page = await printPage(WAIT_SECONDS, stopWaiting);
     }
   } while (page.items.length > 0);
   lines.end();
-  if (page.isPending) s.terminal.err(INCOMPLETE);
+  if (page.isPending) warnOfPending(context, tail);
   return from > 0;
+}
+
+/** The last lines go to standard error, because they may repeat output that was printed. */
+function warnOfPending({ s }: Context, tail: string | undefined): void {
+  s.terminal.err(INCOMPLETE);
+  const lines = outputLines(tail);
+  if (lines.length > 0) s.terminal.err("the output ends with:");
+  for (const line of lines) s.terminal.err(`  ${line}`);
 }
 
 function linePrinter({ print, since = 0 }: Following): {

@@ -24,8 +24,8 @@ interface Handled {
   /** The pending prompt, if there is one. */
   readonly pendingPrompt: () => Promise<unknown> | undefined;
   readonly onJobEnd: () => void;
-  /** Aborts at the first signal after the Job's end. */
-  readonly stopWaiting: AbortSignal;
+  /** What it returns aborts at the first signal after the Job's end. */
+  readonly onWait: () => AbortSignal;
 }
 
 /**
@@ -47,6 +47,7 @@ export function handleSignals(
   const { id, namespace, spec } = view.state.job;
   let asking: Promise<Action> | undefined;
   let hasEnded = false;
+  let isWaiting = false;
   const waiting = new AbortController();
   const actionFor = async (signal: string): Promise<Action> => {
     if (hasEnded && !waiting.signal.aborted) {
@@ -80,13 +81,25 @@ export function handleSignals(
       if (!isNotFound(error)) throw error;
     });
     await s.stopAsked();
+    if (isWaiting && !waiting.signal.aborted) {
+      waiting.abort();
+      await s.stopAsked();
+    }
     leaving.abort();
     return "being stopped";
   };
   const onJobEnd = (): void => {
     hasEnded = true;
   };
-  return { left: heed(), pendingPrompt: () => asking, onJobEnd, stopWaiting: waiting.signal };
+  const onWait = (): AbortSignal => {
+    // A later attempt can end the Job while the output of an earlier one is pending.
+    if (!isWaiting && !hasEnded) {
+      void untilEnded(client, view, ask, leaving.signal).then((notice) => notice && onJobEnd());
+    }
+    isWaiting = true;
+    return waiting.signal;
+  };
+  return { left: heed(), pendingPrompt: () => asking, onJobEnd, onWait };
 }
 
 /** Accepts the whole word or its first letter, so that a typo cancels nothing. */

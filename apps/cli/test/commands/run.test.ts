@@ -230,10 +230,13 @@ describe("mesh run", () => {
 });
 
 describe("output that arrives after the end", () => {
-  async function endAheadOfOutput(): Promise<string> {
-    const of = await startNext();
-    await server.client.report({ node: "n1", reports: [], pendingOutput: [{ of, number: 0 }] });
-    await reportTask(of, { status: "stopped", exitCode: 0 });
+  async function endAheadOfOutput({ exitCode = 0, output = "", run = startNext() } = {}) {
+    const [of, report] = [await run, { status: "stopped", exitCode } as const];
+    await server.client.report({
+      node: "n1",
+      reports: [{ kind: "task", id: `${of}/end`, at: Date.now(), taskId: of, report, output }],
+      pendingOutput: [{ of, number: 0 }],
+    });
     return of;
   }
 
@@ -254,6 +257,47 @@ describe("output that arrives after the end", () => {
     await running.signal("SIGTERM");
     expect(await running.exitCode).toBe(0);
     expect(running.err.slice(2)).toEqual([expect.stringContaining("the output is incomplete")]);
+  });
+
+  it("of an earlier attempt is not waited for after a signal, once the Job has ended", async () => {
+    let hasSeenEnd = false;
+    const watching: typeof fetch = async (url, init) => {
+      const response = await fetch(url, init);
+      const text = await response.text();
+      hasSeenEnd ||= text.includes('"succeeded"');
+      return new Response(text, response);
+    };
+    const running = start(["run", image, "--name", "again", "--retries", "1"], { fetch: watching });
+    await endAheadOfOutput({ exitCode: 1 });
+    await running.line("waiting for the rest");
+    await endNext(0, "second\n");
+    await expect.poll(() => hasSeenEnd).toBe(true);
+    await running.signal("SIGTERM");
+    expect([await running.exitCode, running.out]).toEqual([0, ["second"]]);
+    expect(running.err.join()).not.toContain("cancelling");
+  });
+
+  it("of a cancelled Job is not waited for after a second signal", async () => {
+    const running = start(["run", image, "--name", "twice"]);
+    const run = Promise.resolve(await startNext());
+    await running.signal("SIGTERM");
+    const status = async () => (await server.client.job("default", "twice")).state.job.status;
+    await expect.poll(status).toBe("cancelled");
+    await endAheadOfOutput({ exitCode: 143, run });
+    await running.line("waiting for the rest");
+    await running.signal("SIGTERM");
+    expect(await running.exitCode).toBe(125);
+    expect(running.err.join()).toMatch(/the output is incomplete.*was cancelled/);
+  });
+
+  it("is represented by the last lines that came with the result", async () => {
+    await start(["run", "-d", image, "--name", "stranded"]).exitCode;
+    await endAheadOfOutput({ output: "fatal: disk full\n" });
+    const logs = start(["logs", "stranded"]);
+    await logs.exitCode;
+    expect(logs.out).toEqual([]);
+    const note = ["the output ends with:", "  fatal: disk full"];
+    expect(logs.err).toEqual([expect.stringContaining("the output is incomplete"), ...note]);
   });
 
   it("gets a warning if it does not come, also from mesh logs", async () => {

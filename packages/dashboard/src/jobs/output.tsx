@@ -42,13 +42,15 @@ interface Piece {
   readonly at: number;
   readonly text: string;
   readonly cut?: number | undefined;
+  /** The rest of the output is still on its node, and `text` is its last lines. */
+  readonly isPending?: boolean | undefined;
 }
 
 /** What an attempt's container printed. */
 export function Output({ of }: { readonly of: Attempt }) {
   const { value: pieces, error } = useData<readonly Piece[]>(
     `output/${encodeURIComponent(of.id)}`,
-    { pollWhile: () => of.endedAt === undefined },
+    { pollWhile: (all) => of.endedAt === undefined || all.at(-1)?.isPending === true },
   );
   return (
     <section>
@@ -57,8 +59,14 @@ export function Output({ of }: { readonly of: Attempt }) {
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
       <pre class="card terminal" tabIndex={0}>
         {pieces?.length === 0 ? "No output." : null}
-        {pieces?.map(({ number, at, text, cut }) => (
+        {pieces?.map(({ number, at, text, cut, isPending }) => (
           <span key={number}>
+            {isPending && (
+              <em>
+                … The node has not sent the rest yet.{text && " The output ends with:"}
+                {"\n"}
+              </em>
+            )}
             {cut === undefined ? null : (
               <em>
                 … {cut} characters omitted …{"\n"}

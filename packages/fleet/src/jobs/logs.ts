@@ -14,7 +14,8 @@ const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPU
 
 /** The overhead of a chunk, so that many small ones count toward the limit. */
 const PIECE = 200;
-const TAIL = 4096;
+/** How much of the end of a run's output its summaries show. */
+const TAIL_CHARACTERS = 4096;
 const NEW_OUTPUT: Columns = [...OUTPUT, ["isTail", "is_tail", "boolean"]];
 const RUN: Columns = [["of", "of_run", "text"]];
 const CONTAINER = /^[^.]+\.[^.]+\.[^.]+$/;
@@ -95,7 +96,7 @@ export async function storeReportedOutput(
     on conflict (of_run) do update set last_number = excluded.last_number, tail = excluded.tail`;
   // One row at a time, because a batch could deadlock with the node's upload of those chunks.
   for (const { of, number } of pendingOutput.filter((one) => kindOf(one.of) !== undefined)) {
-    const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL) || null;
+    const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL_CHARACTERS) || null;
     await database.run(text, [of, scheduler.now(), tail?.length ?? 0, number, tail]);
   }
 }
@@ -182,7 +183,7 @@ const pieceOf = (row: Row): OutputPiece => {
 };
 
 /** Returns a run's output from a chunk on, waiting up to `waitSeconds` for the first. */
-export async function readOutput(
+async function readOutput(
   { database, waits }: Fleet,
   of: string,
   options: {
@@ -229,7 +230,7 @@ export async function readOutputPage(
   fleet: Fleet,
   run: string,
   query: PageQuery & Parameters<typeof readOutput>[2],
-): Promise<Page<OutputPiece> & { readonly isPending?: boolean }> {
+): Promise<Page<OutputPiece> & { readonly isPending?: boolean; readonly tail?: string }> {
   const from = Math.max(query.from, (PIECES.after(query) ?? -1) + 1);
   const readPage = async (waitSeconds: number): Promise<Page<OutputPiece>> => {
     const options = { ...query, from, waitSeconds, limit: query.limit + 1 };
@@ -237,15 +238,34 @@ export async function readOutputPage(
   };
   const page = await readPage(query.waitSeconds);
   if (page.items.length > 0) return page;
-  const expected = await fleet.database.run(
-    `select of_run from ${fleet.database.table("output_sizes")}
-      where of_run = $1 and last_number >= cast($2 as bigint)`,
-    [run, from],
-  );
-  if (expected.length === 0) return { items: [] };
-  // The expected chunks may have arrived between the two queries.
+  const { lastNumber, tail } = await readAnnouncement(fleet, run);
+  if (lastNumber < from) return { items: [] };
+  // The announced chunks may have arrived between the two queries.
   const again = await readPage(0);
-  return again.items.length > 0 ? again : { items: [], isPending: true };
+  return again.items.length > 0 ? again : { items: [], isPending: true, ...(tail && { tail }) };
+}
+
+/** Returns a run's first chunks, and after them a placeholder if its node has more to send. */
+export async function readFirstOutput(
+  fleet: Fleet,
+  run: string,
+  limit: number,
+): Promise<readonly OutputPiece[]> {
+  const { lastNumber, tail: text } = await readAnnouncement(fleet, run);
+  const pieces = await readOutput(fleet, run, { from: 0, limit, waitSeconds: 0 });
+  const number = (pieces.at(-1)?.number ?? -1) + 1;
+  if (lastNumber < number || pieces.length === limit) return pieces;
+  return [...pieces, { number, at: fleet.scheduler.now(), text, isPending: true }];
+}
+
+/** The number of the last chunk that a run's result has announced, or -1, and its last lines. */
+async function readAnnouncement(
+  { database }: Fleet,
+  run: string,
+): Promise<{ readonly lastNumber: number; readonly tail: string }> {
+  const text = `select last_number, tail from ${database.table("output_sizes")} where of_run = $1`;
+  const [row] = await database.run(text, [run]);
+  return { lastNumber: Number(row?.last_number ?? -1), tail: String(row?.tail ?? "") };
 }
 
 /** The last characters that each of these runs has printed. */
@@ -265,7 +285,7 @@ export async function outputTails(
   const tails = new Map<string, string>();
   for (const row of rows) {
     const { of, text: part, tail } = row as { of: string; text: string; tail: string | null };
-    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-TAIL));
+    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-TAIL_CHARACTERS));
   }
   return tails;
 }
