@@ -93,7 +93,8 @@ export async function storeReportedOutput(
   const kindOf = await ownRuns(fleet, node, pendingOutput);
   const text = `insert into ${database.table("output_sizes")} (of_run, at, size, last_number, tail)
     values ($1, $2, $3, $4, $5)
-    on conflict (of_run) do update set last_number = excluded.last_number, tail = excluded.tail`;
+    on conflict (of_run)
+    do update set at = excluded.at, last_number = excluded.last_number, tail = excluded.tail`;
   // One row at a time, because a batch could deadlock with the node's upload of those chunks.
   for (const { of, number } of pendingOutput.filter((one) => kindOf(one.of) !== undefined)) {
     const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL_CHARACTERS) || null;
@@ -116,7 +117,10 @@ async function dropEarlierOutput(
   const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
   const earlier = `select at from ${pieces} where of_run = $1 and number = 0 and at < $2`;
   if ((await run(earlier, [of, at])).length === 0) return;
-  for (const table of [pieces, sizes]) await run(`delete from ${table} where of_run = $1`, [of]);
+  await run(`delete from ${pieces} where of_run = $1`, [of]);
+  // A newer row holds the announcement of the repeated run, whose result came before this chunk.
+  await run(`delete from ${sizes} where of_run = $1 and at < $2`, [of, at]);
+  await run(`update ${sizes} set size = 0 where of_run = $1`, [of]);
 }
 
 /** Which runs are the node's own, and whether each is a task or a module's container. */

@@ -63,6 +63,23 @@ describe("what runs print", () => {
   });
 
   it.each([
+    ["earlier", undefined],
+    ["repeated", true],
+  ])("of a repeated step, announced by the %s run, has isPending %s", async (run, expected) => {
+    const { bench, print } = await printing();
+    const of = runOf("one");
+    const announce = () =>
+      bench.mesh.report({ node: "a", reports: [], pendingOutput: [{ of, number: 1 }] });
+    await print("one", 0, "earlier\n");
+    if (run === "earlier") await announce();
+    await bench.advance(1000);
+    if (run === "repeated") await announce();
+    await print("one", 0, "repeated\n");
+    expect(await textsOf(bench, "one")).toEqual(["repeated\n"]);
+    expect((await bench.mesh.outputPage(of, { from: 1 })).isPending).toBe(expected);
+  });
+
+  it.each([
     ["announces it", true, []],
     ["is too old to announce it", false, ["last\n"]],
   ])("is whole if it follows the result of an agent that %s", async (_, announces, meanwhile) => {
