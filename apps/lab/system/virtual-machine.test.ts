@@ -81,6 +81,14 @@ function itRunsOrdinaryJobs(node: string, engine = node) {
     expect(lines.filter((line) => /^\d+$/.test(line))).toHaveLength(3000);
   });
 
+  it("keeps the characters of a long line", async () => {
+    const output = await outputOf(
+      "",
+      "seq 6000 | while read i; do printf 日; done; echo; echo end",
+    );
+    expect(output).toBe(`${"日".repeat(6000)}\nend\n`);
+  });
+
   it("lets a module read its file and write to its volume", async () => {
     const digest = await machine.run(
       `${engine} image inspect -f '{{index .RepoDigests 0}}' ${IMAGE}`,

@@ -291,6 +291,14 @@ describe.runIf(isThere)("the Docker adapter", () => {
     await engine.remove(id);
   });
 
+  it("no line is repeated when the engine rotates a log that is being followed", async () => {
+    const script = `for i in $(seq 100); do ${lines(2000)}; sleep 0.1; done; sleep 1; echo end`;
+    const id = await engine.create(specOf(["sh", "-c", script]));
+    await engine.start(id);
+    expect((await read(engine, id)).length).toBe(200_000 * 8 + "end\n".length);
+    await engine.remove(id);
+  });
+
   it("a log whose beginning the engine has dropped is read on by its times", async () => {
     const begin = `trap 'go=1' USR1; echo first; until [ "$go" ]; do sleep 0.05; done`;
     const id = await engine.create(

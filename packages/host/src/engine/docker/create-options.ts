@@ -1,6 +1,7 @@
 import type Dockerode from "dockerode";
 import type { ContainerSpec } from "../engine.ts";
 import { readLabels } from "../labels.ts";
+import { hasOldLogReader } from "./log-reader.ts";
 import { hostNeedsLabels, mountOptions } from "./mounts.ts";
 
 export interface DockerSpec extends ContainerSpec {
@@ -13,6 +14,7 @@ export interface DockerSpec extends ContainerSpec {
 /** What a container's options depend on, besides its spec. */
 export interface EngineSetup {
   readonly kind: "docker" | "podman";
+  readonly version: string;
   readonly host: string;
   readonly needsLabels?: (() => boolean) | undefined;
 }
@@ -59,10 +61,9 @@ export function withoutValues(message: string, environment: readonly string[]): 
 }
 
 /** The bound as engine options: no privilege, no capability, own namespaces, and limits. */
-function createOptions(
-  { kind, host, needsLabels = hostNeedsLabels }: EngineSetup,
-  spec: DockerSpec,
-): Dockerode.ContainerCreateOptions {
+function createOptions(setup: EngineSetup, spec: DockerSpec): Dockerode.ContainerCreateOptions {
+  const { kind, host, needsLabels = hostNeedsLabels } = setup;
+  const isService = readLabels(host, spec.labels)?.kind === "service";
   const { entrypoint, memoryBytes, cpuMillicores, privateHome } = spec;
   // The runtime can reset the mode at a restart, so the owner matters. Podman's U names the user.
   const owner = kind === "docker" ? `uid=${spec.uid},gid=${spec.gid}` : "U";
@@ -99,18 +100,25 @@ function createOptions(
       RestartPolicy: { Name: "no" },
       AutoRemove: false,
       PublishAllPorts: false,
-      ...(kind === "docker"
-        ? {
-            CgroupnsMode: "private",
-            LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "2" } },
-          }
-        : podmanOptions(host, spec)),
+      ...(kind === "docker" ? dockerOptions(setup, isService) : podmanOptions(spec, isService)),
     },
   };
 }
 
-function podmanOptions(host: string, { labels, keepsId }: DockerSpec): Dockerode.HostConfig {
-  const isService = readLabels(host, labels)?.kind === "service";
+function dockerOptions(
+  { version }: EngineSetup,
+  isService: boolean,
+): Dockerode.HostConfig & { readonly CgroupnsMode: string } {
+  const size = { "max-size": "10m", "max-file": "2" };
+  // The JSON file damages a character that spans two of the 16 KiB parts of a long line.
+  const LogConfig =
+    isService || hasOldLogReader(version)
+      ? { Type: "json-file", Config: size }
+      : { Type: "local", Config: { ...size, compress: "false" } };
+  return { CgroupnsMode: "private", LogConfig };
+}
+
+function podmanOptions({ keepsId }: DockerSpec, isService: boolean): Dockerode.HostConfig {
   return {
     // Podman can default to the host's PID namespace, where the init would not be process 1.
     PidMode: "private",

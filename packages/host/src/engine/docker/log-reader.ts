@@ -3,6 +3,7 @@
 /** Each part of a log has a header of this length: the stream, and how many bytes follow. */
 const HEADER_BYTES = 8;
 const SPACE = 0x20;
+export const NEWLINE = 0x0a;
 
 /** A position in a log: bytes since its first line, and the times of its first and last line. */
 export interface LogPosition {
@@ -18,6 +19,14 @@ export interface LogChunk {
   readonly followsGap: boolean;
 }
 
+/**
+ * Whether this Docker may repeat lines after it rotates a followed log, and drop the newline of a
+ * long line from a `local` log. Version 20.10 does both, and 26 is the first known to do neither.
+ */
+export function hasOldLogReader(dockerVersion: string): boolean {
+  return !(Number.parseInt(dockerVersion, 10) >= 26);
+}
+
 export function formatPosition({ bytes, firstAt, lastAt }: LogPosition): string {
   return `${bytes} ${firstAt} ${lastAt}`;
 }
@@ -30,10 +39,14 @@ export function parsePosition(text: string): LogPosition {
 /**
  * Reads a log from its start and passes on what comes after `from`. If the log has another first
  * line than before, the engine has dropped its oldest part; reading then resumes by timestamp.
+ *
+ * With `onRepeat`, it calls that and reads no further at a new line that is not later than the
+ * previous one of its stream. Only a new read can tell a repeat from a clock that was set back.
  */
 export function logReader(
   from: LogPosition | undefined,
   take: (chunk: LogChunk) => void,
+  onRepeat?: () => void,
 ): (data: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   /** Bytes of the present part that are still to come. */
@@ -44,6 +57,10 @@ export function logReader(
   let followsGap = false;
   /** Whether the log still begins with the same line. */
   let isSameLog: boolean | undefined;
+  let [stream, partAt] = [0, ""];
+  /** For each stream, the time of its last new part and whether that part ended a line. */
+  const previous = new Map<number, { at: string; endsLine: boolean }>();
+  let hasRepeated = false;
   /** How many of the next bytes were passed on before. */
   const known = (): number => {
     if (from === undefined || !isOld) return 0;
@@ -61,6 +78,7 @@ export function logReader(
     return isOld ? left : 0;
   };
   return (data) => {
+    if (hasRepeated) return;
     const raw = rest.length === 0 ? data : Buffer.concat([rest, data]);
     const printed = Buffer.allocUnsafe(raw.length);
     let length = 0;
@@ -70,6 +88,14 @@ export function logReader(
       if (left === 0) {
         const space = raw.indexOf(SPACE, at + HEADER_BYTES);
         if (space < 0) break;
+        if (onRepeat !== undefined) {
+          stream = raw.readUInt8(at);
+          partAt = raw.toString("latin1", at + HEADER_BYTES, space);
+          // Docker's timestamps are in UTC and have a fixed width, so they compare as strings.
+          const last = previous.get(stream);
+          hasRepeated = last?.endsLine === true && partAt <= last.at;
+          if (hasRepeated) break;
+        }
         time = { from: at + HEADER_BYTES, to: space };
         left = raw.readUInt32BE(at + 4) - (space + 1 - time.from);
         if (isOld || firstAt === "") lastAt = raw.toString("latin1", time.from, time.to);
@@ -82,9 +108,13 @@ export function logReader(
       bytes += count;
       left -= count;
       at += count;
+      if (onRepeat !== undefined && count > skipped) {
+        previous.set(stream, { at: partAt, endsLine: raw[at - 1] === NEWLINE });
+      }
     }
     if (time.to > 0) lastAt = raw.toString("latin1", time.from, time.to);
     rest = raw.subarray(at);
+    if (hasRepeated) onRepeat?.();
     if (length === 0) return;
     take({ bytes: printed.subarray(0, length), position: { bytes, firstAt, lastAt }, followsGap });
     followsGap = false;

@@ -4,7 +4,7 @@ import { pause } from "../../runtime/clock.ts";
 import type { ContainerState, Printed } from "../engine.ts";
 import { EngineError } from "../errors.ts";
 import { type Connection, versioned } from "./connection.ts";
-import { formatPosition, type LogChunk, logReader, parsePosition } from "./log-reader.ts";
+import { formatPosition, type LogChunk, logReader, NEWLINE, parsePosition } from "./log-reader.ts";
 
 /** Longest pause between two tries to read a log. */
 const RETRY_MS = 2000;
@@ -14,7 +14,6 @@ const POLL_MS = { least: 1000, most: 60_000 };
 const BYTES_PER_PAUSE_MS = 500;
 /** These versions of Podman leave the log open after each request for its last lines. */
 const LEAKS_ON_TAIL = /^([0-3]|4\.[0-6])\./;
-const NEWLINE = 0x0a;
 /** The HTTP statuses that another try would get again. */
 const REFUSALS = new Set([401, 403, 405, 501]);
 
@@ -23,7 +22,10 @@ const REFUSALS = new Set([401, 403, 405, 501]);
  * a slow reader does not hold up the container.
  */
 export async function followLog(
-  connection: Connection & { readonly inspect: () => Promise<ContainerState | undefined> },
+  connection: Connection & {
+    readonly inspect: () => Promise<ContainerState | undefined>;
+    readonly mayRepeat?: boolean;
+  },
   id: string,
   take: (printed: Printed) => void,
   { from, signal }: { readonly from?: string | undefined; readonly signal: AbortSignal },
@@ -35,13 +37,17 @@ export async function followLog(
       const before = await connection.inspect();
       if (before === undefined) return;
       const isRunning = before.phase === "running";
-      const read = logReader(position, (chunk) => {
+      const repeat = new AbortController();
+      const pass = (chunk: LogChunk): void => {
         position = chunk.position;
         tries = 0;
         take(printedOf(chunk));
-      });
+      };
+      const onRepeat = isRunning && connection.mayRepeat ? () => repeat.abort() : undefined;
+      const read = logReader(position, pass, onRepeat);
       const option = isRunning ? "follow=1" : "follow=0";
-      const result = await readLog(connection, id, { option, signal }, read);
+      const until = AbortSignal.any([signal, repeat.signal]);
+      const result = await readLog(connection, id, { option, signal: until }, read);
       if (result === "refused" && !isRunning) break;
       const isComplete = result === "complete";
       if (isComplete && !isRunning) return;

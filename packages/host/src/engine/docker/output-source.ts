@@ -6,6 +6,7 @@ import {
   inspectContainer,
   inspectWhenReachable,
 } from "./container-state.ts";
+import { hasOldLogReader } from "./log-reader.ts";
 import { followLog, pollLog } from "./logs.ts";
 import { followLogFile, logFileOf } from "./podman-log.ts";
 
@@ -19,7 +20,8 @@ export function followOutput(
     const inspect = async () => containerStateOf(await inspectContainer(connection, id));
     const found = kind === "podman" && (await inspectWhenReachable(connection, id, signal));
     if (!found || found.HostConfig?.LogConfig?.Type === "journald") {
-      return followLog({ ...connection, inspect }, id, take, position);
+      const mayRepeat = kind === "docker" && hasOldLogReader(version);
+      return followLog({ ...connection, inspect, mayRepeat }, id, take, position);
     }
     const path = await logFileOf(connection, found, position.from);
     const isRunning = containerStateOf(found)?.phase === "running";

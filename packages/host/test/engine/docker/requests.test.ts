@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { queryVersion } from "../../../src/engine/docker/detect.ts";
 import { dockerEngine } from "../../../src/engine/docker/engine.ts";
-import { writeLabels } from "../../../src/engine/labels.ts";
+import { type Owner, writeLabels } from "../../../src/engine/labels.ts";
 import { virtualClock } from "../../support/virtual-clock.ts";
 
 const Env = ["TOKEN=made-up\nvalue", "PIN=42"];
@@ -127,12 +127,18 @@ describe("a container's options", () => {
   });
 
   it.each([
-    [{ kind: "task", taskId: "t" }, "k8s-file"],
-    [{ kind: "service", module: "m", container: "c", hash: "0" }, undefined],
-  ] as const)("on Podman give %j the log driver %s", async (owner, driver) => {
-    const labels = writeLabels("h", owner);
-    const { LogConfig } = await optionsOf({ kind: "podman", host: "h" }, { labels });
-    expect(LogConfig?.Type).toBe(driver);
+    ["podman", "5.8.2", ["k8s-file", undefined]],
+    ["docker", "20.10.24", ["json-file", "json-file"]],
+    ["docker", "26.1.5", ["local", "json-file"]],
+  ] as const)("on %s %s give a Job and a service the logs %j", async (kind, version, drivers) => {
+    const driverOf = async (owner: Owner) => {
+      const labels = writeLabels("h", owner);
+      return (await optionsOf({ kind, version, host: "h" }, { labels })).LogConfig?.Type;
+    };
+    const service = { kind: "service", module: "m", container: "c", hash: "0" } as const;
+    expect([await driverOf({ kind: "task", taskId: "t" }), await driverOf(service)]).toEqual(
+      drivers,
+    );
   });
 });
 
