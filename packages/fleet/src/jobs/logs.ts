@@ -249,17 +249,44 @@ export async function readOutputPage(
   return again.items.length > 0 ? again : { items: [], isPending: true, ...(tail && { tail }) };
 }
 
-/** Returns a run's first chunks, and after them a placeholder if its node has more to send. */
-export async function readFirstOutput(
+/**
+ * Returns up to `limit` chunks of a run's output, without the middle if there are more. A placeholder
+ * follows them if the node has more to send.
+ */
+export async function readShownOutput(
   fleet: Fleet,
   run: string,
   limit: number,
 ): Promise<readonly OutputPiece[]> {
   const { lastNumber, tail: text } = await readAnnouncement(fleet, run);
-  const pieces = await readOutput(fleet, run, { from: 0, limit, waitSeconds: 0 });
+  const first = await readOutput(fleet, run, { from: 0, limit: limit + 1, waitSeconds: 0 });
+  const start = first.slice(0, limit / 2);
+  const pieces = first.length <= limit ? first : [...start, ...(await readEnd(fleet, run, start))];
   const number = (pieces.at(-1)?.number ?? -1) + 1;
-  if (lastNumber < number || pieces.length === limit) return pieces;
+  if (lastNumber < number) return pieces;
   return [...pieces, { number, at: fleet.scheduler.now(), text, isPending: true }];
+}
+
+/** As many of the last chunks as `start` has. The first one's `cut` counts what lies between. */
+async function readEnd(
+  { database }: Fleet,
+  run: string,
+  start: readonly OutputPiece[],
+): Promise<readonly OutputPiece[]> {
+  const [output, after] = [database.table("output"), start.at(-1)?.number];
+  const rows = await database.run(
+    `select ${selectList(OUTPUT)} from ${output}
+      where of_run = $1 and number > $2 order by number desc limit $3`,
+    [run, after, start.length],
+  );
+  const [next, ...rest] = rows.map(pieceOf).reverse();
+  if (next === undefined) return [];
+  const [between] = await database.run(
+    `select sum(length(text) + coalesce(cut, 0)) as length from ${output}
+      where of_run = $1 and number > $2 and number < $3`,
+    [run, after, next.number],
+  );
+  return [{ ...next, cut: Number(between?.length ?? 0) + (next.cut ?? 0) }, ...rest];
 }
 
 /** The number of the last chunk that a run's result has announced, or -1, and its last lines. */

@@ -6,7 +6,7 @@ import { isRefusal } from "../errors/api-error.ts";
 import { isReadOnly } from "../http/auth.ts";
 import type { HttpParts } from "../http/context.ts";
 import { parseInput, spanQuery } from "../http/schemas.ts";
-import { readFirstOutput } from "../jobs/logs.ts";
+import { readShownOutput } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { listNodes, readNodes } from "../nodes/registry.ts";
 import { attentionOf, namingOf } from "../problems/list.ts";
@@ -37,7 +37,7 @@ export const fleetRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
     method: "GET",
     path: /^output\/([^/]+)$/,
     parameters: [],
-    handle: (run) => readFirstOutput(fleet, run, PIECES),
+    handle: (run) => readShownOutput(fleet, run, PIECES),
   },
 ];
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { readShownOutput } from "../../src/jobs/logs.ts";
 import { pruner } from "../../src/server/retention.ts";
 import {
   type Bench,
@@ -102,6 +103,24 @@ describe("what runs print", () => {
     await mesh.sendOutput({ node: "a", pieces: [...pieces, ...pieces] });
     await end();
     expect(await texts()).toEqual(["first\n", "last\n"]);
+  });
+
+  it("keeps its start and its end in the dashboard if it has over 1000 pieces", async () => {
+    const { bench } = await printing({});
+    const [of, at] = [runOf("one"), bench.clock.now()];
+    for (let first = 0; first < 1200; first += 100) {
+      const numbers = Array.from({ length: 100 }, (_, index) => first + index);
+      const cutAt = (number: number) => (number === 600 || number === 700 ? { cut: 7 } : {});
+      const pieces = numbers.map((number) => ({ of, number, at, text: "ab", ...cutAt(number) }));
+      await bench.mesh.sendOutput({ node: "a", pieces });
+    }
+    const shown = await readShownOutput(bench.fleet, of, 1000);
+    expect([shown.length, shown[499], shown[500], shown[999]]).toEqual([
+      1000,
+      { number: 499, at, text: "ab" },
+      { number: 700, at, text: "ab", cut: 200 * 2 + 14 },
+      { number: 1199, at, text: "ab" },
+    ]);
   });
 
   it("is waited for", async () => {
