@@ -28,12 +28,16 @@ interface DeleteOptions extends GivenFiles {
 export function addDeleteCommand(program: Command, s: Surroundings): void {
   program
     .command("delete")
-    .description("Delete Jobs, CronJobs or modules and stop their containers, or volume claims")
+    .description("Delete Jobs, CronJobs, modules or volume claims")
     .argument("[what]", "job | cronjob | module | claim")
     .argument("[name...]", "names")
     .option(...fileOption)
     .option(...recursiveOption)
     .option("--ignore-not-found", "succeed even if a resource does not exist", false)
+    .addHelpText(
+      "after",
+      "\nThe containers of a Job or module are stopped. A CronJob's active runs continue.",
+    )
     .addHelpText(
       "after",
       examples("mesh delete cronjob backup report", "mesh delete -f schedules/ --ignore-not-found"),
@@ -114,9 +118,14 @@ async function deleteOne(context: Context, { resource, name }: Target): Promise<
     case "jobs":
       await client.deleteJob(namespace, name);
       return [done, ...(await earlierJob(context, name))];
-    case "cronjobs":
+    case "cronjobs": {
+      // A CronJob that cannot be read must still be deletable.
+      const { active } = await client.cronJob(namespace, name).catch(() => ({ active: [] }));
       await client.deleteCronJob(namespace, name);
-      return [done];
+      const runs = active.filter(({ status }) => status !== "stopping");
+      const cancel = (id: string): string => context.lineFor(`cancel ${id}`);
+      return [done, ...runs.map(({ id }) => `  a run continues; to stop it: ${cancel(id)}`)];
+    }
     case "modules":
       await client.deleteModule(name);
       return [done];

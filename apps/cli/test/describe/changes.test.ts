@@ -129,6 +129,14 @@ describe("several things, one by one", () => {
     expect(calls).toBe(2);
   });
 
+  it("mesh delete names the runs of a CronJob that continue", async () => {
+    await apply(cronJob("busy", "0 9 * * *"));
+    await server.mesh(["trigger", "busy"]);
+    const { out } = await server.mesh(["delete", "cronjob", "busy"]);
+    const [, name = ""] = /^cronjob\/busy deleted\n.*continues.*mesh cancel (\S+)$/.exec(out) ?? [];
+    expect(await server.mesh(["cancel", name])).toMatchObject({ exitCode: 0 });
+  });
+
   it("mesh delete: each name is reported, and one that is not there stops no other", async () => {
     for (const name of ["del-a", "del-b"]) await apply(cronJob(name, "0 9 * * *"));
     const argv = ["delete", "cronjob", "del-a", "del-x", "del-b"];
