@@ -8,7 +8,7 @@ import { badInput, cannot } from "../errors/command-error.ts";
 import { failureOf, isNotFound } from "../errors/report.ts";
 import { followAttempt, followAttempts } from "../follow/attempts.ts";
 import { moduleOutput, type Printer } from "../follow/module-output.ts";
-import { printOutput } from "../follow/output.ts";
+import { printOutput, warnOfLostNode } from "../follow/output.ts";
 import { parseCount, parsePast } from "../input/instants.ts";
 import { parseResource } from "../input/resources.ts";
 import { examples } from "../output/help.ts";
@@ -72,10 +72,15 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
       const lines: string[] = [];
       const print = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
-      await printLogs({ context, client: context.client, ask, print, since }, options.follow);
+      let isIncomplete: true | undefined;
+      const onIncomplete = (): void => {
+        isIncomplete = true;
+      };
+      const following = { context, client: context.client, ask, print, since, onIncomplete };
+      await printLogs(following, options.follow);
       if (context.json) {
         const output = lines.map((line) => `${line}\n`).join("");
-        s.terminal.out(JSON.stringify({ output }, undefined, 2));
+        s.terminal.out(JSON.stringify({ output, isIncomplete }, undefined, 2));
       }
     });
 }
@@ -180,13 +185,14 @@ function ofJob({ lineFor }: Context, view: JobView, typed: string | undefined): 
     const help = `it has ${taskIds.length}; ${lineFor(`describe job ${spec.name}`)} lists them`;
     throw cannot("not-found", `job/${spec.name} has no attempt ${attempt}`, help);
   }
-  const why = failedStart(view.state.tasks.find(({ id }) => id === run));
+  const task = view.state.tasks.find(({ id }) => id === run);
+  const why = failedStart(task);
   return async (following, isFollowed) => {
     if (why !== undefined) {
       const { err } = following.context.s.terminal;
       err(`${spec.name} has no logs because it never started: ${why}`);
     }
-    if (!isFollowed) return printOutput(following, run);
+    if (!isFollowed) return printOutput(following, run).then(() => warnOfLostNode(following, task));
     if (typed === undefined) return followAttempts(following, view, attempt);
     return followAttempt(following, view, { attempt, run });
   };

@@ -4,7 +4,7 @@ import { formatDuration } from "@mesh/views";
 import { whyText } from "../describe/job.ts";
 import { isNotFound } from "../errors/report.ts";
 import { printableLine } from "../output/paint.ts";
-import { type Following, printOutput } from "./output.ts";
+import { type Following, printOutput, warnOfLostNode } from "./output.ts";
 
 /** How long an attempt may wait to start before the reason is printed. */
 const MOMENT_SECONDS = 2;
@@ -53,6 +53,7 @@ export async function followAttempt(
     })
     .finally(() => over.abort());
   const [ended] = await Promise.all([ending, printOutput(following, run, over.signal)]);
+  warnOfLostNode(following, ended?.state.tasks[attempt - 1]);
   return ended;
 }
 

@@ -1,3 +1,4 @@
+import type { Task } from "@mesh/jobs";
 import type { MeshClient, OutputPiece } from "@mesh/protocol";
 import type { Ask } from "../client/retry.ts";
 import { outputLines } from "../describe/job.ts";
@@ -19,6 +20,8 @@ export interface Following {
   readonly onJobEnd?: (() => void) | undefined;
   /** Called when a wait for pending output begins. The signal that it returns ends the wait. */
   readonly onWait?: (() => AbortSignal) | undefined;
+  /** Called with each warning that the output is incomplete. */
+  readonly onIncomplete?: (() => void) | undefined;
   /** A pending prompt, which must end before anything more is printed. */
   readonly pendingPrompt?: (() => Promise<unknown> | undefined) | undefined;
 }
@@ -27,6 +30,7 @@ export interface Following {
 const WAIT_SECONDS = 20;
 /** How long to wait for pending output. Its node may first have to send that of other runs. */
 const PENDING_MS = 5 * 60_000;
+const TAIL_LINES = 10;
 const INCOMPLETE =
   "warning: the output is incomplete, and mesh logs will show the rest if its node delivers it";
 
@@ -77,14 +81,25 @@ export async function printOutput(
     }
   } while (page.items.length > 0);
   lines.end();
-  if (page.isPending) warnOfPending(context, tail);
+  if (page.isPending) warnOfPending(following, tail);
   return from > 0;
 }
 
+/** Warns if an attempt ended because its node was lost, which may hold more of its output. */
+export function warnOfLostNode({ context, onIncomplete }: Following, task: Task | undefined): void {
+  if (task?.failureReason !== "nodeLost") return;
+  onIncomplete?.();
+  context.s.terminal.err("warning: the node was lost, so the output may be incomplete");
+}
+
 /** The last lines go to standard error, because they may repeat output that was printed. */
-function warnOfPending({ s }: Context, tail: string | undefined): void {
+function warnOfPending(
+  { context: { s }, onIncomplete }: Following,
+  tail: string | undefined,
+): void {
+  onIncomplete?.();
   s.terminal.err(INCOMPLETE);
-  const lines = outputLines(tail);
+  const lines = outputLines(tail).slice(-TAIL_LINES);
   if (lines.length > 0) s.terminal.err("the output ends with:");
   for (const line of lines) s.terminal.err(`  ${line}`);
 }

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { Surroundings } from "../../src/runtime/surroundings.ts";
 import { mesh, refusingFetch } from "../support/mesh.ts";
 import {
@@ -51,21 +51,22 @@ function start(argv: readonly string[], given: Partial<Surroundings> = {}) {
 }
 
 /** Has the node start its next task, and leaves it at work. */
-async function startNext(): Promise<string> {
+async function startNext({ client } = server): Promise<string> {
   const { taskId } = await eventually(async () =>
-    (await server.client.poll({ node: "n1" })).tasks.find((one) => one.desiredStatus === "running"),
+    (await client.poll({ node: "n1" })).tasks.find((one) => one.desiredStatus === "running"),
   );
-  await reportTask(taskId, { status: "running" });
+  await reportTask(taskId, { status: "running" }, client);
   return taskId;
 }
 
 function reportTask(
   taskId: string,
   report: { status: "running" } | { status: "stopped"; exitCode: number },
+  client = server.client,
 ) {
   const id = `${taskId}/${report.status}`;
   const reports = [{ kind: "task", id, at: Date.now(), taskId, report }] as const;
-  return server.client.report({ node: "n1", reports: [...reports] });
+  return client.report({ node: "n1", reports: [...reports] });
 }
 
 describe("mesh run", () => {
@@ -292,12 +293,28 @@ describe("output that arrives after the end", () => {
 
   it("is represented by the last lines that came with the result", async () => {
     await start(["run", "-d", image, "--name", "stranded"]).exitCode;
-    await endAheadOfOutput({ output: "fatal: disk full\n" });
+    await endAheadOfOutput({ output: `${"step\n".repeat(50)}fatal: disk full\n` });
     const logs = start(["logs", "stranded"]);
     await logs.exitCode;
     expect(logs.out).toEqual([]);
-    const note = ["the output ends with:", "  fatal: disk full"];
+    const note = ["the output ends with:", ...Array(9).fill("  step"), "  fatal: disk full"];
     expect(logs.err).toEqual([expect.stringContaining("the output is incomplete"), ...note]);
+    const json = start(["logs", "stranded", "-o", "json"]);
+    await json.exitCode;
+    expect(JSON.parse(json.out.join(""))).toEqual({ output: "", isIncomplete: true });
+  });
+
+  it("gets a warning if the node is lost", async () => {
+    const own = await startTestServer({ leaseSeconds: 2 });
+    onTestFinished(own.stop);
+    await registerNode(own.client, "n1");
+    const status = { generation: 0, applied: true, current: true, problems: [] };
+    const heartbeats = setInterval(() => void own.client.heartbeat({ node: "n1", status }), 200);
+    const running = own.mesh(["run", image, "--name", "cut-off", "--retries", "0"]);
+    await startNext(own).finally(() => clearInterval(heartbeats));
+    const warning = "warning: the node was lost, so the output may be incomplete";
+    expect((await running).err).toContain(warning);
+    expect((await own.mesh(["logs", "cut-off"])).err).toBe(warning);
   });
 
   it("gets a warning if it does not come, also from mesh logs", async () => {
