@@ -93,7 +93,9 @@ export function logReader(
           partAt = raw.toString("latin1", at + HEADER_BYTES, space);
           // Docker's timestamps are in UTC and have a fixed width, so they compare as strings.
           const last = previous.get(stream);
-          hasRepeated = last?.endsLine === true && partAt <= last.at;
+          // The parts of one long line share a timestamp.
+          hasRepeated =
+            last !== undefined && (last.endsLine ? partAt <= last.at : partAt < last.at);
           if (hasRepeated) break;
         }
         time = { from: at + HEADER_BYTES, to: space };

@@ -46,12 +46,18 @@ it.each([1, 2])("the %i lines that Docker 20.10 repeats are read once", async (c
   await expect.poll(() => seen, POLL).toEqual({ text: "a\nb\nc\nd\n", requests: 2 });
 });
 
+it("a repeat that follows a part of a long line is read once", async () => {
+  const log = ["1 a\n", "2 b\n", "3 c"];
+  const seen = await follow("20.10.24", [...log, "2 b\n", "3 c"], [...log, "3 d\n"]);
+  await expect.poll(() => seen, POLL).toEqual({ text: "a\nb\ncd\n", requests: 2 });
+});
+
 it.each([
   ["a clock that is set back", "20.10.24", [...LOG, "1 d\n", "2 e\n"], 2],
   ["a clock that is set back", "26.1.5", [...LOG, "1 d\n", "2 e\n"], 1],
   ["the parts of a long line", "20.10.24", ["1 a", "1 b", "1 c\n"], 1],
   ["the other stream's earlier lines", "20.10.24", ["2 a\n", "1 E\n", "3 b\n"], 1],
-])("%s on Docker %s cost no output", async (_, version, log, requests) => {
+])("no output is lost with %s on Docker %s", async (_, version, log, requests) => {
   const seen = await follow(version, log);
   const text = log.map((record) => record.slice(2)).join("");
   await expect.poll(() => seen, POLL).toEqual({ text, requests });
