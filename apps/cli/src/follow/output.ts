@@ -18,8 +18,10 @@ export interface Following {
   readonly signal?: AbortSignal | undefined;
   /** Called when the Job has ended, which can be before all its output is printed. */
   readonly onJobEnd?: (() => void) | undefined;
-  /** Called when a wait for pending output begins. The signal that it returns ends the wait. */
-  readonly onWait?: (() => AbortSignal) | undefined;
+  /** Called when a wait for pending output begins, and when it ends. */
+  readonly onWait?: ((isWaiting: boolean) => void) | undefined;
+  /** Ends that wait. */
+  readonly stopWaiting?: AbortSignal | undefined;
   /** Called with each warning that the output is incomplete. */
   readonly onIncomplete?: (() => void) | undefined;
   /** A pending prompt, which must end before anything more is printed. */
@@ -45,7 +47,7 @@ export async function printOutput(
   run: string,
   over?: AbortSignal,
 ): Promise<boolean> {
-  const { context, client, ask, signal, onWait, pendingPrompt } = following;
+  const { context, client, ask, signal, onWait, stopWaiting, pendingPrompt } = following;
   const { s, paint } = context;
   const lines = linePrinter(following);
   let from = 0;
@@ -69,17 +71,17 @@ export async function printOutput(
   while (over?.aborted === false) await printPage(WAIT_SECONDS, over);
   let page: Page;
   let hasWaited = false;
-  let stopWaiting: AbortSignal | undefined;
   do {
     page = await printPage(0);
     const deadline = s.now() + PENDING_MS;
     while (page.isPending && over !== undefined && !stopWaiting?.aborted && s.now() < deadline) {
       if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
       hasWaited = true;
-      stopWaiting = onWait?.();
+      onWait?.(true);
       page = await printPage(WAIT_SECONDS, stopWaiting);
     }
   } while (page.items.length > 0);
+  onWait?.(false);
   lines.end();
   if (page.isPending) warnOfPending(following, tail);
   return from > 0;

@@ -24,8 +24,10 @@ interface Handled {
   /** The pending prompt, if there is one. */
   readonly pendingPrompt: () => Promise<unknown> | undefined;
   readonly onJobEnd: () => void;
-  /** What it returns aborts at the first signal after the Job's end. */
-  readonly onWait: () => AbortSignal;
+  /** From the first wait for pending output on, the Job's end is polled for separately. */
+  readonly onWait: (isWaiting: boolean) => void;
+  /** Aborts at the first signal after the Job's end, or after its cancellation during a wait. */
+  readonly stopWaiting: AbortSignal;
 }
 
 /**
@@ -91,15 +93,16 @@ export function handleSignals(
   const onJobEnd = (): void => {
     hasEnded = true;
   };
-  const onWait = (): AbortSignal => {
+  let isPolling = false;
+  const onWait = (begins: boolean): void => {
+    isWaiting = begins;
+    if (!begins || hasEnded || isPolling) return;
     // A later attempt can end the Job while the output of an earlier one is pending.
-    if (!isWaiting && !hasEnded) {
-      void untilEnded(client, view, ask, leaving.signal).then((notice) => notice && onJobEnd());
-    }
-    isWaiting = true;
-    return waiting.signal;
+    isPolling = true;
+    void untilEnded(client, view, ask, leaving.signal).then((notice) => notice && onJobEnd());
   };
-  return { left: heed(), pendingPrompt: () => asking, onJobEnd, onWait };
+  const stopWaiting = waiting.signal;
+  return { left: heed(), pendingPrompt: () => asking, onJobEnd, onWait, stopWaiting };
 }
 
 /** Accepts the whole word or its first letter, so that a typo cancels nothing. */

@@ -291,6 +291,22 @@ describe("output that arrives after the end", () => {
     expect(running.err.join()).toMatch(/the output is incomplete.*was cancelled/);
   });
 
+  it("does not use up a signal once it has arrived", async () => {
+    const running = start(["run", image, "--name", "caught-up", "--retries", "1"]);
+    const of = await endAheadOfOutput({ exitCode: 1 });
+    await running.line("waiting for the rest");
+    const pieces = [{ of, number: 0, at: Date.now(), text: "late\n" }];
+    await server.client.sendOutput({ node: "n1", pieces });
+    await running.line("attempt 2 follows");
+    const second = await startNext();
+    await running.signal("SIGTERM");
+    await running.line("cancelling");
+    await running.signal("SIGTERM");
+    await running.line("is being stopped");
+    await reportTask(second, { status: "stopped", exitCode: 143 });
+    expect(await running.exitCode).toBe(125);
+  });
+
   it("is represented by the last lines that came with the result", async () => {
     await start(["run", "-d", image, "--name", "stranded"]).exitCode;
     await endAheadOfOutput({ output: `${"step\n".repeat(50)}fatal: disk full\n` });
