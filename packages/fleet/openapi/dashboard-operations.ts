@@ -189,7 +189,7 @@ export const OF_SERVERS: Operations = {
     response: list(ref("ContainerStrip")),
   },
   "GET /api/output/{run}": {
-    does: "Returns a run's output; of over 1000 chunks, the first and last 500",
+    does: "Returns up to 1000 chunks of a run's output, omitting the middle",
     response: list(ref("OutputPiece")),
   },
 };

@@ -38,8 +38,10 @@ export interface OutputPiece {
   readonly text: string;
   /** How many characters before this chunk were truncated. */
   readonly cut?: number;
-  /** Only in the dashboard's API: a placeholder for pending chunks, with a task's last lines. */
+  /** Only in the dashboard's API: an empty placeholder for the chunks that are pending. */
   readonly isPending?: boolean;
+  /** With `isPending`, a task's last lines. */
+  readonly tail?: string;
 }
 
 export interface CronJobView {

@@ -1,6 +1,6 @@
 import type { Attempt, QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { useData } from "../api/connection.ts";
+import { useData, useNow } from "../api/connection.ts";
 import { ErrorMessage } from "../components/kit.tsx";
 import { seconds } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -42,15 +42,24 @@ interface Piece {
   readonly at: number;
   readonly text: string;
   readonly cut?: number | undefined;
-  /** The rest of the output is still on its node, and `text` is its last lines. */
+  /** The rest of the output is still on its node, and `tail` is its last lines. */
   readonly isPending?: boolean | undefined;
+  readonly tail?: string | undefined;
 }
+
+/** How long after an attempt's end its pending output is polled for. */
+const PENDING_MS = 5 * 60_000;
 
 /** What an attempt's container printed. */
 export function Output({ of }: { readonly of: Attempt }) {
+  const { endedAt } = of;
+  const now = useNow();
+  const pollWhile = (all: readonly Piece[]): boolean =>
+    endedAt === undefined ||
+    (all.at(-1)?.isPending === true && now - Date.parse(endedAt) < PENDING_MS);
   const { value: pieces, error } = useData<readonly Piece[]>(
     `output/${encodeURIComponent(of.id)}`,
-    { pollWhile: (all) => of.endedAt === undefined || all.at(-1)?.isPending === true },
+    { pollWhile },
   );
   return (
     <section>
@@ -59,11 +68,11 @@ export function Output({ of }: { readonly of: Attempt }) {
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, also without a mouse */}
       <pre class="card terminal" tabIndex={0}>
         {pieces?.length === 0 ? "No output." : null}
-        {pieces?.map(({ number, at, text, cut, isPending }) => (
+        {pieces?.map(({ number, at, text, cut, isPending, tail }) => (
           <span key={number}>
             {isPending && (
               <em>
-                … The node has not sent the rest yet.{text && " The output ends with:"}
+                … The node has not sent the rest yet.{tail && " The output ends with:"}
                 {"\n"}
               </em>
             )}
@@ -72,7 +81,7 @@ export function Output({ of }: { readonly of: Attempt }) {
                 … {cut} characters omitted …{"\n"}
               </em>
             )}
-            <time title={seconds(at)}>{text}</time>
+            <time title={seconds(at)}>{tail ?? text}</time>
           </span>
         ))}
       </pre>

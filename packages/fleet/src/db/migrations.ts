@@ -49,6 +49,7 @@ export const MIGRATIONS: readonly Migration[] = [
   ({ of }) => [
     `alter table ${of("output_sizes")} add column last_number int`,
     `alter table ${of("output_sizes")} add column tail text`,
+    `alter table ${of("output_sizes")} add column reported_at bigint`,
     `alter table ${of("output")} add column is_tail boolean`,
   ],
 ];

@@ -91,14 +91,17 @@ export async function storeReportedOutput(
   if (pieces.length > 0) await storeOutput(fleet, { node, pieces }, { isTail: true });
   if (pendingOutput.length === 0) return;
   const kindOf = await ownRuns(fleet, node, pendingOutput);
-  const text = `insert into ${database.table("output_sizes")} (of_run, at, size, last_number, tail)
-    values ($1, $2, $3, $4, $5)
-    on conflict (of_run)
-    do update set at = excluded.at, last_number = excluded.last_number, tail = excluded.tail`;
+  const text = `insert into ${database.table("output_sizes")}
+      (of_run, at, size, last_number, tail, reported_at)
+    values ($1, $2, $3, $4, $5, $6)
+    on conflict (of_run) do update set last_number = excluded.last_number,
+      tail = excluded.tail, reported_at = excluded.reported_at`;
+  // This is by the node's clock, as the times of its chunks are.
+  const reportedAt = Math.max(0, ...reports.map(({ at }) => at));
   // One row at a time, because a batch could deadlock with the node's upload of those chunks.
   for (const { of, number } of pendingOutput.filter((one) => kindOf(one.of) !== undefined)) {
     const tail = tails.find((one) => one.of === of)?.text.slice(-TAIL_CHARACTERS) || null;
-    await database.run(text, [of, scheduler.now(), tail?.length ?? 0, number, tail]);
+    await database.run(text, [of, scheduler.now(), tail?.length ?? 0, number, tail, reportedAt]);
   }
 }
 
@@ -118,8 +121,8 @@ async function dropEarlierOutput(
   const earlier = `select at from ${pieces} where of_run = $1 and number = 0 and at < $2`;
   if ((await run(earlier, [of, at])).length === 0) return;
   await run(`delete from ${pieces} where of_run = $1`, [of]);
-  // A newer row holds the announcement of the repeated run, whose result came before this chunk.
-  await run(`delete from ${sizes} where of_run = $1 and at < $2`, [of, at]);
+  // The repeated run's result can arrive before this chunk, and its announcement must stay.
+  await run(`delete from ${sizes} where of_run = $1 and coalesce(reported_at, 0) < $2`, [of, at]);
   await run(`update ${sizes} set size = 0 where of_run = $1`, [of]);
 }
 
@@ -250,21 +253,21 @@ export async function readOutputPage(
 }
 
 /**
- * Returns up to `limit` chunks of a run's output, without the middle if there are more. A placeholder
- * follows them if the node has more to send.
+ * Returns up to `limit` chunks of a run's output, without the middle if there are more. An empty
+ * placeholder follows them if the node has more to send.
  */
 export async function readShownOutput(
   fleet: Fleet,
   run: string,
   limit: number,
 ): Promise<readonly OutputPiece[]> {
-  const { lastNumber, tail: text } = await readAnnouncement(fleet, run);
+  const { lastNumber, tail } = await readAnnouncement(fleet, run);
   const first = await readOutput(fleet, run, { from: 0, limit: limit + 1, waitSeconds: 0 });
   const start = first.slice(0, limit / 2);
   const pieces = first.length <= limit ? first : [...start, ...(await readEnd(fleet, run, start))];
   const number = (pieces.at(-1)?.number ?? -1) + 1;
   if (lastNumber < number) return pieces;
-  return [...pieces, { number, at: fleet.scheduler.now(), text, isPending: true }];
+  return [...pieces, { number, at: fleet.scheduler.now(), text: "", isPending: true, tail }];
 }
 
 /** As many of the last chunks as `start` has. The first one's `cut` counts what lies between. */

@@ -64,21 +64,31 @@ describe("what runs print", () => {
   });
 
   it.each([
-    ["earlier", undefined],
-    ["repeated", true],
-  ])("of a repeated step, announced by the %s run, has isPending %s", async (run, expected) => {
-    const { bench, print } = await printing();
-    const of = runOf("one");
-    const announce = () =>
-      bench.mesh.report({ node: "a", reports: [], pendingOutput: [{ of, number: 1 }] });
-    await print("one", 0, "earlier\n");
-    if (run === "earlier") await announce();
-    await bench.advance(1000);
-    if (run === "repeated") await announce();
-    await print("one", 0, "repeated\n");
-    expect(await textsOf(bench, "one")).toEqual(["repeated\n"]);
-    expect((await bench.mesh.outputPage(of, { from: 1 })).isPending).toBe(expected);
-  });
+    ["earlier", -MINUTE, undefined],
+    ["repeated", MINUTE, true],
+  ])(
+    "of a repeated step that the %s run announced, with a skew of %i ms, has isPending %s",
+    async (run, skewMs, isPending) => {
+      const { bench } = await printing();
+      const [of, node] = [runOf("one"), "a"];
+      const now = () => bench.clock.now() + skewMs;
+      const print = (text: string) =>
+        bench.mesh.sendOutput({ node, pieces: [{ of, number: 0, at: now(), text }] });
+      const announce = () => {
+        const record = { outcome: "succeeded", runId: of, finishedAt: now(), exitCode: 0 } as const;
+        const step = { kind: "runOnce", id: "end", module: "m", container: "one", record } as const;
+        const reports = [{ ...step, at: now() }];
+        return bench.mesh.report({ node, reports, pendingOutput: [{ of, number: 1 }] });
+      };
+      await print("earlier\n");
+      if (run === "earlier") await announce();
+      await bench.advance(1000);
+      if (run === "repeated") await announce();
+      await print("repeated\n");
+      expect(await textsOf(bench, "one")).toEqual(["repeated\n"]);
+      expect((await bench.mesh.outputPage(of, { from: 1 })).isPending).toBe(isPending);
+    },
+  );
 
   it.each([
     ["announces it", true, []],
