@@ -1,6 +1,6 @@
 import type { Attempt, QueueJobPage } from "@mesh/views";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { useData, useNow } from "../api/connection.ts";
+import { useData } from "../api/connection.ts";
 import { ErrorMessage } from "../components/kit.tsx";
 import { seconds } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -47,19 +47,11 @@ interface Piece {
   readonly tail?: string | undefined;
 }
 
-/** How long after an attempt's end its pending output is polled for. */
-const PENDING_MS = 5 * 60_000;
-
 /** What an attempt's container printed. */
 export function Output({ of }: { readonly of: Attempt }) {
-  const { endedAt } = of;
-  const now = useNow();
-  const pollWhile = (all: readonly Piece[]): boolean =>
-    endedAt === undefined ||
-    (all.at(-1)?.isPending === true && now - Date.parse(endedAt) < PENDING_MS);
   const { value: pieces, error } = useData<readonly Piece[]>(
     `output/${encodeURIComponent(of.id)}`,
-    { pollWhile },
+    { pollWhile: () => of.endedAt === undefined },
   );
   return (
     <section>
