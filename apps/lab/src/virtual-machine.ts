@@ -71,7 +71,8 @@ export async function startVirtualMachine(
   const qemu = await startService({
     command: await needProgram("qemu-system-x86_64", "qemu-system-x86"),
     arguments: [
-      ..."-accel tcg,thread=multi -cpu Nehalem -smp 2 -m 3072".split(" "),
+      // With two processors, QEMU before 8.1 can crash a kernel that patches its own code.
+      ..."-accel tcg -cpu Nehalem -smp 1 -m 3072".split(" "),
       ..."-display none -serial stdio -device virtio-rng-pci".split(" "),
       "-kernel",
       join(folder, "kernel"),
@@ -91,7 +92,12 @@ export async function startVirtualMachine(
     const gone = (): string | undefined => (qemu.exited() ? qemu.log() : undefined);
     const isUp = (): Promise<string> => shell.run("systemctl is-active multi-user.target");
     await eventually("the virtual machine to boot", isUp, { seconds: 300, everyMs: 2000, gone });
-    return { ...shell, stop: qemu.stop };
+    const stop = async (): Promise<void> => {
+      const log = qemu.log();
+      await qemu.stop();
+      if (log.includes("Kernel panic")) throw new Error(`the virtual machine crashed:\n${log}`);
+    };
+    return { ...shell, stop };
   } catch (error) {
     await qemu.stop();
     throw error;
