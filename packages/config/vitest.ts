@@ -82,7 +82,14 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "placement/many-jobs",
   ],
   host: ["{engine/raw-exec,modules}/*", "containers/log-collector"],
-  cli: ["{commands,import}/*", "dev/session", "released-journal", "cron-main", "output/line-diff"],
+  cli: [
+    "{commands,import}/*",
+    "dev/session",
+    "released-journal",
+    "cron-main",
+    "output/line-diff",
+    "runtime/pipes",
+  ],
 };
 
 function selection(name: string): NonNullable<ViteUserConfig["test"]> {

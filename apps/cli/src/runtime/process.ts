@@ -42,10 +42,20 @@ export async function runInProcess(
     if (error.code !== "EPIPE") process.exit(1);
     readerGone();
   });
+  // After `2>&1 | head -1`, a message that cannot be written must not prevent a cancellation.
+  process.stderr.on("error", () => undefined);
 
   process.exitCode = await run(process.argv.slice(2), surroundings);
+  // The command handles no more signals, so the next one ends the wait for a slow reader.
+  waiting.length = 0;
+  if (!isTerminated) await Promise.all([flush(process.stdout), flush(process.stderr)]);
   // A pending request must not keep the process alive.
   setTimeout(() => process.exit(), 500).unref();
+}
+
+/** Resolves when a stream has written its queue, which `process.exit` would discard. */
+async function flush(stream: NodeJS.WriteStream): Promise<void> {
+  if (stream.writableLength > 0) await new Promise((resolve) => stream.write("", resolve));
 }
 
 export async function readStdin(): Promise<Uint8Array> {
@@ -60,6 +70,8 @@ export async function readStdin(): Promise<Uint8Array> {
 const SAME_KEY_MS = 200;
 
 let isListening = false;
+/** Whether SIGTERM has arrived. Its sender expects an exit, even if nothing reads the output. */
+let isTerminated = false;
 const waiting: ((signal: string) => void)[] = [];
 
 /**
@@ -76,6 +88,7 @@ export function stopAsked(): Promise<string> {
         const isSame = performance.now() - lastAt < SAME_KEY_MS;
         lastAt = performance.now();
         if (isSame) return;
+        isTerminated ||= signal === "SIGTERM";
         if (waiting.length === 0) process.exit(1);
         for (const notify of waiting.splice(0)) notify(signal);
       });
@@ -87,12 +100,13 @@ let isReaderGone = false;
 
 /**
  * Handles a closed standard output, as after `| head -1`. A command that follows a Job receives it
- * as a signal, so that the Job does not run on unnoticed. Any other command exits with 0.
+ * as a signal, so that the Job does not run on unnoticed. Any other command exits with 0, or with
+ * its own code if it has already ended.
  */
 export function readerGone(): void {
   if (isReaderGone) return;
   isReaderGone = true;
-  if (waiting.length === 0) process.exit(0);
+  if (waiting.length === 0) process.exit();
   for (const notify of waiting.splice(0)) notify("SIGPIPE");
 }
 

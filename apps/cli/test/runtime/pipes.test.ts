@@ -1,0 +1,57 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { describe, expect, it, onTestFinished } from "vitest";
+
+const SOURCE = new URL("../../src/runtime/process.ts", import.meta.url).href;
+const LENGTH = 2_000_000;
+
+/**
+ * Starts a command that handles signals, prints more than a pipe holds, and returns 3. Resolves when
+ * the process has ended, or has outlived the timer that abandons its pending requests.
+ */
+async function startUnread(stream: "out" | "err", { awaitsSignal = false } = {}) {
+  const program = `
+    import { runInProcess } from ${JSON.stringify(SOURCE)};
+    setInterval(() => process.send("alive"), 1000);
+    runInProcess(async (_, s) => {
+      const signal = s.stopAsked();
+      s.terminal.${stream}("x".repeat(${LENGTH - 1}));
+      if (${awaitsSignal}) await signal;
+      return 3;
+    });`;
+  const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", program], {
+    stdio: ["ignore", "pipe", "pipe", "ipc"],
+  });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const exitCode = once(child, "exit").then(([code]) => code);
+  await Promise.race([once(child, "message"), exitCode]);
+  const pipe = child[`std${stream}`];
+  if (pipe === null) throw new Error("expected a pipe");
+  return { child, pipe, exitCode };
+}
+
+describe("a command whose reader is slow", { timeout: 60_000 }, () => {
+  it.each(["out", "err"] as const)("delivers all of std%s", async (stream) => {
+    const { pipe, exitCode } = await startUnread(stream);
+    expect([(await text(pipe)).length, await exitCode]).toEqual([LENGTH, 3]);
+  });
+
+  it.each(["out", "err"] as const)("keeps its exit code if std%s is closed", async (stream) => {
+    const { pipe, exitCode } = await startUnread(stream);
+    pipe.destroy();
+    expect(await exitCode).toBe(3);
+  });
+
+  it("stops waiting at the first signal", async () => {
+    const { child, exitCode } = await startUnread("out");
+    child.kill("SIGINT");
+    expect(await exitCode).toBe(1);
+  });
+
+  it("does not begin to wait after SIGTERM", async () => {
+    const { child, exitCode } = await startUnread("out", { awaitsSignal: true });
+    child.kill("SIGTERM");
+    expect(await exitCode).toBe(3);
+  });
+});
