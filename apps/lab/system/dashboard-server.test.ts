@@ -141,6 +141,19 @@ inChromium("the dashboard of a control plane", () => {
     await expect.poll(text, { timeout: 10_000 }).toBe(`${markup("output")}\nnext\nlast\n`);
   });
 
+  it("omits the middle of megabytes of output", async () => {
+    const plane = await startControlPlane({ dev: true });
+    await joinAttic(plane);
+    const [of, at, text] = [await failJob(plane), Date.now(), "line\n".repeat(6000)];
+    const pieces = Array.from({ length: 100 }, (_, i) => ({ of, number: i + 1, at, text }));
+    await plane.agent.sendOutput({ node: "attic", pieces });
+    const { page } = await open(`${plane.url}#/jobs?status=failed`);
+    await page.getByRole("link", { name: "report" }).click();
+    expect(await page.locator("pre.terminal em").textContent()).toContain(
+      `${84 * 30_000} characters omitted`,
+    );
+  });
+
   it("reports of a node what is wrong with it, and of a run what it printed, as text", async () => {
     const plane = await startControlPlane({ dev: true });
     await joinAttic(plane);

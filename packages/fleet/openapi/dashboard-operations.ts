@@ -190,6 +190,13 @@ export const OF_SERVERS: Operations = {
   },
   "GET /api/output/{run}": {
     does: "Returns up to 1000 chunks of a run's output, omitting the middle",
+    query: {
+      maxCharacters: {
+        type: "integer",
+        minimum: 1,
+        description: "Also omits the middle above this length, but never the first or last chunk.",
+      },
+    },
     response: list(ref("OutputPiece")),
   },
 };

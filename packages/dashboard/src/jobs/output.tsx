@@ -47,10 +47,13 @@ interface Piece {
   readonly tail?: string | undefined;
 }
 
+/** The page reloads the output at every change, and megabytes of text take seconds to lay out. */
+const MAX_CHARACTERS = 500_000;
+
 /** What an attempt's container printed. */
 export function Output({ of }: { readonly of: Attempt }) {
   const { value: pieces, error } = useData<readonly Piece[]>(
-    `output/${encodeURIComponent(of.id)}`,
+    `output/${encodeURIComponent(of.id)}?maxCharacters=${MAX_CHARACTERS}`,
     { pollWhile: () => of.endedAt === undefined },
   );
   return (

@@ -108,6 +108,9 @@ export const spanQuery = v.strictObject({
   from: whole(0, Number.MAX_SAFE_INTEGER),
   to: whole(0, Number.MAX_SAFE_INTEGER),
 });
+export const shownOutputQuery = v.strictObject({
+  maxCharacters: v.optional(whole(1, Number.MAX_SAFE_INTEGER)),
+});
 export const eventsQuery = v.strictObject({
   after: v.optional(whole(0, Number.MAX_SAFE_INTEGER), "0"),
   limit: limit(500),

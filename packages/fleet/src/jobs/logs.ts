@@ -150,10 +150,7 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
   const { database } = fleet;
   const { ofRun: most } = limitsOf(fleet);
   const pieces = database.table("output");
-  const rows = (await run(
-    `select number, length(text) as length, cut from ${pieces} where of_run = $1 order by number`,
-    [of],
-  )) as { number: number; length: number; cut: number | null }[];
+  const rows = await readSizes(fleet, run, of);
   const sizeOf = ({ length }: { length: number }): number => length + PIECE;
   let size = rows.reduce((sum, row) => sum + sizeOf(row), 0);
   // After the first cut the beginning ends where numbers are missing.
@@ -182,6 +179,14 @@ async function cutMiddle(fleet: Fleet, run: Run, of: string): Promise<void> {
   const all = Math.min(cut + Number(rows[to]?.cut ?? 0), Number.MAX_SAFE_INTEGER);
   await run(markCut, [of, next, all]);
   await run(`update ${database.table("output_sizes")} set size = $2 where of_run = $1`, [of, size]);
+}
+
+type ChunkSize = { readonly number: number; readonly length: number; readonly cut: number | null };
+
+async function readSizes({ database }: Fleet, run: Run, of: string): Promise<readonly ChunkSize[]> {
+  const text = `select number, length(text) as length, cut from ${database.table("output")}
+    where of_run = $1 order by number`;
+  return (await run(text, [of])) as ChunkSize[];
 }
 
 const pieceOf = (row: Row): OutputPiece => {
@@ -253,43 +258,54 @@ export async function readOutputPage(
 }
 
 /**
- * Returns up to `limit` chunks of a run's output, without the middle if there are more. An empty
- * placeholder follows them if the node has more to send.
+ * Returns a run's output, without the middle if it exceeds `limit` chunks or `maxCharacters`. The
+ * first and last chunk are always whole. An empty placeholder follows if the node has more to send.
  */
 export async function readShownOutput(
   fleet: Fleet,
   run: string,
   limit: number,
+  {
+    maxCharacters = Number.POSITIVE_INFINITY,
+  }: { readonly maxCharacters?: number | undefined } = {},
 ): Promise<readonly OutputPiece[]> {
+  const { database } = fleet;
   const { lastNumber, tail } = await readAnnouncement(fleet, run);
-  const first = await readOutput(fleet, run, { from: 0, limit: limit + 1, waitSeconds: 0 });
-  const start = first.slice(0, limit / 2);
-  const pieces = first.length <= limit ? first : [...start, ...(await readEnd(fleet, run, start))];
-  const number = (pieces.at(-1)?.number ?? -1) + 1;
+  const sizes = await readSizes(fleet, database.run, run);
+  if (sizes.length === 0) await requireOwner(database, run);
+  const middle = middleOf(sizes, { chunks: limit, characters: maxCharacters });
+  const [from, to] = [middle[0]?.number ?? -1, middle.at(-1)?.number ?? -1];
+  const number = (sizes.at(-1)?.number ?? -1) + 1;
+  const rows = await database.run(
+    `select ${selectList(OUTPUT)} from ${database.table("output")}
+      where of_run = $1 and number not between $2 and $3 and number <= $4 order by number`,
+    [run, from, to, number - 1],
+  );
+  const stored = rows.map(pieceOf);
+  const omitted = middle.reduce((sum, { length, cut }) => sum + length + Number(cut ?? 0), 0);
+  const afterGap = omitted > 0 ? stored.find((piece) => piece.number > to) : undefined;
+  const pieces = stored.map((piece) =>
+    piece === afterGap ? { ...piece, cut: omitted + (piece.cut ?? 0) } : piece,
+  );
   if (lastNumber < number) return pieces;
   return [...pieces, { number, at: fleet.scheduler.now(), text: "", isPending: true, tail }];
 }
 
-/** As many of the last chunks as `start` has. The first one's `cut` counts what lies between. */
-async function readEnd(
-  { database }: Fleet,
-  run: string,
-  start: readonly OutputPiece[],
-): Promise<readonly OutputPiece[]> {
-  const [output, after] = [database.table("output"), start.at(-1)?.number];
-  const rows = await database.run(
-    `select ${selectList(OUTPUT)} from ${output}
-      where of_run = $1 and number > $2 order by number desc limit $3`,
-    [run, after, start.length],
-  );
-  const [next, ...rest] = rows.map(pieceOf).reverse();
-  if (next === undefined) return [];
-  const [between] = await database.run(
-    `select sum(length(text) + coalesce(cut, 0)) as length from ${output}
-      where of_run = $1 and number > $2 and number < $3`,
-    [run, after, next.number],
-  );
-  return [{ ...next, cut: Number(between?.length ?? 0) + (next.cut ?? 0) }, ...rest];
+/** The chunks to omit if there is too much. The start and the end get half of each limit. */
+function middleOf(
+  sizes: readonly ChunkSize[],
+  limits: { readonly chunks: number; readonly characters: number },
+): readonly ChunkSize[] {
+  const countWithin = (chunks: readonly ChunkSize[], share: number): number => {
+    let characters = 0;
+    const count = chunks.findIndex(({ length }, index) => {
+      characters += length;
+      return index >= limits.chunks * share || characters > limits.characters * share;
+    });
+    return count < 0 ? chunks.length : Math.max(count, 1);
+  };
+  if (countWithin(sizes, 1) === sizes.length) return [];
+  return sizes.slice(countWithin(sizes, 0.5), -countWithin(sizes.toReversed(), 0.5));
 }
 
 /** The number of the last chunk that a run's result has announced, or -1, and its last lines. */

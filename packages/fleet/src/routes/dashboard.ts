@@ -5,7 +5,7 @@ import { containerStrips } from "../cronjobs/container-strips.ts";
 import { isRefusal } from "../errors/api-error.ts";
 import { isReadOnly } from "../http/auth.ts";
 import type { HttpParts } from "../http/context.ts";
-import { parseInput, spanQuery } from "../http/schemas.ts";
+import { parseInput, shownOutputQuery, spanQuery } from "../http/schemas.ts";
 import { readShownOutput } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { listNodes, readNodes } from "../nodes/registry.ts";
@@ -36,8 +36,9 @@ export const fleetRoutesOf = (fleet: Fleet): readonly DashboardRoute[] => [
   {
     method: "GET",
     path: /^output\/([^/]+)$/,
-    parameters: [],
-    handle: (run) => readShownOutput(fleet, run, PIECES),
+    parameters: ["maxCharacters"],
+    handle: (run, query = {}) =>
+      readShownOutput(fleet, run, PIECES, parseInput(shownOutputQuery, query)),
   },
 ];
 

@@ -133,6 +133,24 @@ describe("what runs print", () => {
     ]);
   });
 
+  it.each([
+    [10, "00 11 22 33 44"],
+    [9, "00 11 <2>33 44"],
+    [1, "00 <6>44"],
+  ])("is shown within %i characters as %s", async (maxCharacters, expected) => {
+    const { bench } = await printing({});
+    const [of, at] = [runOf("one"), bench.clock.now()];
+    const pieces = [0, 1, 2, 3, 4].map((number) => ({
+      of,
+      number,
+      at,
+      text: `${number}${number}`,
+    }));
+    await bench.mesh.sendOutput({ node: "a", pieces });
+    const shown = await readShownOutput(bench.fleet, of, 1000, { maxCharacters });
+    expect(shown.map(({ cut, text }) => (cut ? `<${cut}>${text}` : text)).join(" ")).toBe(expected);
+  });
+
   it("is waited for", async () => {
     const { bench, print } = await printing();
     const waiting = bench.mesh.output(runOf("one"), { waitSeconds: 20 });
