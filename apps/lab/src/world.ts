@@ -115,7 +115,8 @@ async function startServer(folder: string, port: number, options: WorldOptions):
 function commandLine(environment: Readonly<Record<string, string>>, cwd: string): World["mesh"] {
   return (...args) =>
     new Promise((resolve) => {
-      const options = { cwd, env: { ...process.env, ...environment, NO_COLOR: "1" } };
+      const env = { ...process.env, ...environment, NO_COLOR: "1" };
+      const options = { cwd, env, maxBuffer: 64 * 1024 * 1024 };
       execFile(process.execPath, [meshCommand, ...args], options, (error, stdout, stderr) => {
         const code = typeof error?.code === "number" ? error.code : error === null ? 0 : 1;
         resolve({ code, stdout, stderr });

@@ -35,7 +35,7 @@ if (!isThere) {
 }
 
 function connect(socket = socketPath, clock = systemClock()): Engine {
-  return dockerEngine({ kind: "docker", socketPath: socket, version: "test", clock });
+  return dockerEngine({ kind: "docker", socketPath: socket, version: "test", clock, host: HOST });
 }
 
 /** The system's clock, which counts an adapter's pauses between two tries. */
@@ -236,7 +236,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     expect(tail).toMatch(/x{1000}the end$/);
     // Reading the end is quick because the engine keeps only a bounded log.
     const { LogPath } = await new Dockerode({ socketPath }).getContainer(id).inspect();
-    expect(statSync(LogPath).size).toBeLessThan(11 * MiB);
+    expect(statSync(LogPath).size).toBeLessThan(101 * MiB);
     await engine.remove(id);
   });
 
@@ -291,9 +291,13 @@ describe.runIf(isThere)("the Docker adapter", () => {
     await engine.remove(id);
   });
 
+  /** The log of a service is rotated after a tenth as much output as a task's. */
+  const service = { kind: "service", module: "m", container: "c", hash: "0" } as const;
+  const smallLog = { labels: writeLabels(HOST, service) };
+
   it("no line is repeated when the engine rotates a log that is being followed", async () => {
     const script = `for i in $(seq 100); do ${lines(2000)}; sleep 0.1; done; sleep 1; echo end`;
-    const id = await engine.create(specOf(["sh", "-c", script]));
+    const id = await engine.create(specOf(["sh", "-c", script], smallLog));
     await engine.start(id);
     expect((await read(engine, id)).length).toBe(200_000 * 8 + "end\n".length);
     await engine.remove(id);
@@ -302,7 +306,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
   it("a log whose beginning the engine has dropped is read on by its times", async () => {
     const begin = `trap 'go=1' USR1; echo first; until [ "$go" ]; do sleep 0.05; done`;
     const id = await engine.create(
-      specOf(["sh", "-c", `${begin}; ${lines(900_000)}; sleep 1; echo last`]),
+      specOf(["sh", "-c", `${begin}; ${lines(900_000)}; sleep 1; echo last`], smallLog),
     );
     await engine.start(id);
     const first = await read(engine, id, undefined, () => true);

@@ -59,7 +59,7 @@ export interface AgentConfig {
   readonly stopGraceSeconds?: number | undefined;
   /** For how long an image that the agent has pulled may be unused; 15 days if absent. */
   readonly pruneImagesAfterSeconds?: number | "never" | undefined;
-  /** How much of what a container prints is sent: 262144 whole, and then 65536 a second. */
+  /** How much of what a container prints is sent: 10 million whole, and then 65536 a second. */
   readonly output?:
     | { readonly [K in keyof HostSettings["output"]]?: number | undefined }
     | undefined;
@@ -74,7 +74,8 @@ const MiB = 1024 * 1024;
 const DEFAULT_GRACE_SECONDS = 10;
 /** The image of a weekly Job stays, even if one run is skipped. */
 const PRUNE_IMAGES_AFTER_SECONDS = 15 * 86_400;
-const OUTPUT = { wholeCharacters: 256 * 1024, charactersPerSecond: 64 * 1024 };
+/** The rate limit begins only at the length that a server keeps of one run by default. */
+const OUTPUT = { wholeCharacters: 10_000_000, charactersPerSecond: 64 * 1024 };
 /** Far above what distributions give to people and services. */
 const ACCOUNT_RANGE = { first: 200_000, last: 265_535 };
 

@@ -13,13 +13,14 @@ import type { NodeHealth } from "../tasks/runner.ts";
 export interface Health extends NodeHealth {
   /** Why the node cannot run work now. */
   problem(): string | undefined;
-  isDiskFull(): boolean;
+  /** Whether a disk is full, or would be after this many more bytes. */
+  isDiskFull(addedBytes?: number): boolean;
   /** Checks every few seconds until the agent stops. */
   watch(): Promise<void>;
 }
 
 /** Returns why a disk counts as full. One that was full needs twice the room to recover. */
-export type DiskCheck = (wasFull: boolean) => string | undefined;
+export type DiskCheck = (wasFull: boolean, addedBytes?: number) => string | undefined;
 
 interface HealthContext {
   readonly engine: Engine;
@@ -76,7 +77,9 @@ export function createHealth(context: HealthContext): Health {
   checkDisk();
   return {
     problem,
-    isDiskFull: () => problems.disk !== undefined,
+    isDiskFull: (addedBytes = 0) =>
+      problems.disk !== undefined ||
+      (addedBytes > 0 && checkDisks(false, addedBytes) !== undefined),
     whileHealthy: () => healthy.signal,
     async recheck() {
       if (problem() === undefined) await check();
@@ -162,15 +165,19 @@ const LEAST_FREE = { bytes: 100 * MiB, share: 0.05, inodes: 100 };
 
 /** Checks the disks of these folders. One that this process cannot see is skipped. */
 export function diskCheck(folders: readonly string[]): DiskCheck {
-  return (wasFull) =>
-    folders.map((folder) => shortageIn(folder, wasFull ? 2 : 1)).find((found) => found);
+  return (wasFull, addedBytes = 0) =>
+    folders.map((folder) => shortageIn(folder, { wasFull, addedBytes })).find((found) => found);
 }
 
-function shortageIn(folder: string, margin: number): string | undefined {
+function shortageIn(
+  folder: string,
+  { wasFull, addedBytes }: { readonly wasFull: boolean; readonly addedBytes: number },
+): string | undefined {
+  const margin = wasFull ? 2 : 1;
   try {
     const { bavail, blocks, bsize, files, ffree } = statfsSync(folder);
     const leastBytes = Math.min(LEAST_FREE.bytes, blocks * bsize * LEAST_FREE.share);
-    if (bavail * bsize < leastBytes * margin) {
+    if (bavail * bsize - addedBytes < leastBytes * margin) {
       const wanted = Math.ceil((2 * leastBytes) / MiB);
       return `the disk of ${folder} is full, and needs ${wanted} MiB of free space`;
     }

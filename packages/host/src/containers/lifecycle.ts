@@ -146,7 +146,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       end = runEndOfError(error);
     }
     const reason = stopReason;
-    await outputs.finish(work.id);
+    await outputs.finish(work.id, { wasStopped });
     const hasGivenUp = giveUp.aborted && !isStarted;
     const output = hasGivenUp ? undefined : await lastOutput(engine, containerId);
     signal.throwIfAborted();

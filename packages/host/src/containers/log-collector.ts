@@ -13,7 +13,7 @@ export interface Outputs {
    */
   follow(of: string, containerId: string): void;
   /** Resolves when all output of a container that has ended is on disk, or a notice of its loss. */
-  finish(of: string): Promise<void>;
+  finish(of: string, options: { readonly wasStopped: boolean }): Promise<void>;
 }
 
 export interface OutputsContext {
@@ -24,7 +24,7 @@ export interface OutputsContext {
   readonly log: Log;
   /** Aborts when the agent ends; the next one goes on reading. */
   readonly signal: AbortSignal;
-  readonly isDiskFull: () => boolean;
+  readonly isDiskFull: (addedBytes: number) => boolean;
   /** Called after something new is to be sent. */
   readonly onOutput: () => void;
   readonly onFatal: (error: unknown) => void;
@@ -34,12 +34,21 @@ export interface OutputsContext {
 const BATCH_MS = 250;
 /** A followed log can stay open after the exit, so after this silence it is read again. */
 const FOLLOW_IDLE_MS = 2000;
-/** How long each of the two reads may delay the container's result. */
-const LAST_READ_MS = 30_000;
+/** That read is silent while it skips what was read before. */
+const REREAD_IDLE_MS = 30_000;
+/** How long reading may delay the container's result. */
+const LAST_READ_MS = 60_000;
+/** The same for a long output after a stop, so that a flood does not delay a cancellation. */
+const STOPPED_READ_MS = 10_000;
 /** A piece cannot be divided later, so its JSON must fit one request on a slow connection. */
 const PIECE_BYTES = 32_768;
-/** While so much waits for the server, of each container only the last part is kept. */
-const MOST_WAITING = { usually: 64 * 1024 * 1024, onFullDisk: 256 * 1024 };
+const MiB = 1024 * 1024;
+/**
+ * How many characters may wait for the server. Beyond that, only the last part of each batch is
+ * kept. Long outputs are cut first, so that they leave room for the others.
+ */
+const BACKLOG_LIMIT = { shortOutput: 192 * MiB, longOutput: 128 * MiB, fullDisk: MiB / 4 };
+const LONG_OUTPUT_CHARACTERS = MiB / 4;
 const LAST_PART = 4096;
 const GAP_NOTICE = lossNotice("the log exceeded the engine's size limit");
 
@@ -54,19 +63,26 @@ interface Source {
   reading?: Reading;
 }
 
+interface ReadLimits {
+  readonly idleMs: number;
+  /** In elapsed time. */
+  readonly deadline: number;
+}
+
 interface Reading {
-  /** Waits for the log's end, or for a silence this long. Resolves with why it is incomplete. */
-  end(idleMs: number): Promise<string | undefined>;
+  /** Waits for the log's end, a silence or the deadline. Resolves with why it is incomplete. */
+  end(limits: ReadLimits): Promise<string | undefined>;
 }
 
 export function createOutputs(context: OutputsContext): Outputs {
-  const { journal, clock, signal, log } = context;
+  const { journal, clock, settings, signal, log } = context;
   const sources = new Map<string, Source>();
   let isSoon = false;
   const save = (all: readonly Source[]): void => {
     try {
+      const isDiskFull = context.isDiskFull(diskBytes(all));
       journal.transaction(() => {
-        for (const source of all) put(context, source);
+        for (const source of all) put(context, source, { isDiskFull });
       });
       context.onOutput();
     } catch (error) {
@@ -94,25 +110,34 @@ export function createOutputs(context: OutputsContext): Outputs {
       sources.set(of, source);
       source.reading = startReading(context, source, saveSoon);
     },
-    finish: async (of) => {
+    finish: async (of, { wasStopped }) => {
       const source = sources.get(of);
       if (source === undefined) return;
-      const reason =
-        (await source.reading?.end(FOLLOW_IDLE_MS)) &&
-        (await startReading(context, source, saveSoon).end(LAST_READ_MS));
-      sources.delete(of);
-      if (signal.aborted) return;
-      if (reason !== undefined) {
-        log.warn({ of, reason }, "output is lost");
-        source.text.end += lossNotice(reason);
+      const timeoutMs = wasStopped && isLong(settings, source) ? STOPPED_READ_MS : LAST_READ_MS;
+      const deadline = clock.elapsed() + timeoutMs;
+      let reason = await source.reading?.end({ idleMs: FOLLOW_IDLE_MS, deadline });
+      if (reason !== undefined && clock.elapsed() < deadline) {
+        const reading = startReading(context, source, saveSoon);
+        reason = await reading.end({ idleMs: REREAD_IDLE_MS, deadline });
       }
-      if (!isEmpty(source.text)) save([source]);
+      sources.delete(of);
+      if (reason !== undefined && !signal.aborted) {
+        log.warn({ of, reason }, "output is lost");
+        source.text.end += lossNotice(reason) + (await lastLines(context, source));
+      }
+      if (!signal.aborted && !isEmpty(source.text)) save([source]);
     },
   };
 }
 
 function lossNotice(reason: string): string {
   return `\nmesh: some output may be missing: ${reason}\n`;
+}
+
+/** The end of a log that was not read in time, because an error is usually there. */
+async function lastLines({ engine }: OutputsContext, { state }: Source): Promise<string> {
+  const tail = await engine.outputTail(state.containerId, LAST_PART / 2).catch(() => "");
+  return tail && `mesh: the output ends with:\n${tail}`;
 }
 
 /** Reads a container's log into the source, from the source's position. */
@@ -129,15 +154,15 @@ function startReading(context: OutputsContext, source: Source, onRead: () => voi
   const read = engine
     .follow(containerId, take, { from: position || undefined, signal })
     .then(() => undefined, messageOf);
-  const timeOut = async (idleMs: number): Promise<string> => {
-    const deadline = clock.elapsed() + LAST_READ_MS;
+  const timeOut = async ({ idleMs, deadline }: ReadLimits): Promise<string> => {
     for (let seen: string | undefined; seen !== source.state.position; ) {
       seen = source.state.position;
-      if (clock.elapsed() < deadline) await pause(clock, idleMs, signal);
+      const leftMs = deadline - clock.elapsed();
+      if (leftMs > 0) await pause(clock, Math.min(idleMs, leftMs), signal);
     }
     return "the engine did not return the log in time";
   };
-  return { end: (idleMs) => Promise.race([read, timeOut(idleMs)]).finally(() => giveUp.abort()) };
+  return { end: (limits) => Promise.race([read, timeOut(limits)]).finally(() => giveUp.abort()) };
 }
 
 /** Resumes at the stored position, or after the container of an earlier attempt. */
@@ -193,18 +218,27 @@ function add(
   text.end = text.end.slice(at);
 }
 
-function isDue({ journal, clock }: OutputsContext, { state, quietUntil }: Source): boolean {
-  if (state.wholeLeft > 0) return true;
+function isDue({ journal, clock, settings }: OutputsContext, source: Source): boolean {
+  const { state, text, quietUntil } = source;
+  // During an outage, a long output would otherwise be stored as four small pieces a second.
+  const waitsForFullPiece = isLong(settings, source) && text.start.length < PIECE_BYTES;
+  if (state.wholeLeft > 0 && !waitsForFullPiece) return true;
   return clock.elapsed() >= quietUntil && !journal.hasPieces(state.of);
 }
 
 /**
  * Puts all that was read into the journal, as pieces, with the position at which reading resumes.
  */
-function put({ journal, clock, settings, isDiskFull }: OutputsContext, source: Source): void {
+function put(
+  { journal, clock, settings }: OutputsContext,
+  source: Source,
+  { isDiskFull }: { readonly isDiskFull: boolean },
+): void {
   const { state, text } = source;
-  const mostWaiting = isDiskFull() ? MOST_WAITING.onFullDisk : MOST_WAITING.usually;
-  const kept = journal.piecesLength() > mostWaiting ? lastPart(text) : text;
+  const length = text.start.length + text.end.length;
+  const kind = isLong(settings, source) ? "longOutput" : "shortOutput";
+  const limit = BACKLOG_LIMIT[isDiskFull ? "fullDisk" : kind];
+  const kept = journal.piecesLength() + length > limit ? lastPart(text) : text;
   const { start, cut } = kept;
   const lacksNotice = source.hasGap && !(start + kept.end).includes(GAP_NOTICE);
   const end = lacksNotice ? GAP_NOTICE + kept.end : kept.end;
@@ -218,13 +252,21 @@ function put({ journal, clock, settings, isDiskFull }: OutputsContext, source: S
   pieces.forEach((piece, index) => {
     journal.addPiece({ of: state.of, number: state.number + index, at: clock.now(), ...piece });
   });
-  const length = text.start.length + text.end.length;
   const tooMuch = Math.max(0, length - state.wholeLeft);
   source.quietUntil = clock.elapsed() + (tooMuch / settings.output.charactersPerSecond) * 1000;
   const number = state.number + pieces.length;
   source.state = { ...state, number, wholeLeft: Math.max(0, state.wholeLeft - length) };
   journal.putOutput(source.state);
   Object.assign(text, { start: "", end: "", cut: 0 });
+}
+
+function isLong({ output }: HostSettings, { state, text }: Source): boolean {
+  return output.wholeCharacters - state.wholeLeft + text.start.length > LONG_OUTPUT_CHARACTERS;
+}
+
+/** The disk space that saving these takes. SQLite writes each page to its log and to its file. */
+function diskBytes(sources: readonly Source[]): number {
+  return 2 * sources.reduce((sum, { text }) => sum + Buffer.byteLength(JSON.stringify(text)), 0);
 }
 
 function lastPart({ start, end, cut }: Text): Text {

@@ -305,7 +305,10 @@ type Pieces = Pick<
 function createPieces(database: DatabaseSyncInstance): Pieces {
   database.exec(PIECES_TABLE);
   const add = database.prepare("INSERT INTO pieces (run, length, body) VALUES (?, ?, ?)");
-  const oldest = database.prepare("SELECT key, body FROM pieces ORDER BY key LIMIT ?");
+  const next = database.prepare(`
+    WITH runs AS (SELECT run, count(*) AS backlog FROM pieces GROUP BY run),
+      chosen AS (SELECT key, backlog FROM runs JOIN pieces USING (run) ORDER BY backlog, key LIMIT ?)
+    SELECT key, body FROM chosen JOIN pieces USING (key) ORDER BY backlog, key`);
   const ofRun = database.prepare("SELECT 1 FROM pieces WHERE run = ? LIMIT 1");
   const newest = database.prepare(
     "SELECT body ->> 'number' AS number FROM pieces WHERE run = ? ORDER BY key DESC LIMIT 1",
@@ -317,7 +320,7 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
       add.run(piece.of, piece.text.length, JSON.stringify(piece));
     },
     pieces: (limit) =>
-      (oldest.all(limit) as { key: number; body: string }[]).map(({ key, body }) => ({
+      (next.all(limit) as { key: number; body: string }[]).map(({ key, body }) => ({
         key,
         piece: JSON.parse(body) as OutputPiece,
       })),

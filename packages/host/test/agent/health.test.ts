@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { diskCheck } from "../../src/agent/health.ts";
 import { EngineError } from "../../src/engine/errors.ts";
 import { assignment, reportsOf } from "../support/assignments.ts";
 import { createWorld, type World } from "../support/world.ts";
@@ -132,6 +133,14 @@ it("a run that reaches its node too late is handed back, unless it has begun", a
 });
 
 describe("a full disk", () => {
+  it("is predicted for a write that does not fit", () => {
+    const check = diskCheck([import.meta.dirname]);
+    expect([check(false, 1), check(false, 2 ** 60)]).toEqual([
+      undefined,
+      expect.stringContaining("is full"),
+    ]);
+  });
+
   it("starts no task, and lets a running one finish", async () => {
     let problem: string | undefined;
     const behave = () => ({ afterMs: 10_000, exitCode: 0 });

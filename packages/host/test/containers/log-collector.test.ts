@@ -301,7 +301,7 @@ describe("the output of a container that has ended", () => {
 
   it.each([
     [10, 1],
-    [Number.POSITIVE_INFINITY, 2],
+    [Number.POSITIVE_INFINITY, 1],
   ])("that arrives for %d seconds is read %i times", async (seconds, count) => {
     const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 10 }) });
     let reads = 0;
@@ -319,9 +319,30 @@ describe("the output of a container that has ended", () => {
   });
 
   it.each([
+    [300_000, "stopped"],
+    [1, "running"],
+  ])("that arrives at %i bytes a second leaves a stopped task %s", async (size, status) => {
+    const settings = { output: { wholeCharacters: 1_000_000, charactersPerSecond: 100 } };
+    const world = createWorld({ now: "09:00:00", settings, behave: () => ({}) });
+    world.engine.follow = async (_, take, { signal }) => {
+      for (let i = 0; !signal.aborted; i += 1) {
+        take({ bytes: Buffer.alloc(size, "x"), next: String(i) });
+        await pause(world.clock, 1000, signal);
+      }
+    };
+    await world.start();
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:02");
+    world.server.setTasks([assignment({ desiredStatus: "removed" })]);
+    await world.until("09:00:20");
+    expect(reportsOf(world).at(-1)).toMatchObject({ status });
+  });
+
+  it.each([
     ["is whole if the engine is slow", [20_000, 20_000], "09:00:25", /^all$/],
     ["is read again if the first read hangs", [1e7, 0], "09:00:04", /^all$/],
     ["has a notice if every read hangs", [1e7, 1e7], "09:00:35", /mesh: .* may be missing/],
+    ["keeps its end if every read hangs", [1e7, 1e7], "09:00:35", /ends with:\nall$/],
   ])("%s", async (_, delaysMs, time, output) => {
     const world = await worldWithDelays(delaysMs);
     await world.until(time);

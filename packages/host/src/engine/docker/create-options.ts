@@ -23,6 +23,11 @@ export interface EngineSetup {
 const LEAST_MEMORY_BYTES = 6 * 1024 * 1024;
 /** Below this the kernel refuses a quota. */
 const LEAST_CPU_MILLICORES = 10;
+/**
+ * A log adds up to 70 bytes to each line, and a burst is written faster than it can be read. With
+ * files of 10 MB, Docker silently drops over half of a million short lines.
+ */
+const LOG_FILE_SIZE = "100m";
 /** Shorter values, such as `1` or `true`, occur in messages by chance. */
 const LEAST_REDACTED_LENGTH = 6;
 
@@ -109,7 +114,7 @@ function dockerOptions(
   { version }: EngineSetup,
   isService: boolean,
 ): Dockerode.HostConfig & { readonly CgroupnsMode: string } {
-  const size = { "max-size": "10m", "max-file": "2" };
+  const size = { "max-size": isService ? "10m" : LOG_FILE_SIZE, "max-file": "2" };
   // The JSON file damages a character that spans two of the 16 KiB parts of a long line.
   const LogConfig =
     isService || hasOldLogReader(version)
@@ -125,6 +130,6 @@ function podmanOptions({ keepsId }: DockerSpec, isService: boolean): Dockerode.H
     ...(keepsId && { UsernsMode: "keep-id" }),
     // The usual default, journald, drops lines above its rate limit. The agent does not read the
     // output of a service, so that stays where the host's owner wants it.
-    ...(!isService && { LogConfig: { Type: "k8s-file", Config: { "max-size": "100m" } } }),
+    ...(!isService && { LogConfig: { Type: "k8s-file", Config: { "max-size": LOG_FILE_SIZE } } }),
   };
 }

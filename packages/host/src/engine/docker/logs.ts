@@ -31,15 +31,18 @@ export async function followLog(
   { from, signal }: { readonly from?: string | undefined; readonly signal: AbortSignal },
 ): Promise<void> {
   let position = from === undefined ? undefined : parsePosition(from);
+  let last: LogChunk | undefined;
   for (let tries = 0; ; tries += 1) {
     signal.throwIfAborted();
     try {
       const before = await connection.inspect();
       if (before === undefined) return;
       const isRunning = before.phase === "running";
+      if (!isRunning && last && (await endsLog(connection, id, last, signal))) return;
       const repeat = new AbortController();
       const pass = (chunk: LogChunk): void => {
         position = chunk.position;
+        last = chunk;
         tries = 0;
         take(printedOf(chunk));
       };
@@ -59,6 +62,26 @@ export async function followLog(
     await pause(connection.clock, Math.min(50 * 2 ** tries, RETRY_MS), signal);
   }
   throw new EngineError("refused", "the engine refuses to return the log");
+}
+
+/**
+ * Whether a chunk ends with the log's last line. That saves reading the log again from its start,
+ * which takes seconds if it is long. A timestamp in whole seconds does not identify a line.
+ */
+async function endsLog(
+  connection: Connection,
+  id: string,
+  { bytes, position: { lastAt } }: LogChunk,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (bytes.at(-1) !== NEWLINE || !lastAt.includes(".")) return false;
+  const chunks: LogChunk[] = [];
+  const read = logReader(undefined, (chunk) => chunks.push(chunk));
+  const result = await readLog(connection, id, { option: "tail=1", signal }, read);
+  const line = Buffer.concat(chunks.map((chunk) => chunk.bytes));
+  const isSame =
+    chunks.at(-1)?.position.lastAt === lastAt && line.equals(bytes.subarray(-line.length));
+  return result === "complete" && isSame;
 }
 
 /**
@@ -155,8 +178,12 @@ function readLog(
       const failure = REFUSALS.has(statusCode) ? "refused" : "interrupted";
       response.on("error", () => undefined);
       response.on("close", () => resolve(isLog && response.complete ? "complete" : failure));
-      if (isLog) response.on("data", read);
-      else response.resume();
+      // Each line is an HTTP chunk. Unlike the `data` event, `read` joins all that have arrived.
+      response.on("readable", () => {
+        for (let data = response.read(); data !== null; data = response.read()) {
+          if (isLog) read(data);
+        }
+      });
     });
     call.on("error", () => resolve("interrupted"));
     call.end();

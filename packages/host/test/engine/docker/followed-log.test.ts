@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -14,17 +14,25 @@ function frameOf(record: string) {
   return Buffer.concat([Buffer.from([stream, 0, 0, 0, 0, 0, 0, line.length]), line]);
 }
 
-/** Follows a running container, whose log is `first` for one request and then `later`. */
-async function follow(version: string, first: string[], later = first) {
+async function serve(version: string, respond: RequestListener) {
   const folder = mkdtempSync(join(tmpdir(), "mesh-followed-"));
   const socketPath = join(folder, "socket");
+  const server = createServer(respond);
+  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    rmSync(folder, { recursive: true });
+  });
+  return dockerEngine({ kind: "docker", socketPath, version, clock: systemClock() });
+}
+
+/** Follows a running container, whose log is `first` for one request and then `later`. */
+async function follow(version: string, first: string[], later = first) {
   const seen = { text: "", requests: 0 };
-  const server = createServer(({ url = "" }, response) => {
+  const engine = await serve(version, ({ url = "" }, response) => {
     if (!url.includes("/logs")) return response.end(JSON.stringify({ State: { Running: true } }));
     return response.write(Buffer.concat((seen.requests++ === 0 ? first : later).map(frameOf)));
   });
-  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
-  const engine = dockerEngine({ kind: "docker", socketPath, version, clock: systemClock() });
   const stop = new AbortController();
   const take = ({ bytes }: { bytes: Buffer }) => {
     seen.text += bytes;
@@ -33,8 +41,6 @@ async function follow(version: string, first: string[], later = first) {
   onTestFinished(async () => {
     stop.abort();
     await expect(reading).rejects.toThrow("abort");
-    server.close().closeAllConnections();
-    rmSync(folder, { recursive: true });
   });
   return seen;
 }
@@ -61,4 +67,26 @@ it.each([
   const seen = await follow(version, log);
   const text = log.map((record) => record.slice(2)).join("");
   await expect.poll(() => seen, POLL).toEqual({ text, requests });
+});
+
+it.each([
+  [[], 0],
+  [["4 d"], 1],
+  [["4 c\n"], 1],
+  [["3 d\n"], 1],
+])("a followed log that ends before %j is read again %i times", async (missing, count) => {
+  const log = [...LOG, ...missing];
+  const records = { "follow=1": LOG, "follow=0": log, "tail=1": log.slice(-1) };
+  const options: string[] = [];
+  const engine = await serve("26.1.5", ({ url = "" }, response) => {
+    const [option, body = []] = Object.entries(records).find(([key]) => url.endsWith(key)) ?? [];
+    const State = { Running: options.length === 0 };
+    if (option === undefined) return response.end(JSON.stringify({ State }));
+    options.push(option);
+    return response.end(Buffer.concat(body.map(frameOf)));
+  });
+  const parts: Buffer[] = [];
+  await engine.follow("c", ({ bytes }) => parts.push(bytes), new AbortController());
+  expect(parts.join("")).toBe(log.map((record) => record.slice(2)).join(""));
+  expect(options.filter((option) => option === "follow=0")).toHaveLength(count);
 });

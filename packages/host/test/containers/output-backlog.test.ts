@@ -1,0 +1,71 @@
+import { describe, expect, it, vi } from "vitest";
+import type { DiskCheck } from "../../src/agent/health.ts";
+import { assignment, reportsOf } from "../support/assignments.ts";
+import type { Behaviour } from "../support/simulated-engine.ts";
+import { createWorld } from "../support/world.ts";
+
+const MiB = 1024 * 1024;
+
+async function worldWith(behaviour: Behaviour, checkDisks: DiskCheck = () => undefined) {
+  const settings = { output: { wholeCharacters: 10_000_000, charactersPerSecond: 100 } };
+  const world = createWorld({ now: "09:00:00", settings, checkDisks, behave: () => behaviour });
+  await world.start();
+  return world;
+}
+
+describe("output that waits for the server", () => {
+  it("is sent before the larger backlog of another run", async () => {
+    const world = await worldWith({ output: "short", afterMs: 1 });
+    for (let number = 0; number < 50; number += 1) {
+      world.journal.addPiece({ of: "large", number, at: 0, text: "x".repeat(30_000) });
+    }
+    const { calls } = vi.spyOn(world.server.client, "sendOutput").mock;
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:05");
+    const sent = calls.flatMap(([{ pieces }]) => pieces.map(({ of, number }) => [of, number]));
+    expect(sent).toEqual([["t1", 0], ...Array.from({ length: 50 }, (_, i) => ["large", i])]);
+  });
+
+  it("is stored in few pieces during an outage, and survives a restart", async () => {
+    const prints = Array.from({ length: 200 }, (_, index) => ({
+      afterMs: index * 300,
+      text: `${index}`.padEnd(index === 0 ? 300_000 : 500, "."),
+    }));
+    const world = await worldWith({ prints });
+    const sendOutput = vi.spyOn(world.server.client, "sendOutput");
+    sendOutput.mockRejectedValue(new Error("no response"));
+    world.server.setTasks([assignment()]);
+    await world.until("09:01:05");
+    expect(world.journal.pieces(1000).length).toBeLessThan(20);
+    expect(world.journal.piecesLength()).toBeGreaterThan(360_000);
+    world.kill();
+    sendOutput.mockRestore();
+    await world.start();
+    await world.until("09:01:10");
+    expect(world.server.printed("t1")).toBe(prints.map(({ text }) => text).join(""));
+  });
+
+  it("is cut if it would fill the disk, and the Job keeps its result", async () => {
+    const checkDisks: DiskCheck = (_, addedBytes = 0) => (addedBytes > MiB ? "full" : undefined);
+    const world = await worldWith({ output: "x".repeat(MiB), afterMs: 1 }, checkDisks);
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:05");
+    expect(world.server.pieces).toMatchObject([{ cut: MiB - 4096 }]);
+    expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  });
+
+  it.each([
+    { backlog: 127 * MiB, printed: 300_000, kept: 300_000 },
+    { backlog: 128 * MiB, printed: 300_000, kept: 4096 },
+    { backlog: 191 * MiB, printed: 200_000, kept: 200_000 },
+    { backlog: 192 * MiB, printed: 200_000, kept: 4096 },
+  ])("keeps $kept of $printed characters behind $backlog", async ({ backlog, printed, kept }) => {
+    const world = await worldWith({ output: "x".repeat(printed), afterMs: 1 });
+    vi.spyOn(world.journal, "piecesLength").mockReturnValue(backlog);
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:05");
+    const notice = kept < printed ? `<${printed - kept}>` : "";
+    const output = world.server.printed("t1");
+    expect(output.replace(/x+/, ({ length }) => `${length}`)).toBe(`${notice}${kept}`);
+  });
+});
