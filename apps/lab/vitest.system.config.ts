@@ -11,8 +11,12 @@ const LONG_WAITS = ["recurring-module", "database-outage", "offline-host", "supe
  */
 const IN_CHROMIUM = ["system/dashboard-*.test.ts"];
 
-/** Installing the packages and booting machines takes both cores, so each file runs alone. */
-const UNDER_SYSTEMD = ["system/systemd.test.ts", "system/virtual-machine.test.ts"];
+/** Booting machines and reading a million lines take both cores, so each file runs alone. */
+const ALONE = [
+  "system/long-output.test.ts",
+  "system/systemd.test.ts",
+  "system/virtual-machine.test.ts",
+];
 
 class LongWaitsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -28,7 +32,7 @@ const shared = mergeConfig(systemTestOptions("lab"), { test: { fileParallelism: 
 const scenarios = mergeConfig(shared, {
   test: {
     name: "scenarios",
-    exclude: [...IN_CHROMIUM, ...UNDER_SYSTEMD],
+    exclude: [...IN_CHROMIUM, ...ALONE],
     maxWorkers: 8,
     sequence: { groupOrder: 1 },
     // Eight worlds that start at once can take over a minute, before any wait for a schedule.
@@ -48,12 +52,12 @@ const dashboard = {
   },
 };
 
-const systemd = {
+const alone = {
   ...shared,
   test: {
     ...shared.test,
-    name: "systemd",
-    include: UNDER_SYSTEMD,
+    name: "alone",
+    include: ALONE,
     maxWorkers: 1,
     sequence: { groupOrder: 3 },
     testTimeout: 420_000,
@@ -66,6 +70,6 @@ export default defineConfig({
     reporters: ["default", "json"],
     outputFile: { json: ".results/system.json" },
     sequence: { sequencer: LongWaitsFirst },
-    projects: [scenarios, dashboard, systemd],
+    projects: [scenarios, dashboard, alone],
   },
 });

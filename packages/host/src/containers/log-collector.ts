@@ -1,5 +1,6 @@
 import type { Engine, Printed } from "../engine/engine.ts";
 import { messageOf } from "../engine/errors.ts";
+import { lossNotice } from "../engine/output.ts";
 import type { Journal, OutputState } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { pause } from "../runtime/clock.ts";
@@ -40,6 +41,7 @@ const REREAD_IDLE_MS = 30_000;
 const LAST_READ_MS = 60_000;
 /** The same for a long output after a stop, so that a flood does not delay a cancellation. */
 const STOPPED_READ_MS = 10_000;
+const TAIL_READ_MS = 5000;
 /** A piece cannot be divided later, so its JSON must fit one request on a slow connection. */
 const PIECE_BYTES = 32_768;
 const MiB = 1024 * 1024;
@@ -65,8 +67,7 @@ interface Source {
 
 interface ReadLimits {
   readonly idleMs: number;
-  /** In elapsed time. */
-  readonly deadline: number;
+  readonly remainingMs: () => number;
 }
 
 interface Reading {
@@ -80,9 +81,14 @@ export function createOutputs(context: OutputsContext): Outputs {
   let isSoon = false;
   const save = (all: readonly Source[]): void => {
     try {
-      const isDiskFull = context.isDiskFull(diskBytes(all));
+      // Short outputs fit in the journal's reserve, so a burst beside them must not cut them.
+      const long = all.filter((source) => isLong(settings, source));
+      const lacksRoom = context.isDiskFull(diskBytes(long));
       journal.transaction(() => {
-        for (const source of all) put(context, source, { isDiskFull });
+        for (const source of all) {
+          const isDiskFull = long.includes(source) ? lacksRoom : context.isDiskFull(0);
+          put(context, source, { isDiskFull });
+        }
       });
       context.onOutput();
     } catch (error) {
@@ -113,12 +119,15 @@ export function createOutputs(context: OutputsContext): Outputs {
     finish: async (of, { wasStopped }) => {
       const source = sources.get(of);
       if (source === undefined) return;
-      const timeoutMs = wasStopped && isLong(settings, source) ? STOPPED_READ_MS : LAST_READ_MS;
-      const deadline = clock.elapsed() + timeoutMs;
-      let reason = await source.reading?.end({ idleMs: FOLLOW_IDLE_MS, deadline });
-      if (reason !== undefined && clock.elapsed() < deadline) {
+      const since = clock.elapsed();
+      const remainingMs = (): number => {
+        const timeoutMs = wasStopped && isLong(settings, source) ? STOPPED_READ_MS : LAST_READ_MS;
+        return since + timeoutMs - clock.elapsed();
+      };
+      let reason = await source.reading?.end({ idleMs: FOLLOW_IDLE_MS, remainingMs });
+      if (reason !== undefined && remainingMs() > 0) {
         const reading = startReading(context, source, saveSoon);
-        reason = await reading.end({ idleMs: REREAD_IDLE_MS, deadline });
+        reason = await reading.end({ idleMs: REREAD_IDLE_MS, remainingMs });
       }
       sources.delete(of);
       if (reason !== undefined && !signal.aborted) {
@@ -130,14 +139,14 @@ export function createOutputs(context: OutputsContext): Outputs {
   };
 }
 
-function lossNotice(reason: string): string {
-  return `\nmesh: some output may be missing: ${reason}\n`;
-}
-
 /** The end of a log that was not read in time, because an error is usually there. */
-async function lastLines({ engine }: OutputsContext, { state }: Source): Promise<string> {
-  const tail = await engine.outputTail(state.containerId, LAST_PART / 2).catch(() => "");
-  return tail && `mesh: the output ends with:\n${tail}`;
+async function lastLines(
+  { engine, clock, signal }: OutputsContext,
+  { state }: Source,
+): Promise<string> {
+  const reading = engine.outputTail(state.containerId, LAST_PART / 2).catch(() => "");
+  const tail = await Promise.race([reading, pause(clock, TAIL_READ_MS, signal)]);
+  return tail ? `mesh: the output ends with:\n${tail}` : "";
 }
 
 /** Reads a container's log into the source, from the source's position. */
@@ -154,10 +163,10 @@ function startReading(context: OutputsContext, source: Source, onRead: () => voi
   const read = engine
     .follow(containerId, take, { from: position || undefined, signal })
     .then(() => undefined, messageOf);
-  const timeOut = async ({ idleMs, deadline }: ReadLimits): Promise<string> => {
+  const timeOut = async ({ idleMs, remainingMs }: ReadLimits): Promise<string> => {
     for (let seen: string | undefined; seen !== source.state.position; ) {
       seen = source.state.position;
-      const leftMs = deadline - clock.elapsed();
+      const leftMs = remainingMs();
       if (leftMs > 0) await pause(clock, Math.min(idleMs, leftMs), signal);
     }
     return "the engine did not return the log in time";
@@ -238,7 +247,8 @@ function put(
   const length = text.start.length + text.end.length;
   const kind = isLong(settings, source) ? "longOutput" : "shortOutput";
   const limit = BACKLOG_LIMIT[isDiskFull ? "fullDisk" : kind];
-  const kept = journal.piecesLength() + length > limit ? lastPart(text) : text;
+  const room = Math.max(0, limit - journal.piecesLength());
+  const kept = length > room + LAST_PART ? shorten(text, room) : text;
   const { start, cut } = kept;
   const lacksNotice = source.hasGap && !(start + kept.end).includes(GAP_NOTICE);
   const end = lacksNotice ? GAP_NOTICE + kept.end : kept.end;
@@ -261,7 +271,8 @@ function put(
 }
 
 function isLong({ output }: HostSettings, { state, text }: Source): boolean {
-  return output.wholeCharacters - state.wholeLeft + text.start.length > LONG_OUTPUT_CHARACTERS;
+  const length = output.wholeCharacters - state.wholeLeft + text.start.length;
+  return state.wholeLeft === 0 || length > LONG_OUTPUT_CHARACTERS;
 }
 
 /** The disk space that saving these takes. SQLite writes each page to its log and to its file. */
@@ -269,10 +280,12 @@ function diskBytes(sources: readonly Source[]): number {
   return 2 * sources.reduce((sum, { text }) => sum + Buffer.byteLength(JSON.stringify(text)), 0);
 }
 
-function lastPart({ start, end, cut }: Text): Text {
-  const all = start + end;
-  const at = boundary(all, Math.max(0, all.length - LAST_PART));
-  return { start: "", end: all.slice(at), cut: cut + at };
+/** Keeps up to `room` characters of the start, and the last part. */
+function shorten({ start, end, cut }: Text, room: number): Text {
+  const first = start.slice(0, boundary(start, room));
+  const rest = start.slice(first.length) + end;
+  const at = boundary(rest, rest.length - LAST_PART);
+  return { start: first, end: rest.slice(at), cut: cut + at };
 }
 
 /** The text in parts that each fit into a piece; `orEmpty` makes at least one. */

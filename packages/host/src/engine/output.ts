@@ -26,3 +26,8 @@ export function lastCharacters(text: string, limit: number): string {
   const whole = /^[\uDC00-\uDFFF]/.test(tail) ? tail.slice(1) : tail;
   return whole.replaceAll("\0", "\uFFFD");
 }
+
+/** The line that is added to an output of which an unknown amount was lost. */
+export function lossNotice(reason: string): string {
+  return `\nmesh: some output may be missing: ${reason}\n`;
+}

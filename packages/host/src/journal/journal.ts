@@ -125,11 +125,11 @@ export interface Journal {
   removeOutput(of: string): void;
   /** Keeps a piece of output until the server has it. */
   addPiece(piece: OutputPiece): void;
-  /**
-   * The next pieces to send, each with the key by which it is removed. A run's pieces are in order.
-   * Runs with the fewest come first, so that a burst does not delay the output of others.
-   */
-  pieces(limit: number): readonly { readonly key: number; readonly piece: OutputPiece }[];
+  /** Pieces in the order of their runs' ids and then of age, each with its key for removal. */
+  pieces(
+    limit: number,
+    afterRun?: string,
+  ): readonly { readonly key: number; readonly piece: OutputPiece }[];
   hasPieces(of: string): boolean;
   /** The number of a run's newest piece, unless all have been sent. */
   lastPieceNumber(of: string): number | undefined;

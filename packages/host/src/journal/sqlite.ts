@@ -305,10 +305,9 @@ type Pieces = Pick<
 function createPieces(database: DatabaseSyncInstance): Pieces {
   database.exec(PIECES_TABLE);
   const add = database.prepare("INSERT INTO pieces (run, length, body) VALUES (?, ?, ?)");
-  const next = database.prepare(`
-    WITH runs AS (SELECT run, count(*) AS backlog FROM pieces GROUP BY run),
-      chosen AS (SELECT key, backlog FROM runs JOIN pieces USING (run) ORDER BY backlog, key LIMIT ?)
-    SELECT key, body FROM chosen JOIN pieces USING (key) ORDER BY backlog, key`);
+  const next = database.prepare(
+    "SELECT key, body FROM pieces WHERE run > ? ORDER BY run, key LIMIT ?",
+  );
   const ofRun = database.prepare("SELECT 1 FROM pieces WHERE run = ? LIMIT 1");
   const newest = database.prepare(
     "SELECT body ->> 'number' AS number FROM pieces WHERE run = ? ORDER BY key DESC LIMIT 1",
@@ -319,8 +318,8 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
     addPiece: (piece) => {
       add.run(piece.of, piece.text.length, JSON.stringify(piece));
     },
-    pieces: (limit) =>
-      (next.all(limit) as { key: number; body: string }[]).map(({ key, body }) => ({
+    pieces: (limit, afterRun = "") =>
+      (next.all(afterRun, limit) as { key: number; body: string }[]).map(({ key, body }) => ({
         key,
         piece: JSON.parse(body) as OutputPiece,
       })),

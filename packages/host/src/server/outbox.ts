@@ -4,7 +4,7 @@ import type { LinkContext } from "./context.ts";
 
 /** A queue of items to send to the server. */
 export interface Outbox {
-  /** Sends the oldest that are due; resolves with how many the server took or refused. */
+  /** Sends the next that are due; resolves with how many the server took or refused. */
   send(): Promise<number>;
   /** Resolves when there may be something to send again. */
   wait(): Promise<void>;
@@ -122,9 +122,13 @@ export function createOutputBox(context: LinkContext): Outbox {
     const runs = [...new Set(refused.map(({ piece }) => piece.of))];
     log.error({ runs, reason: error.message }, "the server rejected output");
   };
+  /** Each request begins after this run, so that a burst does not hold up other runs' output. */
+  let lastRun: string | undefined;
   return {
     send: async () => {
-      const batch = batches.fit(journal.pieces(BATCH));
+      const later = journal.pieces(BATCH, lastRun);
+      const batch = batches.fit(later.length > 0 ? later : journal.pieces(BATCH));
+      lastRun = batch.at(-1)?.piece.of;
       if (batch.length === 0) return 0;
       try {
         await batches.time(() => deliver(batch));

@@ -299,27 +299,28 @@ describe("the output of a container that has ended", () => {
     expect(world.server.printed("t1")).toMatch(/size limit\nb+$/);
   });
 
-  it.each([
-    [10, 1],
-    [Number.POSITIVE_INFINITY, 1],
-  ])("that arrives for %d seconds is read %i times", async (seconds, count) => {
-    const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 10 }) });
-    let reads = 0;
-    world.engine.follow = async (_, take, { signal }) => {
-      reads += 1;
-      for (let i = 0; i < seconds && !signal.aborted; i += 1) {
-        take({ bytes: Buffer.from("x"), next: String(i) });
-        await pause(world.clock, 1000, signal);
-      }
-    };
-    await world.start();
-    world.server.setTasks([assignment()]);
-    await world.until("09:01:10");
-    expect([reads, reportsOf(world).at(-1)]).toMatchObject([count, { status: "stopped" }]);
-  });
+  it.each([10, Number.POSITIVE_INFINITY])(
+    "that arrives for %d seconds is read once",
+    async (seconds) => {
+      const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 10 }) });
+      let reads = 0;
+      world.engine.follow = async (_, take, { signal }) => {
+        reads += 1;
+        for (let i = 0; i < seconds && !signal.aborted; i += 1) {
+          take({ bytes: Buffer.from("x"), next: String(i) });
+          await pause(world.clock, 1000, signal);
+        }
+      };
+      await world.start();
+      world.server.setTasks([assignment()]);
+      await world.until("09:01:10");
+      expect([reads, reportsOf(world).at(-1)]).toMatchObject([1, { status: "stopped" }]);
+    },
+  );
 
   it.each([
-    [300_000, "stopped"],
+    [300_000, "removed"],
+    [50_000, "removed"],
     [1, "running"],
   ])("that arrives at %i bytes a second leaves a stopped task %s", async (size, status) => {
     const settings = { output: { wholeCharacters: 1_000_000, charactersPerSecond: 100 } };

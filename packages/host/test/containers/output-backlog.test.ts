@@ -14,16 +14,19 @@ async function worldWith(behaviour: Behaviour, checkDisks: DiskCheck = () => und
 }
 
 describe("output that waits for the server", () => {
-  it("is sent before the larger backlog of another run", async () => {
+  it("is sent for each run in turn, in that run's order", async () => {
     const world = await worldWith({ output: "short", afterMs: 1 });
-    for (let number = 0; number < 50; number += 1) {
-      world.journal.addPiece({ of: "large", number, at: 0, text: "x".repeat(30_000) });
+    // Six of these pieces fit in a request.
+    for (const [of, count] of Object.entries({ a: 18, b: 12 })) {
+      for (let number = 0; number < count; number += 1) {
+        world.journal.addPiece({ of, number, at: 0, text: "x".repeat(30_000) });
+      }
     }
     const { calls } = vi.spyOn(world.server.client, "sendOutput").mock;
     world.server.setTasks([assignment()]);
     await world.until("09:00:05");
-    const sent = calls.flatMap(([{ pieces }]) => pieces.map(({ of, number }) => [of, number]));
-    expect(sent).toEqual([["t1", 0], ...Array.from({ length: 50 }, (_, i) => ["large", i])]);
+    const firsts = calls.map(([{ pieces }]) => `${pieces[0]?.of}:${pieces[0]?.number}`);
+    expect(firsts).toEqual(["a:0", "b:0", "t1:0", "a:6", "b:6", "a:12"]);
   });
 
   it("is stored in few pieces during an outage, and survives a restart", async () => {
@@ -50,7 +53,8 @@ describe("output that waits for the server", () => {
     const world = await worldWith({ output: "x".repeat(MiB), afterMs: 1 }, checkDisks);
     world.server.setTasks([assignment()]);
     await world.until("09:00:05");
-    expect(world.server.pieces).toMatchObject([{ cut: MiB - 4096 }]);
+    const [start, cut, end] = world.server.printed("t1").split(/[<>]/);
+    expect([start?.length, Number(cut), end?.length]).toEqual([MiB / 4, 0.75 * MiB - 4096, 4096]);
     expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
   });
 

@@ -1,11 +1,14 @@
 import { execFileSync, spawn } from "node:child_process";
-import { closeSync, fchownSync, openSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, existsSync, fchownSync, openSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { membersOf, type ProcessId } from "./processes.ts";
 import { type ContainerFolder, recordProcess } from "./state-files.ts";
 
-/** `cat` fails on a full disk. Starting it again spares the command a SIGPIPE. */
-const COPY = "trap '' TERM INT HUP; while cat; [ $? = 1 ]; do :; done";
+/**
+ * `cat` fails on a full disk. Starting it again spares the command a SIGPIPE. An empty file, which
+ * needs no free block, records the loss.
+ */
+const COPY = `trap '' TERM INT HUP; while cat; [ $? = 1 ]; do true >"$1"; done`;
 
 /**
  * Starts the process that appends a command's output to the file `output`, and returns the
@@ -32,7 +35,7 @@ export function startCopier(
     // Opening one end of a FIFO blocks unless the other is open.
     const bothEnds = open(fifo, "r+");
     if (owner !== undefined) fchownSync(bothEnds, owner.uid, owner.gid);
-    const copier = spawn("/bin/sh", ["-c", COPY], {
+    const copier = spawn("/bin/sh", ["-c", COPY, "mesh", resolve(folder, "dropped")], {
       cwd: "/",
       env: { PATH: process.env.PATH },
       detached: true,
@@ -46,6 +49,11 @@ export function startCopier(
     for (const file of files) closeSync(file);
     rmSync(fifo, { force: true });
   }
+}
+
+/** Whether the copier could not write a part of the output. */
+export function hasDroppedOutput({ folder }: ContainerFolder): boolean {
+  return existsSync(join(folder, "dropped"));
 }
 
 /**

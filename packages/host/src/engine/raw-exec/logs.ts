@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { type Clock, pause } from "../../runtime/clock.ts";
 import type { Printed } from "../engine.ts";
+import { lossNotice } from "../output.ts";
+import { hasDroppedOutput } from "./copier.ts";
 import type { ContainerFolder } from "./state-files.ts";
 
 /** The polling interval for the file while the process runs. */
@@ -29,17 +31,20 @@ export async function followOutput(
     const size = sizeOf(location);
     // It was emptied, and the agent ended before that was known.
     if (at > size) at = Math.min(KEPT_BYTES, size);
-    if (!isOver && size > LONGEST_BYTES) {
-      const missed = emptyOutput(location) - at;
-      at = KEPT_BYTES;
-      take({ bytes: Buffer.alloc(0), next: String(at), missed });
+    if (!isOver && at >= LONGEST_BYTES) {
+      const unread = emptyOutput(location) - at;
+      at = Math.max(0, KEPT_BYTES - unread);
+      take({ bytes: Buffer.alloc(0), next: String(at), missed: Math.max(0, unread - KEPT_BYTES) });
     }
     const bytes = readOutput(location, { at, length: READ_BYTES });
     at += bytes.length;
     if (bytes.length > 0) take({ bytes, next: String(at) });
-    else if (isOver) return;
+    else if (isOver) break;
     if (bytes.length < READ_BYTES) await pause(location.clock, isOver ? 0 : POLL_MS, signal);
     else await setImmediate();
+  }
+  if (hasDroppedOutput(location)) {
+    take({ bytes: Buffer.from(lossNotice("the node's disk was full")), next: String(at) });
   }
 }
 

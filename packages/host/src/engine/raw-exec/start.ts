@@ -1,5 +1,13 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, symlinkSync } from "node:fs";
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import type { Clock } from "../../runtime/clock.ts";
 import { type ContainerSpec, SECRETS_VARIABLE } from "../engine.ts";
@@ -51,8 +59,10 @@ export async function startProcess(
   try {
     files.push(startCopier(location, owner));
     writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId(), cgroup });
-    for (const name of ["pid", "exit"])
-      files.push(openSync(join(location.folder, name), "a", 0o600));
+    files.push(openSync(join(location.folder, "pid"), "a", 0o600));
+    // The exit code overwrites this space, so it needs no free block if the command fills the disk.
+    writeFileSync(join(location.folder, "exit"), " ", { mode: 0o600 });
+    files.push(openSync(join(location.folder, "exit"), "r+"));
     const [output, pid, exit] = files as [number, number, number];
     const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", cgroup ?? "", ...command], {
       cwd: work,

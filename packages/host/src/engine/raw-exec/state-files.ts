@@ -20,7 +20,7 @@ import {
   processLine,
 } from "./processes.ts";
 
-/** It holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `output` and `work`. */
+/** Holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `output`, `dropped`, `work`. */
 export interface ContainerFolder {
   readonly folder: string;
 }

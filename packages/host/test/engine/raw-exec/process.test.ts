@@ -230,6 +230,8 @@ describe("the output of a raw-exec process", () => {
     const found = await following;
     expect(found.end).toBe("the end");
     expect(found.length + found.missed).toBe(40_000_007);
+    // The first 16 MiB and the last 16 KiB of the burst are kept.
+    expect(found.length).toBe(16 * 1024 * 1024 + 16 * 1024 + "the end".length);
     expect(size()).toBeLessThan(17_000_000);
     expect(await engine.outputTail(id, 4096)).toMatch(/^x{4089}the end$/);
     expect(await follow(id, found.next)).toMatchObject({ length: 0 });
