@@ -17,6 +17,7 @@ const IMAGE = "docker.io/library/busybox:1.36";
 const OPERATOR = { MESH_SERVER: "http://127.0.0.1:7373", MESH_TOKEN: OPERATOR_TOKEN };
 const AS_JOE = "sudo -iu joe XDG_RUNTIME_DIR=/run/user/1000";
 const IMPORT_AS_JOE = `${AS_JOE} podman import /opt/image.tar ${IMAGE}`;
+const REMOVE_AGENTS = "systemctl stop 'mesh-agent*'; rm -rf /var/lib/mesh /home/joe/mesh*";
 const OFFERS = `offers:
   folders:
     labelled: {path: /srv/labelled, writable: true}
@@ -41,6 +42,8 @@ const outputOf = (options: string, SCRIPT: string) =>
 
 /** Follows a section of the guide, and returns a function that takes the node out again. */
 async function addNode(section: string, node: string, settings = "") {
+  // A section that failed to start leaves its agent, whose restarts would starve the machine.
+  await machine.run(REMOVE_AGENTS);
   await installAgent(machine, guide(section), (config) =>
     config
       .replace(/web-1\S*/, node)
@@ -51,15 +54,17 @@ async function addNode(section: string, node: string, settings = "") {
   );
   await until(`mesh describe node ${node} -o json | grep '"ready": *true'`);
   return async () => {
-    await operate(`
-      mesh cordon ${node}
-      systemctl stop 'mesh-agent*'
-      rm -rf /var/lib/mesh /home/joe/mesh*`);
+    await operate(`mesh cordon ${node}; ${REMOVE_AGENTS}`);
   };
 }
 
-/** Emulation is too slow to reach the journal's default rate limit, so the limit is lowered. */
+/**
+ * Emulation is too slow to reach the journal's default rate limit, so the limit is lowered. Podman
+ * can take longer to start than an agent waits, so its service is kept running.
+ */
 const PREPARE = `
+  mkdir -p /etc/containers/containers.conf.d
+  printf '[engine]\\nservice_timeout = 0\\n' >/etc/containers/containers.conf.d/lab.conf
   printf 'RateLimitBurst=200\\n' >>/etc/systemd/journald.conf
   systemctl restart systemd-journald
   useradd --create-home --uid 1000 joe
