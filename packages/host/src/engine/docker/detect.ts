@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { negotiatingClient, socketClient } from "./connection.ts";
+import { negotiatingClient, read, socketClient } from "./connection.ts";
 
 export interface FoundEngine {
   readonly kind: "docker" | "podman";
@@ -9,7 +9,9 @@ export interface FoundEngine {
 }
 
 /** An engine that takes longer counts as absent. systemd may first have to start Podman. */
-const TIMEOUT_MS = 10_000;
+const PING_TIMEOUT_MS = 10_000;
+/** Podman describes itself by running other programs, which is slow on a small or busy machine. */
+const QUERY_TIMEOUT_MS = 60_000;
 const SNAPSHOTTER = "io.containerd.snapshotter.v1";
 /** The defaults of the system's containerd. */
 const CONTAINERD = {
@@ -35,7 +37,8 @@ export async function findEngine(
 
 /** Returns the kind and version of the engine behind a socket; rejects on a timeout. */
 export async function queryVersion(socketPath: string): Promise<FoundEngine> {
-  const docker = socketClient({ socketPath, timeout: TIMEOUT_MS });
+  await read({ socketPath, timeout: PING_TIMEOUT_MS }, "/_ping");
+  const docker = socketClient({ socketPath, timeout: QUERY_TIMEOUT_MS });
   const { Version, Components } = await docker.version();
   const isPodman = (Components ?? []).some(({ Name }) => /podman/i.test(Name));
   return { kind: isPodman ? "podman" : "docker", socketPath, version: Version };
@@ -43,7 +46,7 @@ export async function queryVersion(socketPath: string): Promise<FoundEngine> {
 
 /** The folders of the engine's images and containers, if it tells. */
 export async function queryStorageFolder(socketPath: string): Promise<readonly string[]> {
-  const info = negotiatingClient({ socketPath, timeout: TIMEOUT_MS }).info();
+  const info = negotiatingClient({ socketPath, timeout: QUERY_TIMEOUT_MS }).info();
   return storageFoldersOf(await info.catch(() => ({})), containerdConfig());
 }
 
