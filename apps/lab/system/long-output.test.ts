@@ -26,17 +26,17 @@ async function smallDisk(): Promise<string> {
 
 onEngine("a run's output", () => {
   it.each([
-    ["Docker", {}],
-    ["raw-exec", RAW_EXEC],
-  ])("is whole after a burst on %s", async (_, configuration) => {
     // An overloaded Docker drops what it has not logged soon after the exit, hence the pause.
-    const { code, stdout } = await runOn(configuration, `seq ${LINES}; sleep 5`);
+    ["Docker", {}, "sleep 5"],
+    ["raw-exec", RAW_EXEC, "exit"],
+  ])("is whole after a burst on %s", async (_, configuration, end) => {
+    const { code, stdout } = await runOn(configuration, `seq ${LINES}; ${end}`);
     const lines = stdout.trimEnd().split("\n");
     const firstWrong = lines.find((line, index) => line !== String(index + 1));
     expect({ code, count: lines.length, firstWrong }).toEqual({ code: 0, count: LINES });
   });
 
-  it("has a notice if a raw-exec command fills the disk, which keeps its exit code", async () => {
+  it("has a notice, and the exit code is kept, if a raw-exec command fills the disk", async () => {
     const script = "head -c 40000000 /dev/zero >fill; seq 2000; exit 4";
     const { code, stdout } = await runOn({ ...RAW_EXEC, dataDir: await smallDisk() }, script);
     expect(code).toBe(4);

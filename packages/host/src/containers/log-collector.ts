@@ -41,15 +41,17 @@ const REREAD_IDLE_MS = 30_000;
 const LAST_READ_MS = 60_000;
 /** The same for a long output after a stop, so that a flood does not delay a cancellation. */
 const STOPPED_READ_MS = 10_000;
+/** How long to wait for the last lines after either of those limits. */
 const TAIL_READ_MS = 5000;
 /** A piece cannot be divided later, so its JSON must fit one request on a slow connection. */
 const PIECE_BYTES = 32_768;
 const MiB = 1024 * 1024;
 /**
- * How many characters may wait for the server. Beyond that, only the last part of each batch is
- * kept. Long outputs are cut first, so that they leave room for the others.
+ * How many characters may wait for the server. A batch keeps what fits, and its last part.
+ * Long outputs are cut first, so that they leave room for the others.
  */
-const BACKLOG_LIMIT = { shortOutput: 192 * MiB, longOutput: 128 * MiB, fullDisk: MiB / 4 };
+const BACKLOG_LIMIT = { shortOutput: 192 * MiB, longOutput: 128 * MiB };
+const FULL_DISK_LIMIT = { shortOutput: MiB / 4, longOutput: MiB / 8 };
 const LONG_OUTPUT_CHARACTERS = MiB / 4;
 const LAST_PART = 4096;
 const GAP_NOTICE = lossNotice("the log exceeded the engine's size limit");
@@ -81,12 +83,13 @@ export function createOutputs(context: OutputsContext): Outputs {
   let isSoon = false;
   const save = (all: readonly Source[]): void => {
     try {
-      // Short outputs fit in the journal's reserve, so a burst beside them must not cut them.
-      const long = all.filter((source) => isLong(settings, source));
-      const lacksRoom = context.isDiskFull(diskBytes(long));
+      // A burst that does not fit must not cut the short outputs that do.
+      const short = all.filter((source) => !isLong(settings, source));
+      const isFullWithAll = context.isDiskFull(diskBytes(all));
+      const isFullWithShort = isFullWithAll && context.isDiskFull(diskBytes(short));
       journal.transaction(() => {
         for (const source of all) {
-          const isDiskFull = long.includes(source) ? lacksRoom : context.isDiskFull(0);
+          const isDiskFull = short.includes(source) ? isFullWithShort : isFullWithAll;
           put(context, source, { isDiskFull });
         }
       });
@@ -246,7 +249,7 @@ function put(
   const { state, text } = source;
   const length = text.start.length + text.end.length;
   const kind = isLong(settings, source) ? "longOutput" : "shortOutput";
-  const limit = BACKLOG_LIMIT[isDiskFull ? "fullDisk" : kind];
+  const limit = (isDiskFull ? FULL_DISK_LIMIT : BACKLOG_LIMIT)[kind];
   const room = Math.max(0, limit - journal.piecesLength());
   const kept = length > room + LAST_PART ? shorten(text, room) : text;
   const { start, cut } = kept;

@@ -125,11 +125,13 @@ export interface Journal {
   removeOutput(of: string): void;
   /** Keeps a piece of output until the server has it. */
   addPiece(piece: OutputPiece): void;
-  /** Pieces in the order of their runs' ids and then of age, each with its key for removal. */
+  /** Pieces by run id and then by age, starting at `firstRun`, each with its key for removal. */
   pieces(
     limit: number,
-    afterRun?: string,
+    firstRun?: string,
   ): readonly { readonly key: number; readonly piece: OutputPiece }[];
+  /** In the same order as `pieces`. */
+  runsWithPieces(): readonly string[];
   hasPieces(of: string): boolean;
   /** The number of a run's newest piece, unless all have been sent. */
   lastPieceNumber(of: string): number | undefined;

@@ -298,7 +298,13 @@ CREATE INDEX IF NOT EXISTS pieces_run ON pieces (run);
 
 type Pieces = Pick<
   Journal,
-  "addPiece" | "pieces" | "hasPieces" | "lastPieceNumber" | "removePieces" | "piecesLength"
+  | "addPiece"
+  | "pieces"
+  | "runsWithPieces"
+  | "hasPieces"
+  | "lastPieceNumber"
+  | "removePieces"
+  | "piecesLength"
 >;
 
 /** The pieces of output that the server does not have yet. */
@@ -306,8 +312,9 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
   database.exec(PIECES_TABLE);
   const add = database.prepare("INSERT INTO pieces (run, length, body) VALUES (?, ?, ?)");
   const next = database.prepare(
-    "SELECT key, body FROM pieces WHERE run > ? ORDER BY run, key LIMIT ?",
+    "SELECT key, body FROM pieces WHERE run >= ? ORDER BY run, key LIMIT ?",
   );
+  const runs = database.prepare("SELECT DISTINCT run FROM pieces ORDER BY run");
   const ofRun = database.prepare("SELECT 1 FROM pieces WHERE run = ? LIMIT 1");
   const newest = database.prepare(
     "SELECT body ->> 'number' AS number FROM pieces WHERE run = ? ORDER BY key DESC LIMIT 1",
@@ -318,11 +325,12 @@ function createPieces(database: DatabaseSyncInstance): Pieces {
     addPiece: (piece) => {
       add.run(piece.of, piece.text.length, JSON.stringify(piece));
     },
-    pieces: (limit, afterRun = "") =>
-      (next.all(afterRun, limit) as { key: number; body: string }[]).map(({ key, body }) => ({
+    pieces: (limit, firstRun = "") =>
+      (next.all(firstRun, limit) as { key: number; body: string }[]).map(({ key, body }) => ({
         key,
         piece: JSON.parse(body) as OutputPiece,
       })),
+    runsWithPieces: () => (runs.all() as { run: string }[]).map(({ run }) => run),
     hasPieces: (of) => ofRun.get(of) !== undefined,
     lastPieceNumber: (of) => (newest.get(of) as { number: number } | undefined)?.number,
     removePieces: (keys) => {

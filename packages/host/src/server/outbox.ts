@@ -122,13 +122,13 @@ export function createOutputBox(context: LinkContext): Outbox {
     const runs = [...new Set(refused.map(({ piece }) => piece.of))];
     log.error({ runs, reason: error.message }, "the server rejected output");
   };
-  /** Each request begins after this run, so that a burst does not hold up other runs' output. */
-  let lastRun: string | undefined;
+  /** The runs that have not had their turn. Turns keep a burst from holding up other output. */
+  let waiting: readonly string[] = [];
   return {
     send: async () => {
-      const later = journal.pieces(BATCH, lastRun);
-      const batch = batches.fit(later.length > 0 ? later : journal.pieces(BATCH));
-      lastRun = batch.at(-1)?.piece.of;
+      if (waiting.length === 0) waiting = journal.runsWithPieces();
+      const batch = batches.fit(journal.pieces(BATCH, waiting[0]));
+      waiting = waiting.filter((run) => batch.every(({ piece }) => piece.of !== run));
       if (batch.length === 0) return 0;
       try {
         await batches.time(() => deliver(batch));

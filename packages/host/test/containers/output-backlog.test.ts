@@ -5,9 +5,9 @@ import type { Behaviour } from "../support/simulated-engine.ts";
 import { createWorld } from "../support/world.ts";
 
 const MiB = 1024 * 1024;
+const settings = { output: { wholeCharacters: 10_000_000, charactersPerSecond: 100 } };
 
 async function worldWith(behaviour: Behaviour, checkDisks: DiskCheck = () => undefined) {
-  const settings = { output: { wholeCharacters: 10_000_000, charactersPerSecond: 100 } };
   const world = createWorld({ now: "09:00:00", settings, checkDisks, behave: () => behaviour });
   await world.start();
   return world;
@@ -27,6 +27,22 @@ describe("output that waits for the server", () => {
     await world.until("09:00:05");
     const firsts = calls.map(([{ pieces }]) => `${pieces[0]?.of}:${pieces[0]?.number}`);
     expect(firsts).toEqual(["a:0", "b:0", "t1:0", "a:6", "b:6", "a:12"]);
+  });
+
+  it("is sent even if a new run prints during every request", async () => {
+    const world = await worldWith({ output: "short", afterMs: 1 });
+    const print = (of: string) => world.journal.addPiece({ of, number: 0, at: 0, text: "x" });
+    const sent: string[] = [];
+    const { sendOutput } = world.server.client;
+    world.server.client.sendOutput = (request) => {
+      sent.push(...request.pieces.map(({ of }) => of));
+      if (sent.length === 1) print("backup");
+      if (sent.length < 9) print(`upload-${sent.length}`);
+      return sendOutput(request);
+    };
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:05");
+    expect(sent.slice(0, 3)).toEqual(["t1", "backup", "upload-1"]);
   });
 
   it("is stored in few pieces during an outage, and survives a restart", async () => {
@@ -54,8 +70,28 @@ describe("output that waits for the server", () => {
     world.server.setTasks([assignment()]);
     await world.until("09:00:05");
     const [start, cut, end] = world.server.printed("t1").split(/[<>]/);
-    expect([start?.length, Number(cut), end?.length]).toEqual([MiB / 4, 0.75 * MiB - 4096, 4096]);
+    expect([start?.length, Number(cut), end?.length]).toEqual([MiB / 8, 0.875 * MiB - 4096, 4096]);
     expect(reportsOf(world).at(-1)).toEqual({ status: "stopped", exitCode: 0 });
+  });
+
+  it.each([
+    { name: "leaves room after a burst", printed: [MiB, 20_000], kept: 20_000 },
+    { name: "is limited for short outputs too", printed: [MiB / 4, 20_000], kept: 4096 },
+  ])("on a disk that it would fill $name", async ({ printed, kept }) => {
+    const world = createWorld({
+      now: "09:00:00",
+      settings,
+      checkDisks: (_, addedBytes = 0) => (addedBytes > 0 ? "full" : undefined),
+      behave: () => ({ output: "x".repeat(printed.shift() ?? 0), afterMs: 1 }),
+    });
+    await world.start();
+    vi.spyOn(world.server.client, "sendOutput").mockRejectedValue(new Error("no response"));
+    world.server.setTasks([assignment()]);
+    await world.until("09:00:05");
+    const before = world.journal.piecesLength();
+    world.server.setTasks([assignment({ taskId: "t2" })]);
+    await world.until("09:00:10");
+    expect(world.journal.piecesLength() - before).toBe(kept);
   });
 
   it.each([

@@ -13,6 +13,8 @@ const TRIM_MS = 1000;
 const READ_BYTES = 256 * 1024;
 /** A file that has become this long is emptied, but for its end. */
 const LONGEST_BYTES = 16 * 1024 * 1024;
+/** Emptying it during a burst loses output, so the reader waits for a pause up to this length. */
+const LONGEST_BURST_BYTES = 100_000_000;
 const KEPT_BYTES = 16 * 1024;
 
 /**
@@ -31,15 +33,15 @@ export async function followOutput(
     const size = sizeOf(location);
     // It was emptied, and the agent ended before that was known.
     if (at > size) at = Math.min(KEPT_BYTES, size);
-    if (!isOver && at >= LONGEST_BYTES) {
-      const unread = emptyOutput(location) - at;
-      at = Math.max(0, KEPT_BYTES - unread);
-      take({ bytes: Buffer.alloc(0), next: String(at), missed: Math.max(0, unread - KEPT_BYTES) });
-    }
     const bytes = readOutput(location, { at, length: READ_BYTES });
     at += bytes.length;
     if (bytes.length > 0) take({ bytes, next: String(at) });
     else if (isOver) break;
+    if (!isOver && size > (bytes.length === 0 ? LONGEST_BYTES : LONGEST_BURST_BYTES)) {
+      const unread = emptyOutput(location) - at;
+      at = Math.max(0, KEPT_BYTES - unread);
+      take({ bytes: Buffer.alloc(0), next: String(at), missed: Math.max(0, unread - KEPT_BYTES) });
+    }
     if (bytes.length < READ_BYTES) await pause(location.clock, isOver ? 0 : POLL_MS, signal);
     else await setImmediate();
   }

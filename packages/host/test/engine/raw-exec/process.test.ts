@@ -214,24 +214,26 @@ describe("the output of a raw-exec process", () => {
     await engine.follow(id, take, { from, signal: forever });
     return found;
   };
-  const much = "head -c 40000000 /dev/zero | tr '\\0' x";
+  const burst = (bytes: number) => `head -c ${bytes} /dev/zero | tr '\\0' x`;
 
-  it("of many megabytes is read whole or counted, and does not fill the disk", async () => {
+  it.each([
+    { printed: 40_000_000, kept: 40_000_000 },
+    { printed: 101_000_000, kept: (256 + 16) * 1024 },
+  ])("keeps $kept of a burst of $printed bytes, and frees the disk", async ({ printed, kept }) => {
     const released = join(folder, "released");
     const pause = `until [ -e "${released}" ]; do sleep 0.05; done`;
-    const id = await run(specOf(`${much}; ${pause}; printf 'the end'`));
+    const id = await run(specOf(`${burst(printed)}; ${pause}; printf 'the end'`));
     // The file is emptied only while the process runs.
     const size = () => statSync(join(folder, "raw", id, "output")).size;
-    await expect.poll(size, POLL).toBe(40_000_000);
+    await expect.poll(size, POLL).toBe(printed);
     // What the process printed while the file is emptied would not be counted, so it pauses.
     const following = follow(id);
     await expect.poll(size, POLL).toBeLessThanOrEqual(16 * 1024 * 1024);
     writeFileSync(released, "");
     const found = await following;
     expect(found.end).toBe("the end");
-    expect(found.length + found.missed).toBe(40_000_007);
-    // The first 16 MiB and the last 16 KiB of the burst are kept.
-    expect(found.length).toBe(16 * 1024 * 1024 + 16 * 1024 + "the end".length);
+    expect(found.missed).toBe(printed - kept);
+    expect(found.length).toBe(kept + "the end".length);
     expect(size()).toBeLessThan(17_000_000);
     expect(await engine.outputTail(id, 4096)).toMatch(/^x{4089}the end$/);
     expect(await follow(id, found.next)).toMatchObject({ length: 0 });
