@@ -19,6 +19,8 @@ interface VirtualMachineOptions {
   readonly prefix: string;
   /** Holds the disk, the SSH key and the console's log. */
   readonly folder: string;
+  /** A port on this machine's loopback, which also appears on the virtual machine's loopback. */
+  readonly sharedPort: number;
 }
 
 /**
@@ -87,7 +89,7 @@ export async function startVirtualMachine(
     ],
     logFile: join(folder, "console.log"),
   });
-  const shell = sshShell(folder, port);
+  const shell = sshShell(options, port);
   try {
     const gone = (): string | undefined => (qemu.exited() ? qemu.log() : undefined);
     const isUp = (): Promise<string> => shell.run("systemctl is-active multi-user.target");
@@ -105,13 +107,15 @@ export async function startVirtualMachine(
 }
 
 /** Commands share one connection, because a login takes seconds. It ends with the machine. */
-function sshShell(folder: string, port: number): Shell {
+function sshShell({ folder, sharedPort }: VirtualMachineOptions, port: number): Shell {
   const options = [
     "BatchMode=yes",
     "ConnectTimeout=20",
     "ControlMaster=auto",
     `ControlPath=${join(folder, "ssh")}`,
     "ControlPersist=yes",
+    "ExitOnForwardFailure=yes",
+    `RemoteForward=127.0.0.1:${sharedPort} 127.0.0.1:${sharedPort}`,
     "StrictHostKeyChecking=accept-new",
     `UserKnownHostsFile=${join(folder, "known-hosts")}`,
   ].map((option) => `-o${option}`);

@@ -1,20 +1,14 @@
+import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { Shell } from "../src/machine.ts";
-import { eventually } from "../src/service-process.ts";
+import { type Shell, shellOf } from "../src/machine.ts";
+import { eventually, execute, freePort, startService } from "../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { startVirtualMachine } from "../src/virtual-machine.ts";
-import {
-  type Guide,
-  installAgent,
-  installPrograms,
-  installServer,
-  OPERATOR_TOKEN,
-} from "./installation.ts";
+import { type Guide, installAgent, installPrograms, OPERATOR_TOKEN } from "./installation.ts";
 
 const archive = process.env.MESH_TEST_VIRTUAL_ROOT;
 
 const IMAGE = "docker.io/library/busybox:1.36";
-const OPERATOR = { MESH_SERVER: "http://127.0.0.1:7373", MESH_TOKEN: OPERATOR_TOKEN };
 const AS_JOE = "sudo -iu joe XDG_RUNTIME_DIR=/run/user/1000";
 const IMPORT_AS_JOE = `${AS_JOE} podman import /opt/image.tar ${IMAGE}`;
 const REMOVE_AGENTS = "systemctl stop 'mesh-agent*'; rm -rf /var/lib/mesh /home/joe/mesh*";
@@ -27,17 +21,43 @@ const OFFERS = `offers:
 const cleanups: (() => Promise<void>)[] = [];
 let guide: Guide;
 let machine: Shell;
+let operator: Shell;
+let serverUrl: string;
 let joinToken: string;
 
-const operate = (script: string) => machine.run(script, OPERATOR);
-const until = (script: string) =>
-  eventually(script, () => operate(script), { seconds: 180, everyMs: 4000 });
+const until = (script: string, shell = operator) =>
+  eventually(script, () => shell.run(script), { seconds: 180, everyMs: 2000 });
+
+/**
+ * Starts the server, and returns a shell with `mesh`. Neither runs in the virtual machine, because
+ * each emulated `mesh` would take the only processor from the agent for many seconds.
+ */
+async function startServer(prefix: string, folder: string): Promise<Shell> {
+  const server = await startService({
+    command: join(prefix, "bin/mesh-server"),
+    arguments: [],
+    logFile: join(folder, "server.log"),
+    environment: {
+      MESH_DATA_DIR: join(folder, "server"),
+      MESH_OPERATOR_TOKEN: OPERATOR_TOKEN,
+      MESH_PORT: new URL(serverUrl).port,
+    },
+  });
+  cleanups.push(server.stop);
+  const PATH = `${prefix}/bin:${process.env.PATH}`;
+  return shellOf(async (script, environment) => {
+    const env = { PATH, MESH_SERVER: serverUrl, MESH_TOKEN: OPERATOR_TOKEN, ...environment };
+    const running = execute("bash", ["-eo", "pipefail", "-c", script], { cwd: folder, env });
+    running.child.stdin?.end();
+    return (await running).stdout;
+  });
+}
 
 /** Returns the output of a Job, whether or not it succeeds. Only one node is ready at a time. */
 const outputOf = (options: string, SCRIPT: string) =>
-  machine.run(
+  operator.run(
     `timeout 200 mesh run --retries 0 --cpu-limit none ${options} ${IMAGE} -- sh -c "$SCRIPT" || :`,
-    { ...OPERATOR, SCRIPT },
+    { SCRIPT },
   );
 
 /** Follows a section of the guide, and returns a function that takes the node out again. */
@@ -47,14 +67,15 @@ async function addNode(section: string, node: string, settings = "") {
   await installAgent(machine, guide(section), (config) =>
     config
       .replace(/web-1\S*/, node)
-      .replace(/https:.*/, OPERATOR.MESH_SERVER)
+      .replace(/https:.*/, serverUrl)
       .replace("TOKEN", joinToken)
       .replace(/^engine:.*/m, (line) => (settings.startsWith("engine:") ? "" : line))
       .concat(settings),
   );
   await until(`mesh describe node ${node} -o json | grep '"ready": *true'`);
   return async () => {
-    await operate(`mesh cordon ${node}; ${REMOVE_AGENTS}`);
+    await operator.run(`mesh cordon ${node}`);
+    await machine.run(REMOVE_AGENTS);
   };
 }
 
@@ -115,8 +136,8 @@ function itRunsOrdinaryJobs(node: string, engine = node) {
         "run-once": true,
       },
     ];
-    await machine.write("module.json", JSON.stringify({ module: node, version: 1, resources }));
-    await operate(`mesh apply -f module.json; mesh assign ${node} --node ${node}`);
+    await operator.write("module.json", JSON.stringify({ module: node, version: 1, resources }));
+    await operator.run(`mesh apply -f module.json; mesh assign ${node} --node ${node}`);
     const logs = `mesh logs module ${node} --container ${node}-copy | grep ' read '`;
     expect(await until(logs)).toContain("mesh read setting");
   });
@@ -135,13 +156,20 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
     cleanups.push(() => removeFolder(folder));
     const installed = await installPrograms(folder);
     guide = installed.guide;
-    const started = await startVirtualMachine({ ...installed, archive: archive as string, folder });
+    const sharedPort = await freePort();
+    serverUrl = `http://127.0.0.1:${sharedPort}`;
+    operator = await startServer(installed.prefix, folder);
+    const started = await startVirtualMachine({
+      ...installed,
+      archive: archive as string,
+      folder,
+      sharedPort,
+    });
     cleanups.push(started.stop);
     machine = started;
-    await installServer(machine, guide);
     await machine.run(PREPARE);
     joinToken = /MESH_JOIN_TOKEN=(\S+)/.exec(await until("mesh node token"))?.[1] ?? "";
-    await operate("printf hunter2 | mesh secret set password");
+    await operator.run("printf hunter2 | mesh secret set password");
   });
 
   beforeEach(({ onTestFailed }) =>
@@ -174,7 +202,7 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
       const script = 'trap "exit 0" TERM; touch /labelled/up; sleep 600 & wait';
       const options = "--detach --name logout --folder labelled:/labelled";
       await outputOf(options, script);
-      await until("test -e /srv/labelled/up");
+      await until("test -e /srv/labelled/up", machine);
       await machine.run("systemctl stop user@1000; systemctl start user@1000");
       const ended = "mesh describe job logout -o json >job; grep -q completedAt job; cat job";
       expect(JSON.parse(await until(ended)).state.job.status).toBe("failed");
@@ -189,7 +217,7 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
         systemctl start user@1000
         ${AS_JOE} systemd-run --user --unit docker --property Delegate=yes \
           /usr/share/docker.io/contrib/dockerd-rootless.sh --iptables=false --ip6tables=false`);
-      await until(`${docker} import /opt/image.tar ${IMAGE}`);
+      await until(`${docker} import /opt/image.tar ${IMAGE}`, machine);
       const engine = "engine: {kind: docker, socket: /run/user/1000/docker.sock}";
       return addNode("Add a node on rootless Podman", "rootless-docker", engine);
     });
@@ -225,7 +253,7 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
       await outputOf("--detach --name unmapped --on mesh/engine=podman", "true");
       const reason = await until("mesh describe node unmapped | grep -A9 'cannot start'");
       expect(reason).toContain("run the agent as its user");
-      const { job } = JSON.parse(await operate("mesh describe job unmapped -o json")).state;
+      const { job } = JSON.parse(await operator.run("mesh describe job unmapped -o json")).state;
       expect(job.completedAt).toBeUndefined();
     });
   });
@@ -257,8 +285,8 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
 
     it("stops a process in a new session before the Job has ended", async () => {
       await outputOf("--detach --name daemon", "setsid -f sleep 601 >&- 2>&-; sleep 602");
-      await until("pgrep -xf 'sleep 601'");
-      await operate("mesh cancel daemon; mesh drain raw");
+      await until("pgrep -xf 'sleep 601'", machine);
+      await operator.run("mesh cancel daemon; mesh drain raw");
       expect(await machine.run("pgrep -cxf 'sleep 60[12]' || :")).toBe("0\n");
     });
   });
