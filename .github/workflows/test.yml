@@ -20,7 +20,7 @@ permissions:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 150
+    timeout-minutes: 200
     # The scripts need root on Debian. The Docker Engine that they start needs privileges, the
     # host's cgroups, and a folder that is not on an overlay file system.
     container:
