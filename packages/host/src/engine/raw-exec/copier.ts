@@ -1,14 +1,57 @@
 import { execFileSync, spawn } from "node:child_process";
 import { closeSync, existsSync, fchownSync, openSync, rmSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { membersOf, type ProcessId } from "./processes.ts";
+import { join } from "node:path";
+import { isAsleep, membersOf, type ProcessId } from "./processes.ts";
 import { type ContainerFolder, recordProcess } from "./state-files.ts";
 
 /**
- * `cat` fails on a full disk. Starting it again spares the command a SIGPIPE. An empty file, which
- * needs no free block, records the loss.
+ * Copies its input to the files that `output-files.ts` describes. A round copies up to 4 MiB and
+ * buffers nothing, and `output` is rotated from 10 MiB on. When there are more rotated files than
+ * the argument allows, the one before the newest is removed, so a flood keeps its start and end.
+ *
+ * The script must read for as long as there is input, or the command would get a SIGPIPE. So it
+ * discards what it cannot write, and records that in an empty file, which needs no free block. If
+ * it cannot create processes, or a daemon outlives the container's folder, it becomes `cat`.
+ *
+ * The `dd` of uutils truncates its output at its offset, which is 0 until something is written, and
+ * with `notrunc` it buffers. Hence one read with that option, and the others without. The size is
+ * from `ls`, since BusyBox's `wc` would read the whole file.
  */
-const COPY = `trap '' TERM INT HUP; while cat; [ $? = 1 ]; do true >"$1"; done`;
+const COPY = `
+trap '' TERM INT HUP
+trap 'exec cat >>$target' EXIT
+umask 077
+limit=$1
+copy() {
+  report=$(exec dd bs=16384 "$@" 2>&1 >&3)
+  case "$? $report" in
+    '0 0+0 '*) has_ended=1; return 1 ;;
+    '0 '*) return 0 ;;
+    '1 '*) true >dropped; return 1 ;;
+    *) exit ;;
+  esac
+}
+rotate() {
+  last=0 count=0
+  for file in output.[1-9]*; do
+    count=$((count + 1))
+    [ "\${file#*.}" -gt $last ] && last=\${file#*.}
+  done
+  mv output output.$((last + $1)) && [ $count -ge $limit ] && rm -f output.$last
+}
+while [ -e spec.json ]; do
+  target=output
+  true >>output || { target=/dev/null; true >dropped; }
+  { copy count=1 conv=notrunc && copy count=255; } 3>>$target
+  set -- $(exec ls -ln output)
+  [ "$5" -ge 10485760 ] && rotate $5
+  [ "$has_ended" ] && trap - EXIT && exit
+done
+target=/dev/null
+`;
+
+/** The limit of rotated files. A run's output waits for the agent; nothing reads a service's. */
+const ROTATED_FILES = { run: 9, service: 1 };
 
 /**
  * Starts the process that appends a command's output to the file `output`, and returns the
@@ -20,6 +63,7 @@ const COPY = `trap '' TERM INT HUP; while cat; [ $? = 1 ]; do true >"$1"; done`;
  */
 export function startCopier(
   { folder }: ContainerFolder,
+  kind: keyof typeof ROTATED_FILES,
   owner: { readonly uid: number; readonly gid: number } | undefined,
 ): number {
   const fifo = join(folder, "fifo");
@@ -35,11 +79,13 @@ export function startCopier(
     // Opening one end of a FIFO blocks unless the other is open.
     const bothEnds = open(fifo, "r+");
     if (owner !== undefined) fchownSync(bothEnds, owner.uid, owner.gid);
-    const copier = spawn("/bin/sh", ["-c", COPY, "mesh", resolve(folder, "dropped")], {
-      cwd: "/",
+    // A node that cannot create the file must refuse the start.
+    open(join(folder, "output"), "a");
+    const copier = spawn("/bin/sh", ["-c", COPY, "mesh", String(ROTATED_FILES[kind])], {
+      cwd: folder,
       env: { PATH: process.env.PATH },
       detached: true,
-      stdio: [open(fifo, "r"), open(join(folder, "output"), "a"), "ignore"],
+      stdio: [open(fifo, "r"), "ignore", "ignore"],
     });
     copier.on("error", () => undefined).unref();
     if (copier.pid === undefined) throw new Error("no process could be created to copy its output");
@@ -58,9 +104,11 @@ export function hasDroppedOutput({ folder }: ContainerFolder): boolean {
 
 /**
  * Whether all that was printed is in the file. A daemon that has left the session can keep the
- * pipe open for ever, so it is enough that the shell and its `cat` both sleep: the pipe is empty.
+ * pipe open for ever, so it is enough that the shell and its `dd` both sleep: the pipe is empty.
+ * A shell that is listed alone is between two of its commands.
  */
 export function isDrained(copier: ProcessId): boolean {
   const members = membersOf({ leader: copier });
-  return members.length !== 1 && members.every(({ isBusy }) => !isBusy);
+  if (members.length === 1 && members[0]?.name !== "cat") return false;
+  return members.every(isAsleep);
 }

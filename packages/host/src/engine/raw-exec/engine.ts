@@ -1,12 +1,13 @@
 import type { ChildProcess } from "node:child_process";
-import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, pause } from "../../runtime/clock.ts";
 import type { ContainerSpec, ContainerState, Engine, Labels, OwnedContainer } from "../engine.ts";
 import { EngineError } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
 import { isDrained } from "./copier.ts";
-import { followOutput, lastOutput, trimOutput, trimOutputUntil } from "./logs.ts";
+import { followOutput, trimOutputUntil } from "./logs.ts";
+import { lastOutput } from "./output-files.ts";
 import { kill, type LiveProcess, membersOf, type ProcessTree, terminate } from "./processes.ts";
 import { probeStart, startProcess } from "./start.ts";
 import {
@@ -18,6 +19,7 @@ import {
   readState,
   readTree,
   releaseRun,
+  removeFolder,
   wasSignalled,
   writeJson,
 } from "./state-files.ts";
@@ -32,7 +34,6 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
   const children = new Map<string, ChildProcess>();
   /** The containers that this agent has started. */
   const started = new Set<string>();
-  const followed = new Set<string>();
   const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
   /** The members of each run when they were last listed. */
   const seen = new Map<string, readonly LiveProcess[]>();
@@ -101,7 +102,6 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     create: async (spec) => createFolder(options.directory, spec),
     start: async (id) => {
       if (isRunning(id)) return;
-      trimOutput(location(id));
       const child = await startProcess(location(id), id, options.clock);
       children.set(id, child);
       child.once("exit", () => children.delete(id));
@@ -111,7 +111,7 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     // A shutdown signals the agent too. While it watches, the signal is the script's own `kill 0`.
     wasInterrupted: async (id) => !started.has(id) && wasSignalled(location(id)),
     wait: (id, within) => {
-      const output = { ...location(id), clock: options.clock, isFollowed: () => followed.has(id) };
+      const output = { ...location(id), clock: options.clock };
       return trimOutputUntil(output, ended(id, within));
     },
     inspect: async (id) => inspect(id),
@@ -130,15 +130,15 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
       if (isRunning(id)) await forceEnd(id);
       releaseRun(location(id));
       started.delete(id);
-      rmSync(location(id).folder, { recursive: true, force: true });
+      removeFolder(location(id));
     },
     list: async (labels) => listFolders(options.directory, labels),
     follow: (id, take, from) => {
       const output = { ...location(id), clock: options.clock, isRunning: () => isRunning(id) };
-      followed.add(id);
-      return followOutput(output, take, from).finally(() => followed.delete(id));
+      return followOutput(output, take, from);
     },
-    outputTail: async (id, limit) => lastCharacters(lastOutput(location(id), limit * 4), limit),
+    outputTail: async (id, limit) =>
+      lastCharacters(lastOutput(location(id), limit * 4).toString(), limit),
   };
 }
 

@@ -9,6 +9,8 @@ export interface ProcessId {
 }
 
 export interface LiveProcess extends ProcessId {
+  /** The name of its program. It needs `/proc`. */
+  readonly name?: string;
   readonly group: number;
   /** Without `/proc`, the process group stands in for the session. */
   readonly session: number;
@@ -66,6 +68,18 @@ export function findProcess({ pid, startTime }: ProcessId): LiveProcess | undefi
   return startTime === undefined || found?.startTime === startTime ? found : undefined;
 }
 
+/** Whether no thread of the process is busy. One that has just ended does not count as asleep. */
+export function isAsleep({ pid, isBusy }: LiveProcess): boolean {
+  if (isBusy || !HAS_PROC) return !isBusy;
+  try {
+    // The main thread comes last, because another may have woken it.
+    const threads = readdirSync(`/proc/${pid}/task`).map(Number).reverse();
+    return threads.every((thread) => readProcesses(thread)[0]?.isBusy === false);
+  } catch {
+    return false;
+  }
+}
+
 /** The line that identifies a process: its pid and, where available, its stat. */
 export function processLine(pid: number): string {
   return `${pid} ${readStat(pid) ?? "\n"}`;
@@ -88,12 +102,14 @@ function readProcesses(only?: number): readonly LiveProcess[] {
   if (!HAS_PROC) return readPs(only);
   const pids = only === undefined ? readdirSync("/proc").map(Number) : [only];
   return pids.filter(Number.isInteger).flatMap((pid) => {
-    const fields = statFields(readStat(pid) ?? "");
+    const stat = readStat(pid) ?? "";
+    const fields = statFields(stat);
     const [state, , group, session] = fields;
     // A process whose main thread has ended is shown as a zombie while its other threads run.
     if (state === undefined || (/[ZX]/.test(state) && Number(fields[THREADS]) <= 1)) return [];
     const ids = { pid, group: Number(group), session: Number(session) };
-    return [{ ...ids, startTime: fields[START_TIME], isBusy: /[RD]/.test(state) }];
+    const name = stat.slice(stat.indexOf("(") + 1, stat.lastIndexOf(")"));
+    return [{ ...ids, name, startTime: fields[START_TIME], isBusy: /[RD]/.test(state) }];
   });
 }
 

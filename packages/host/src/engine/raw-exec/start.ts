@@ -12,6 +12,7 @@ import { dirname, isAbsolute, join } from "node:path";
 import type { Clock } from "../../runtime/clock.ts";
 import { type ContainerSpec, SECRETS_VARIABLE } from "../engine.ts";
 import { EngineError, isEngineError, messageOf } from "../errors.ts";
+import { isService } from "../labels.ts";
 import { createCgroup, moveToCgroup, removeCgroup } from "./cgroup.ts";
 import { startCopier } from "./copier.ts";
 import {
@@ -57,7 +58,7 @@ export async function startProcess(
   const cgroup = createCgroup();
   const files: number[] = [];
   try {
-    files.push(startCopier(location, owner));
+    files.push(startCopier(location, isService(spec.labels) ? "service" : "run", owner));
     writeJson(join(location.folder, "started"), { at: clock.now(), boot: bootId(), cgroup });
     files.push(openSync(join(location.folder, "pid"), "a", 0o600));
     // The exit code overwrites this space, so it needs no free block if the command fills the disk.
@@ -120,7 +121,7 @@ function prepareWorkFolder(work: string, spec: ContainerSpec): void {
 export function probeStart(directory: string): void {
   const folder = mkdtempSync(join(directory, "probe-"));
   try {
-    closeSync(startCopier({ folder }, undefined));
+    closeSync(startCopier({ folder }, "run", undefined));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

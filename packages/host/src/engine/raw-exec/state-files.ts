@@ -20,7 +20,9 @@ import {
   processLine,
 } from "./processes.ts";
 
-/** Holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `output`, `dropped`, `work`. */
+/**
+ * Holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `dropped`, `work` and output.
+ */
 export interface ContainerFolder {
   readonly folder: string;
 }
@@ -131,6 +133,16 @@ export function clearRun(location: ContainerFolder): void {
   releaseRun(location);
   for (const name of ["started", "pid", "exit", "killed"]) {
     rmSync(join(location.folder, name), { force: true });
+  }
+}
+
+/** A daemon's copier can create files until it sees that `spec.json` is gone, hence the retries. */
+export function removeFolder(location: ContainerFolder, retries = 3): void {
+  try {
+    rmSync(location.folder, { recursive: true, force: true });
+  } catch (error) {
+    if (retries === 0 || (error as NodeJS.ErrnoException).code !== "ENOTEMPTY") throw error;
+    removeFolder(location, retries - 1);
   }
 }
 

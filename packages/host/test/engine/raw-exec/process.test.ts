@@ -1,9 +1,9 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { taskEndOf } from "../../../src/containers/exit-status.ts";
-import type { ContainerSpec, Engine, Printed } from "../../../src/engine/engine.ts";
+import type { ContainerSpec, Engine } from "../../../src/engine/engine.ts";
 import { rawExecEngine } from "../../../src/engine/raw-exec/engine.ts";
 import { systemClock } from "../../../src/runtime/clock.ts";
 import { POLL, untilPrinted } from "../../support/shell-programs.ts";
@@ -56,26 +56,6 @@ describe("raw-exec", () => {
   it("runs the entrypoint followed by the command", async () => {
     const id = await run(specOf(undefined, { entrypoint: ["sh", "-c"], command: ["exit 7"] }));
     expect(await engine.wait(id, forever)).toMatchObject({ exit: { exitCode: 7 } });
-  });
-
-  it("shortens output that nobody follows, as that of a service", async () => {
-    const id = await run(specOf("head -c 20000000 /dev/zero; echo end; exec sleep 600"));
-    await vi.waitFor(async () => expect(await engine.outputTail(id, 4)).toBe("end\n"), POLL);
-    const ended = engine.wait(id, forever);
-    const size = () => statSync(join(folder, "raw", id, "output")).size;
-    await vi.waitFor(() => expect(size()).toBeLessThan(100_000), POLL);
-    expect(await engine.outputTail(id, 4)).toBe("end\n");
-    await engine.stop(id, 0);
-    await ended;
-  });
-
-  it("shortens the output of earlier runs at a restart", async () => {
-    const id = await run(specOf("exit 0"));
-    await engine.wait(id, forever);
-    const file = join(folder, "raw", id, "output");
-    writeFileSync(file, Buffer.alloc(20_000_000));
-    await engine.start(id);
-    expect(statSync(file).size).toBeLessThan(100_000);
   });
 
   it("a container without a command is neverStarted, with the reason", async () => {
@@ -201,47 +181,3 @@ function isAlive(pid: number): boolean {
     return false;
   }
 }
-
-describe("the output of a raw-exec process", () => {
-  const follow = async (id: string, from?: string) => {
-    const found = { length: 0, missed: 0, end: "", next: "" };
-    const take = ({ bytes, next, missed = 0 }: Printed): void => {
-      found.length += bytes.length;
-      found.missed += missed;
-      found.end = (found.end + bytes.toString("latin1")).slice(-7);
-      found.next = next;
-    };
-    await engine.follow(id, take, { from, signal: forever });
-    return found;
-  };
-  const burst = (bytes: number) => `head -c ${bytes} /dev/zero | tr '\\0' x`;
-
-  it.each([
-    { printed: 40_000_000, kept: 40_000_000 },
-    { printed: 101_000_000, kept: (256 + 16) * 1024 },
-  ])("keeps $kept of a burst of $printed bytes, and frees the disk", async ({ printed, kept }) => {
-    const released = join(folder, "released");
-    const pause = `until [ -e "${released}" ]; do sleep 0.05; done`;
-    const id = await run(specOf(`${burst(printed)}; ${pause}; printf 'the end'`));
-    // The file is emptied only while the process runs.
-    const size = () => statSync(join(folder, "raw", id, "output")).size;
-    await expect.poll(size, POLL).toBe(printed);
-    // What the process printed while the file is emptied would not be counted, so it pauses.
-    const following = follow(id);
-    await expect.poll(size, POLL).toBeLessThanOrEqual(16 * 1024 * 1024);
-    writeFileSync(released, "");
-    const found = await following;
-    expect(found.end).toBe("the end");
-    expect(found.missed).toBe(printed - kept);
-    expect(found.length).toBe(kept + "the end".length);
-    expect(size()).toBeLessThan(17_000_000);
-    expect(await engine.outputTail(id, 4096)).toMatch(/^x{4089}the end$/);
-    expect(await follow(id, found.next)).toMatchObject({ length: 0 });
-  });
-
-  it("goes on after the kept end if the file was emptied just before the agent ended", async () => {
-    const id = await run(specOf("head -c 20000 /dev/zero; printf 'the end'"));
-    await engine.wait(id, forever);
-    expect(await follow(id, "17000000")).toMatchObject({ length: 20_007 - 16 * 1024 });
-  });
-});
