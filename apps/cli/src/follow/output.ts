@@ -10,8 +10,8 @@ export interface Following {
   readonly context: Context;
   readonly client: MeshClient;
   readonly ask: Ask;
-  /** Takes one line of output. */
-  readonly print: (line: string) => void;
+  /** Takes one or more lines of output, without the last line break. */
+  readonly print: (lines: string) => void;
   /** Leaves out what was printed before this instant. */
   readonly since?: number | undefined;
   /** Ends it at once, with a failure. */
@@ -121,9 +121,13 @@ function linePrinter({ print, since = 0 }: Following): {
       end();
       print(`… ${cut} characters truncated …`);
     }
-    const lines = (rest + text).split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) print(printable(line.replace(/\r$/, "")));
+    const linesEnd = text.lastIndexOf("\n") + 1;
+    if (linesEnd > 0) {
+      // A write for each line would take many seconds in a flood, and delay signals.
+      print(printable(rest + text.slice(0, linesEnd)).slice(0, -1));
+      rest = "";
+    }
+    rest += text.slice(linesEnd);
   };
   return { add, end };
 }

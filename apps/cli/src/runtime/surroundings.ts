@@ -36,7 +36,7 @@ export interface AskOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Where text goes: one line a call, without its line break. */
+/** Where text goes: one or more lines a call, without the last line break. */
 export interface Terminal {
   readonly colour: boolean;
   readonly out: (line: string) => void;

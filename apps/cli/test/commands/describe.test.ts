@@ -98,7 +98,8 @@ describe("mesh describe job", () => {
     const long = "x".repeat(5_000);
     await say(0, `first\n${long}\nhal`);
     const printed: string[] = [];
-    const terminal = { colour: false, out: (line: string) => printed.push(line), err: () => {} };
+    const out = (lines: string) => printed.push(...lines.split("\n"));
+    const terminal = { colour: false, out, err: () => {} };
     const following = mesh(["logs", "job", "talker", "-f", "--server", server.url], { terminal });
     await eventually(async () => printed.includes(long) || undefined);
     await say(1, "f\n");

@@ -79,6 +79,17 @@ describe("mesh run", () => {
     expect((await specOf("seven")).command).toEqual(["report", "-n", "5"]);
   });
 
+  it("writes the whole lines of a chunk at once, and joins lines across chunks", async () => {
+    const running = start(["run", image, "--name", "flood"]);
+    const of = await startNext();
+    const texts = ["a\r\n\nb\r", "\n", "c", "d\ne\r\r\n\u001b\nf"];
+    const pieces = texts.map((text, number) => ({ of, number, at: Date.now(), text }));
+    await server.client.sendOutput({ node: "n1", pieces });
+    await reportTask(of, { status: "stopped", exitCode: 0 });
+    await running.exitCode;
+    expect(running.out).toEqual(["a\n", "b", "cd\ne␍\n␛", "f"]);
+  });
+
   it("cancels the work once nobody reads what it prints, as after `| head -1`", async () => {
     const program = join(import.meta.dirname, "../../bin/mesh.js");
     const line = [program, "run", image, "--name", "unread", "--server", server.url];
