@@ -39,6 +39,6 @@ export interface AskOptions {
 /** Where text goes: one or more lines a call, without the last line break. */
 export interface Terminal {
   readonly colour: boolean;
-  readonly out: (line: string) => void;
-  readonly err: (line: string) => void;
+  readonly out: (lines: string) => void;
+  readonly err: (lines: string) => void;
 }

@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { closeSync, existsSync, fchownSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { isAsleep, membersOf, type ProcessId } from "./processes.ts";
@@ -6,48 +6,60 @@ import { type ContainerFolder, recordProcess } from "./state-files.ts";
 
 /**
  * Copies its input to the files that `output-files.ts` describes. A round copies up to 4 MiB and
- * buffers nothing, and `output` is rotated from 10 MiB on. When there are more rotated files than
- * the argument allows, the one before the newest is removed, so a flood keeps its start and end.
+ * buffers nothing, and `output` is rotated from 10 MiB on. When there are more than `$LIMIT`
+ * rotated files, the one before the newest is removed, so a flood keeps its start and end.
  *
- * The script must read for as long as there is input, or the command would get a SIGPIPE. So it
- * discards what it cannot write, and records that in an empty file, which needs no free block. If
- * it cannot create processes, or a daemon outlives the container's folder, it becomes `cat`.
+ * The script must last as long as its input, or the command would get a SIGPIPE:
+ * - It discards what it cannot write, and records that in an empty file, which needs no free block.
+ * - A shell exits if it cannot fork. This one closes what it had opened, and runs `$SCRIPT` again.
+ * - It discards the output of a daemon that outlives the container's folder.
  *
  * The `dd` of uutils truncates its output at its offset, which is 0 until something is written, and
  * with `notrunc` it buffers. Hence one read with that option, and the others without. The size is
  * from `ls`, since BusyBox's `wc` would read the whole file.
  */
-const COPY = `
+export const COPY = `
 trap '' TERM INT HUP
-trap 'exec cat >>$target' EXIT
+trap 'exec /bin/sh -c "$SCRIPT" 3>&- 4>&- 5>&-' EXIT
 umask 077
-limit=$1
 copy() {
-  report=$(exec dd bs=16384 "$@" 2>&1 >&3)
+  report=$(exec dd "$@" 2>&1 >&3)
   case "$? $report" in
-    '0 0+0 '*) has_ended=1; return 1 ;;
+    '0 0+0 '*) has_ended=1 ;;
     '0 '*) return 0 ;;
-    '1 '*) true >dropped; return 1 ;;
-    *) exit ;;
+    '1 '*) true >dropped ;;
   esac
+  return 1
 }
-rotate() {
+rotate_if_long() {
+  set -- $(exec ls -ln output)
+  [ "$5" -ge 10485760 ] || return
   last=0 count=0
   for file in output.[1-9]*; do
+    [ -e "$file" ] || continue
     count=$((count + 1))
     [ "\${file#*.}" -gt $last ] && last=\${file#*.}
   done
-  mv output output.$((last + $1)) && [ $count -ge $limit ] && rm -f output.$last
+  mv output output.$((last + $5)) && [ $count -ge $LIMIT ] && rm -f output.$last
 }
-while [ -e spec.json ]; do
+until [ "$has_ended" ]; do
+  [ -e spec.json ] || exec cat >/dev/null
   target=output
   true >>output || { target=/dev/null; true >dropped; }
-  { copy count=1 conv=notrunc && copy count=255; } 3>>$target
-  set -- $(exec ls -ln output)
-  [ "$5" -ge 10485760 ] && rotate $5
-  [ "$has_ended" ] && trap - EXIT && exit
+  if copy bs=65536 count=1 conv=notrunc; then
+    copy bs=16384 count=252
+    rotate_if_long
+  fi 3>>$target
 done
-target=/dev/null
+trap - EXIT
+`;
+
+/** Fails unless the copier's tools are there, because its own failure would be seen too late. */
+const CREATE_FIFO = `
+for tool in mkfifo dd cat ls mv rm; do
+  command -v $tool || { echo "$tool is not on the agent's PATH" >&2; exit 1; }
+done
+exec mkfifo -m 600 fifo
 `;
 
 /** The limit of rotated files. A run's output waits for the agent; nothing reads a service's. */
@@ -75,15 +87,16 @@ export function startCopier(
   };
   try {
     rmSync(fifo, { force: true });
-    execFileSync("mkfifo", ["-m", "600", "fifo"], { cwd: folder, stdio: "pipe" });
+    const { error, status, stderr } = spawnSync("/bin/sh", ["-c", CREATE_FIFO], { cwd: folder });
+    if (status !== 0) throw error ?? new Error(String(stderr).trim() || "mkfifo failed");
     // Opening one end of a FIFO blocks unless the other is open.
     const bothEnds = open(fifo, "r+");
     if (owner !== undefined) fchownSync(bothEnds, owner.uid, owner.gid);
     // A node that cannot create the file must refuse the start.
     open(join(folder, "output"), "a");
-    const copier = spawn("/bin/sh", ["-c", COPY, "mesh", String(ROTATED_FILES[kind])], {
+    const copier = spawn("/bin/sh", ["-c", 'eval "$SCRIPT"', "mesh-copier"], {
       cwd: folder,
-      env: { PATH: process.env.PATH },
+      env: { PATH: process.env.PATH, SCRIPT: COPY, LIMIT: String(ROTATED_FILES[kind]) },
       detached: true,
       stdio: [open(fifo, "r"), "ignore", "ignore"],
     });
@@ -109,6 +122,5 @@ export function hasDroppedOutput({ folder }: ContainerFolder): boolean {
  */
 export function isDrained(copier: ProcessId): boolean {
   const members = membersOf({ leader: copier });
-  if (members.length === 1 && members[0]?.name !== "cat") return false;
-  return members.every(isAsleep);
+  return members.length !== 1 && members.every(isAsleep);
 }

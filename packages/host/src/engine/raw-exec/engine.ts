@@ -7,7 +7,7 @@ import { EngineError } from "../errors.ts";
 import { lastCharacters } from "../output.ts";
 import { isDrained } from "./copier.ts";
 import { followOutput, trimOutputUntil } from "./logs.ts";
-import { lastOutput } from "./output-files.ts";
+import { lastOutput, trimOutput } from "./output-files.ts";
 import { kill, type LiveProcess, membersOf, type ProcessTree, terminate } from "./processes.ts";
 import { probeStart, startProcess } from "./start.ts";
 import {
@@ -102,6 +102,7 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     create: async (spec) => createFolder(options.directory, spec),
     start: async (id) => {
       if (isRunning(id)) return;
+      trimOutput(location(id));
       const child = await startProcess(location(id), id, options.clock);
       children.set(id, child);
       child.once("exit", () => children.delete(id));

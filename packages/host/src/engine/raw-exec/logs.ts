@@ -15,7 +15,7 @@ const AFTER_NOTICE = "end";
 
 /**
  * Reads the files that a process prints to, and goes on while it runs. The process writes to the
- * files and not to this reader, so it never waits.
+ * files and not to this reader, so it never waits for the agent.
  */
 export async function followOutput(
   location: ContainerFolder & { readonly clock: Clock; readonly isRunning: () => boolean },
@@ -49,11 +49,7 @@ export function trimOutputUntil<T>(
   until: Promise<T>,
 ): Promise<T> {
   const check = (): void => {
-    try {
-      trimOutput(location);
-    } catch {
-      // The disk is full. The next check tries again.
-    }
+    trimOutput(location);
     cancel = location.clock.after(TRIM_MS, check);
   };
   let cancel = location.clock.after(TRIM_MS, check);

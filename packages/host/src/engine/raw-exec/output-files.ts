@@ -17,6 +17,7 @@ const MiB = 1024 * 1024;
 /** The copier rotates `output` before it reaches this size. */
 const UNROTATED_BYTES = 16 * MiB;
 const KEPT_BYTES = MiB;
+const OPEN_ATTEMPTS = 100;
 
 export interface Chunk {
   readonly position: number;
@@ -72,7 +73,7 @@ export function removeReadOutput(location: ContainerFolder, position: number): v
  * started. Its writer keeps it open, so its end is copied, and what is printed meanwhile is lost.
  */
 export function trimOutput(location: ContainerFolder): void {
-  withFiles(location, (files) => {
+  const trim = (files: readonly OutputFile[]): void => {
     const file = files.at(-1);
     if (file === undefined || file.end - file.start <= UNROTATED_BYTES) return;
     const kept = read(file, file.end - KEPT_BYTES, file.end);
@@ -80,12 +81,17 @@ export function trimOutput(location: ContainerFolder): void {
     truncateSync(pathOf(location));
     writeFileSync(pathOf(location, file.end), kept, { mode: 0o600 });
     removeReadOutput(location, file.end);
-  });
+  };
+  try {
+    withFiles(location, trim);
+  } catch {
+    // The disk is full. The next check tries again.
+  }
 }
 
 /** Calls `use` with all files, oldest first. It opens them again if a rotation came in between. */
 function withFiles<T>(location: ContainerFolder, use: (files: readonly OutputFile[]) => T): T {
-  for (;;) {
+  for (let attempt = 0; attempt < OPEN_ATTEMPTS; attempt += 1) {
     const ends = rotatedEnds(location);
     const files: OutputFile[] = [];
     try {
@@ -101,6 +107,7 @@ function withFiles<T>(location: ContainerFolder, use: (files: readonly OutputFil
       for (const { descriptor } of files) closeSync(descriptor);
     }
   }
+  throw new Error("the output is rotated faster than its files can be opened");
 }
 
 /** The bytes between two positions, as far as the file holds them. */

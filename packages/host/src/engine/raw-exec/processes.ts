@@ -9,8 +9,6 @@ export interface ProcessId {
 }
 
 export interface LiveProcess extends ProcessId {
-  /** The name of its program. It needs `/proc`. */
-  readonly name?: string;
   readonly group: number;
   /** Without `/proc`, the process group stands in for the session. */
   readonly session: number;
@@ -102,14 +100,12 @@ function readProcesses(only?: number): readonly LiveProcess[] {
   if (!HAS_PROC) return readPs(only);
   const pids = only === undefined ? readdirSync("/proc").map(Number) : [only];
   return pids.filter(Number.isInteger).flatMap((pid) => {
-    const stat = readStat(pid) ?? "";
-    const fields = statFields(stat);
+    const fields = statFields(readStat(pid) ?? "");
     const [state, , group, session] = fields;
     // A process whose main thread has ended is shown as a zombie while its other threads run.
     if (state === undefined || (/[ZX]/.test(state) && Number(fields[THREADS]) <= 1)) return [];
     const ids = { pid, group: Number(group), session: Number(session) };
-    const name = stat.slice(stat.indexOf("(") + 1, stat.lastIndexOf(")"));
-    return [{ ...ids, name, startTime: fields[START_TIME], isBusy: /[RD]/.test(state) }];
+    return [{ ...ids, startTime: fields[START_TIME], isBusy: /[RD]/.test(state) }];
   });
 }
 

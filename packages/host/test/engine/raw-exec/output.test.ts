@@ -1,19 +1,24 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import {
   appendFileSync,
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Engine, Labels, Printed } from "../../../src/engine/engine.ts";
+import { COPY } from "../../../src/engine/raw-exec/copier.ts";
 import { rawExecEngine } from "../../../src/engine/raw-exec/engine.ts";
+import { lastOutput } from "../../../src/engine/raw-exec/output-files.ts";
 import { systemClock } from "../../../src/runtime/clock.ts";
 import { POLL } from "../../support/shell-programs.ts";
 
@@ -188,10 +193,43 @@ describe("the output of a raw-exec command", { timeout: 60_000 }, () => {
     expect(String((await follow(next)).bytes)).toBe("");
   });
 
-  it.runIf(isLinux)("arrives, and the run ends, if the copier cannot start `dd`", async () => {
-    replaceDd("exit 126");
-    await runDaemon("exec sleep 600");
-    expect(await engine.inspect(ID)).toMatchObject({ exit: { exitCode: 0 } });
+  it("is trimmed at a restart if an earlier version left a long file", async () => {
+    await run("true", SERVICE);
+    await engine.wait(ID, forever);
+    appendFileSync(fileOf("output"), Buffer.alloc(20 * MiB));
+    await engine.start(ID);
+    expect(storedBytes()).toBe(MiB);
+  });
+
+  it("arrives if `dd` fails to start once", async () => {
+    replaceDd('[ -e failed ] && exec /bin/dd "$@"; touch failed; exit 126');
+    await run("printf end");
+    expect(String((await follow()).bytes)).toBe("end");
+  });
+
+  it("needs its tools, and a node without one refuses the start", async () => {
+    for (const tool of ["sh", "mkfifo"]) symlinkSync("/bin/sh", join(folder, tool));
+    vi.stubEnv("PATH", folder);
+    const message = expect.stringContaining("dd is not on the agent's PATH");
+    await expect(run("true")).rejects.toMatchObject({ code: "refused", message });
+  });
+
+  it.runIf(isLinux)("is copied and rotated after the process limit was reached", async () => {
+    // The limit does not apply to root.
+    const user = process.getuid?.() === 0 ? { uid: 100_001, gid: 100_001 } : {};
+    chmodSync(folder, 0o777);
+    writeFileSync(join(folder, "spec.json"), "");
+    const env = { PATH: process.env.PATH, SCRIPT: COPY, LIMIT: "9" };
+    const command = ["--nproc=1:", "/bin/sh", "-c", COPY];
+    const copier = spawn("prlimit", command, { ...user, cwd: folder, env });
+    onTestFinished(() => void copier.kill("SIGKILL"));
+    copier.stdin.end(Buffer.alloc(15 * MiB));
+    expect(String(await once(copier.stderr, "data"))).toContain("fork");
+    const limit = execFileSync("prlimit", ["--nproc", "--raw", "--noheadings", "--output=SOFT"]);
+    execFileSync("prlimit", [`--pid=${copier.pid}`, `--nproc=${String(limit).trim()}:`], user);
+    await once(copier, "exit");
+    expect(lastOutput({ folder }, 16 * MiB).length).toBe(15 * MiB);
+    expect(statSync(join(folder, "output")).size).toBeLessThanOrEqual(5 * MiB);
   });
 
   it.runIf(isLinux)("of a daemon does not prevent the removal, or end the daemon", async () => {
