@@ -78,11 +78,13 @@ export function handleSignals(
       if (action === "cancel") break;
     }
     s.terminal.err(`cancelling job/${spec.name}, and waiting until it has stopped`);
+    // A signal during the request takes effect once the Job is cancelled.
+    const nextSignal = s.stopAsked();
     await ask(() => client.cancelJob(namespace, id), leaving.signal).catch((error: unknown) => {
       // Its record is gone: it has ended.
       if (!isNotFound(error)) throw error;
     });
-    await s.stopAsked();
+    await nextSignal;
     if (isWaiting && !waiting.signal.aborted) {
       waiting.abort();
       await s.stopAsked();

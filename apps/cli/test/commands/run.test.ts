@@ -90,6 +90,19 @@ describe("mesh run", () => {
     expect(running.out).toEqual(["a\n", "b", "cd\ne␍\n␛", "f"]);
   });
 
+  it("acts on a second signal that arrives during the request to cancel", async () => {
+    const signalling: typeof fetch = async (url, init) => {
+      if (String(url).includes("/cancel")) await running.signal("SIGTERM");
+      return fetch(url, init);
+    };
+    const running = start(["run", image, "--name", "hasty"], { fetch: signalling });
+    const taskId = await startNext();
+    await running.signal("SIGTERM");
+    await running.line("is being stopped");
+    expect((await server.client.job("default", "hasty")).state.job.status).toBe("cancelled");
+    await reportTask(taskId, { status: "stopped", exitCode: 143 });
+  });
+
   it("cancels the work once nobody reads what it prints, as after `| head -1`", async () => {
     const program = join(import.meta.dirname, "../../bin/mesh.js");
     const line = [program, "run", image, "--name", "unread", "--server", server.url];
