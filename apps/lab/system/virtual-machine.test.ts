@@ -215,9 +215,11 @@ describe.skipIf(archive === undefined)("a node with cgroup v2 and SELinux", () =
       await machine.run(`
         loginctl enable-linger joe
         systemctl start user@1000
-        ${AS_JOE} systemd-run --user --unit docker --property Delegate=yes \
+        ${AS_JOE} systemd-run --user --unit docker -p Delegate=yes -p Restart=always \
           /usr/share/docker.io/contrib/dockerd-rootless.sh --iptables=false --ip6tables=false`);
-      await until(`${docker} import /opt/image.tar ${IMAGE}`, machine);
+      await until(`${docker} import /opt/image.tar ${IMAGE}`, machine).catch(async (cause) => {
+        throw new Error(await machine.run("journalctl -n 40 _UID=1000"), { cause });
+      });
       const engine = "engine: {kind: docker, socket: /run/user/1000/docker.sock}";
       return addNode("Add a node on rootless Podman", "rootless-docker", engine);
     });
