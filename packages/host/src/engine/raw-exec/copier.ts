@@ -54,11 +54,15 @@ done
 trap - EXIT
 `;
 
-/** Fails unless the copier's tools are there, because its own failure would be seen too late. */
+/** Fails unless the copier's tools work, because its own failure would be seen too late. */
 const CREATE_FIFO = `
 for tool in mkfifo dd cat ls mv rm; do
   command -v $tool || { echo "$tool is not on the agent's PATH" >&2; exit 1; }
 done
+printf a >dd-check || exit
+echo b | dd conv=notrunc >>dd-check 2>/dev/null
+read -r text <dd-check
+[ "$text" = ab ] || { echo "dd cannot append to a file; install a newer one" >&2; exit 1; }
 exec mkfifo -m 600 fifo
 `;
 
@@ -106,7 +110,7 @@ export function startCopier(
     return openSync(fifo, "w");
   } finally {
     for (const file of files) closeSync(file);
-    rmSync(fifo, { force: true });
+    for (const path of [fifo, join(folder, "dd-check")]) rmSync(path, { force: true });
   }
 }
 

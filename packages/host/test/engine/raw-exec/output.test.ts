@@ -202,9 +202,18 @@ describe("the output of a raw-exec command", { timeout: 60_000 }, () => {
   });
 
   it("arrives if `dd` fails to start once", async () => {
-    replaceDd('[ -e failed ] && exec /bin/dd "$@"; touch failed; exit 126');
+    replaceDd('[ -e failed ] || [ ! -e output ] && exec /bin/dd "$@"; touch failed; exit 126');
     await run("printf end");
     expect(String((await follow()).bytes)).toBe("end");
+  });
+
+  it.runIf(isLinux).each([
+    ["overwrites the file", "cat >/dev/stdout"],
+    ["rejects its options", "exit 1"],
+  ])("is not left to a `dd` that %s", async (_, script) => {
+    replaceDd(`[ -e output ] && exec /bin/dd "$@"; ${script}`);
+    const message = expect.stringContaining("dd cannot append to a file");
+    await expect(run("true")).rejects.toMatchObject({ code: "refused", message });
   });
 
   it("needs its tools, and a node without one refuses the start", async () => {
