@@ -77,6 +77,7 @@ const layers = {
     "stores/postgres stores/sqlite stores/memory",
     "stores/postgres/migrations stores/sqlite/migrations",
     "stores/postgres/routines",
+    "stores/custom",
     "stores/sql",
     "stores",
     "validation",

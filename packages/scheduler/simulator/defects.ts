@@ -61,7 +61,10 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "where p.until_at <= excluded.until_at",
   ),
   "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
-  "history-limit-exceeded": inScheduler("stores/optional", "store.listOldRuns?.(filter) ?? "),
+  "history-limit-exceeded": inScheduler(
+    "stores/custom/fallbacks",
+    "store.listOldRuns?.(filter) ?? ",
+  ),
   "child-wakes-no-parent": inScheduler("jobs/notices", "calls.length === 0", "true"),
   "message-wakes-no-job": inScheduler(
     "jobs/notices",

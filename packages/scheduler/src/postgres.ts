@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
+import { groupClaims } from "./stores/custom/group-claim.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
@@ -68,6 +69,7 @@ export function postgresStore(
     }),
     // Turns need a clock that all workers share.
     peers: isClockReal ? peers : undefined,
+    groupClaims: groupClaims(clocked),
     wakeGroups: postgresGroupWaker(clocked),
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),

@@ -1,5 +1,6 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
+import { groupClaims } from "./stores/custom/group-claim.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
 import type { JobDriver } from "./stores/sql/dialect.ts";
@@ -63,6 +64,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     exchange: sqliteExchange(database, lastLimits),
     insertNew: sqliteInsertNew(database),
     lastLimits,
+    groupClaims: groupClaims(database),
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,

@@ -35,7 +35,7 @@ import type { JobKey, JobRecord } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { checkPart } from "../stores/optional.ts";
+import { checkPart } from "../stores/custom/fallbacks.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";

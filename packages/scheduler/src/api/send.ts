@@ -2,7 +2,7 @@ import { mapOf, quote } from "@mesh/input";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";

@@ -11,7 +11,7 @@ import {
   removalOf,
   warningsOf,
 } from "../schedules/edit.ts";
-import { checkPart, partsOf } from "../stores/optional.ts";
+import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
 import type { SchedulesByDefinition, Unchecked } from "./by-definition.ts";

@@ -9,7 +9,7 @@ import { type JobKey, keyText } from "../model/records.ts";
 import { MAX_TIMER_MS } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
-import { checkPart, partsOf } from "../stores/optional.ts";
+import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import { durationMs } from "../validation/durations.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 

@@ -7,7 +7,7 @@ import type { JobRecord, JobWrite } from "../model/records.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { advanceJob, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { anyValue, check } from "../validation/input.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */

@@ -12,7 +12,7 @@ import { errorFrom } from "../model/stored-error.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { callPrefixOf, NO_TIMEOUT } from "../model/waits.ts";
 import { retryWrite } from "../model/writes.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ChildRow } from "../stores/waits.ts";
 import { check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";

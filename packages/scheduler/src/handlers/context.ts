@@ -10,7 +10,7 @@ import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import type { HandlerCalls } from "../runtime/context.ts";
-import { checkPart } from "../stores/optional.ts";
+import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";

@@ -3,7 +3,7 @@ import type { ReceiveOptions } from "../model/handler-context.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
 import { turns } from "../runtime/turns.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Message } from "../stores/waits.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
 import { isPermanentError } from "../model/errors.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { type AttemptHandle, SNOOZE } from "./attempt.ts";
 import { duringOutage, type Steps, storedName } from "./steps.ts";
 import { lazily, type Race, waitPromise } from "./wait-promise.ts";

@@ -3,8 +3,8 @@ import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Edge } from "../stores/job-data.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 // A Job whose dependency has failed waits until that is retried, so both must point at each other.

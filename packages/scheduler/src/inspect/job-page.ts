@@ -12,7 +12,7 @@ import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { callPrefixOf, describeWaits, waitsOf } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
 import { jobReports, summaryOf } from "./views.ts";

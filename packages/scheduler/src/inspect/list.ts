@@ -4,6 +4,7 @@ import { sumOf } from "../model/collections.ts";
 import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
 import {
   isInScan,
   type JobFilter,
@@ -11,7 +12,6 @@ import {
   type JobScan,
   type ScannedJobs,
 } from "../stores/listing.ts";
-import { findKeyHolders, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { DashboardFilter, JobsFilter, Selection } from "./filter.ts";

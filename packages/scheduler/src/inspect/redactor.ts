@@ -3,8 +3,8 @@ import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome, type Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";
 

@@ -15,8 +15,8 @@ import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ListedRun } from "../stores/listing.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A schedule, as listed by `schedules`. */

@@ -5,9 +5,9 @@ import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { NewEdge } from "../stores/job-data.ts";
-import { partsOf } from "../stores/optional.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
 

@@ -2,7 +2,7 @@ import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
 import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { heldKeys } from "./retention.ts";
 

@@ -8,8 +8,8 @@ import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import { findKeyHolders, partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import {
   edgesOf,

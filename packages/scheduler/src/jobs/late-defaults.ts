@@ -5,8 +5,8 @@ import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobPosition } from "../stores/listing.ts";
-import { partsOf } from "../stores/optional.ts";
 import { storeLateHooks } from "./follow-up.ts";
 
 // A Job that is created before any worker has declared its handler is marked `awaitsDefaults`. The

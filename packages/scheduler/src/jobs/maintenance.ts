@@ -5,7 +5,7 @@ import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { heldUntil } from "../stores/waits.ts";
 import { heldKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";

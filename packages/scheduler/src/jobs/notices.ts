@@ -11,7 +11,7 @@ import {
 } from "../model/records.ts";
 import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";

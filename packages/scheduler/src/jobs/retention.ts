@@ -3,7 +3,7 @@ import { readJob } from "../model/job-state.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { expiryOf, keptJobsOf, type Retention } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 
 const SWEEP_PAGE = 500;

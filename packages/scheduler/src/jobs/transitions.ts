@@ -10,7 +10,7 @@ import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";

@@ -10,8 +10,8 @@ import { readJob } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobPosition, JobScan } from "../stores/listing.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {

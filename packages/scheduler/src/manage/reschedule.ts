@@ -8,7 +8,7 @@ import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { waitsOf } from "../model/waits.ts";
 import { historyText } from "../model/writes.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { oneStart, type StartOptions, startAtOf } from "../validation/durations.ts";
 import { check } from "../validation/input.ts";

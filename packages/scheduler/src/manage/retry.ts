@@ -13,9 +13,9 @@ import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */

@@ -1,8 +1,8 @@
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Rollup } from "../stores/monitor.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 export async function readSeries(

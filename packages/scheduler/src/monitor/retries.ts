@@ -7,8 +7,8 @@ import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { MonitorStore, RequeuedCount, RetryWindow } from "../stores/monitor.ts";
-import { partsOf } from "../stores/optional.ts";
 import { fairShare } from "./census.ts";
 
 // During an outage no Job has failed yet: the errors are those of Jobs that wait for a retry.

@@ -37,8 +37,8 @@ import type {
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { RunFilter } from "../stores/listing.ts";
-import { partsOf } from "../stores/optional.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";
 

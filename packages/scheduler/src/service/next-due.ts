@@ -2,8 +2,8 @@ import type { Instant } from "@mesh/input";
 import { earliest } from "../model/collections.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { claimableAt } from "../stores/claims.ts";
 import type { QueueReport } from "../stores/exchange.ts";
+import { claimableAt } from "../stores/exchange.ts";
 import type { Store } from "../stores/store.ts";
 
 // When a host must call `runDue` again. A time that is too early costs one idle call, and one that

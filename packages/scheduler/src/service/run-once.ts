@@ -10,7 +10,7 @@ import { readJob } from "../model/job-state.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { callOnError, callOnSucceeded } from "../worker/attempt-hooks.ts";
 import { checkStart } from "../worker/reserved-jobs.ts";
 import { expiryOfClaim } from "../worker/start.ts";

@@ -125,6 +125,25 @@ export interface QueueReport {
   readonly cursor?: unknown;
 }
 
+/** A queue's report, and when its claim began. */
+export interface LastClaim {
+  readonly report: QueueReport;
+  readonly at: Instant;
+}
+
+/** When to claim again for a handler whose first waiting Job is due at `since`. */
+export function claimableAt(
+  since: Instant,
+  last: LastClaim | undefined,
+  pollMs = Infinity,
+): Instant {
+  const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
+  return isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
+}
+
+const isSettled = ({ state }: QueueReport): boolean =>
+  state !== "skipped" && state !== "backlog" && state !== "locked";
+
 /** Whether the write changes nothing but the Job's own row, so that an exchange can carry it. */
 export const isSimpleUpdate = ({ before, next, final, endsRun }: JobWrite): boolean =>
   next !== undefined && final === undefined && !(endsRun && before.scheduleUid);

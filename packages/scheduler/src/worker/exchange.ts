@@ -4,7 +4,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { transientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
-import { exchangeOfMethods, ownExchange } from "../stores/claims.ts";
+import { exchangeOfMethods, ownExchange } from "../stores/custom/exchange.ts";
 import type { ExchangeResult, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";

@@ -1,4 +1,4 @@
-import { ownExchange } from "../stores/claims.ts";
+import { ownExchange } from "../stores/custom/exchange.ts";
 import { isShort } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, type Queue } from "./queues.ts";

@@ -4,7 +4,7 @@ import type { Instant } from "@mesh/input";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 

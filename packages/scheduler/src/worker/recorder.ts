@@ -15,8 +15,8 @@ import {
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { type Rollup, rollupKey } from "../stores/monitor.ts";
-import { partsOf } from "../stores/optional.ts";
 import type { Store } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;

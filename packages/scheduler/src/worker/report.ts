@@ -11,8 +11,8 @@ import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
 import type { AttemptResult } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
-import { partsOf } from "../stores/optional.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Running, WorkerState } from "./state.ts";
 

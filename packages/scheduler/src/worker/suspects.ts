@@ -7,7 +7,7 @@ import { withStoredTimeout } from "../model/losses.ts";
 import type { JobRecord } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
-import { partsOf } from "../stores/optional.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { currentLeaseMs } from "./leases.ts";

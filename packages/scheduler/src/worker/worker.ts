@@ -7,7 +7,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { type Rotation, startRotation } from "../runtime/rotation.ts";
 import { turns } from "../runtime/turns.ts";
-import { ownExchange } from "../stores/claims.ts";
+import { ownExchange } from "../stores/custom/exchange.ts";
 import type { QueueReport, ServedQueue } from "../stores/exchange.ts";
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";

@@ -2,6 +2,7 @@ import type { JobStatus } from "@mesh/jobs";
 import { compare, groupBy } from "../../model/collections.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
+import { selectOldRuns } from "../custom/fallbacks.ts";
 import {
   isInScan,
   type JobPosition,
@@ -12,7 +13,6 @@ import {
   type Steps,
   type Trouble,
 } from "../listing.ts";
-import { selectOldRuns } from "../optional.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 

@@ -16,7 +16,7 @@ import type {
 import { KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import { claimMethods } from "../claims.ts";
+import { claimMethods } from "../claim-methods.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { emitter, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";

@@ -1,12 +1,9 @@
-import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Row, Rows, Run } from "../database.ts";
-import type { FlowTransaction, GroupClaim, RateStarts, Scope, WorkPause } from "../flow.ts";
+import type { FlowTransaction, RateStarts, Scope, WorkPause } from "../flow.ts";
 import { select } from "./builder.ts";
 import { type ClaimStatements, GROUP, SCOPE } from "./claim-statements.ts";
-import { takenJob } from "./job-rows.ts";
 
 const groupRows = (keys: readonly string[]): Rows => ({
   columns: GROUP,
@@ -42,8 +39,6 @@ export function claimOperations(
       };
     },
     promote: async (work, limit) => void (await send(sql.promote, [work, now(), limit])),
-    groups: async (work, after, limit) =>
-      (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
     async countLeases(work, keys) {
       const rows = await (keys === undefined
         ? send(sql.countLeases, [work])
@@ -62,10 +57,8 @@ export function claimOperations(
       const groups = keys.map((groupKey) => ({ work, groupKey }));
       return (await selectStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
     },
-    claim: (request) => claimGroups(send, sql, request, now()),
     addStarts: async (work, items) =>
       void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
-    saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
     async predecessors({ namespace, id }) {
       const [row] = await send(sql.predecessors, [namespace, id]);
       return {
@@ -85,35 +78,3 @@ export const selectStalledGroups = (
   now: Instant,
 ): Promise<readonly Scope[]> =>
   select(send, sql.stalledGroups, [{ columns: SCOPE, items: groups }, now]);
-
-/** The deprecated `FlowTransaction.claim`, with one statement for each kind of group. */
-async function claimGroups(
-  send: Run,
-  sql: ClaimStatements,
-  { work, quotas, isOrdered, worker, leaseMs }: GroupClaim,
-  now: Instant,
-): ReturnType<FlowTransaction["claim"]> {
-  const hold = { worker, at: now, until: now + leaseMs };
-  const ofGroups = isOrdered ? sql.claimInOrder : sql.claimByPriority;
-  const byStatement = groupBy(
-    Array.from(quotas, ([groupKey, count]) => ({ groupKey, count })),
-    ({ groupKey }) => (groupKey === NO_GROUP ? sql.claimUngrouped : ofGroups),
-  );
-  let rows: Row[] = [];
-  for (const [text, items] of byStatement) {
-    rows = rows.concat(
-      await send(text, [{ columns: GROUP, items }, work, now, hold.until, worker]),
-    );
-  }
-  // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
-  const positionOf = (row: Row): QueuePosition => ({
-    priority: row.priority as number,
-    dueAt: 0,
-    seq: row.seq as number,
-  });
-  rows.sort((a, b) => compareQueued(positionOf(a), positionOf(b)));
-  const byGroup = groupBy(rows, (row) => row.group_key as string);
-  return new Map(
-    Array.from(byGroup, ([key, own]) => [key, own.map((row) => takenJob(row, hold).record)]),
-  );
-}

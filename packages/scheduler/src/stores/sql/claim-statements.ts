@@ -31,7 +31,7 @@ export const TAKEN = `namespace, id, version, work, spec, run, history, schedule
   wake_at, due_at, was_abandoned`;
 
 /** The first Jobs `c` of a queue in the order of an index. */
-interface Scan {
+export interface Scan {
   readonly queue: string;
   readonly index?: string;
   readonly where: string;
@@ -40,7 +40,7 @@ interface Scan {
 }
 
 /** The SQL in which a queue that is one handler differs from a shared one. */
-interface QueueSql {
+export interface QueueSql {
   /** A condition: `column` names the queue or one of its handlers. */
   has(column: string, queue: string): string;
   /** The least of the values that `query` gives for the handlers. */
@@ -49,7 +49,7 @@ interface QueueSql {
   first(scan: Scan): string;
 }
 
-function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
+export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "shared", QueueSql>> {
   const { table, address, among, firstOfEach, indexedBy } = dialect;
   const scanOf = (isOfWork: string, { index, where, order, limit }: Scan): string =>
     `from ${table("jobs")} c ${index ? indexedBy(index) : ""}
@@ -91,16 +91,8 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const { table, rows, address, seq, skipLocked, among, indexedBy } = dialect;
   const { has, least, first } = queues;
   const [jobs, handlers] = [table("jobs"), table("handlers")];
-  const firstOfGroup = (column: string, queue: string, groupKey: string): string =>
-    `select ${column} ${first({
-      queue,
-      where: `group_key = ${groupKey} and group_key <> '' and ${WAITING}`,
-      order: seq,
-      limit: "1",
-    })}`;
-  const nextGroup = (work: string, after: string): string => `select group_key from ${jobs}
-    where work = ${work} and lane = 'sorted' and group_key ${after} and ${WAITING}
-    order by group_key limit 1`;
+  const firstOfGroup = firstOfGroupIn(dialect, queues);
+  const nextGroup = nextGroupIn(dialect);
   const firstDueAt = (lane: string): string =>
     least(
       "$1",
@@ -133,13 +125,6 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
           limit: "$3",
         })}${skipLocked}`,
       )}`,
-
-    /** One seek per group. $1 is the handler, $2 the previous group, $3 the limit. */
-    groups: `with recursive g(found, n) as (
-        select (${nextGroup("$1", "> $2")}), 1
-        union all
-        select (${nextGroup("$1", "> g.found")}), n + 1 from g where found is not null and n < $3)
-      select found from g where found is not null`,
 
     countLeases: `select group_key, count(*) as count from ${jobs}
       where ${has("work", "$1")} and lease_expires_at is not null
@@ -175,14 +160,9 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
     stalledGroups: `select i."work" as work, i."groupKey" as "groupKey" from ${rows(SCOPE)} i
       where (${firstOfGroup("due_at", 'i."work"', 'i."groupKey"')}) > $2`,
 
-    ...takeStatements(dialect, queues, firstOfGroup(address, "$2", 'i."groupKey"')),
-
     addStarts: `insert into ${table("rate_starts")} as s (work, group_key, expires_at, count)
       select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
       on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
-
-    saveTurn: `update ${handlers} set last_group = $2
-      where work = $1 and (last_group is null or last_group <> $2)`,
 
     predecessors: `select (${sameKeyAheadOf(dialect)}) as same_key,
         nullif((${firstOfGroup("id", "own.queue_name", "own.own_group")}), c.id) as in_group,
@@ -195,44 +175,24 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   };
 }
 
-/** $1 is the groups with their quotas, $2 the handler, and the rest as in `LEASE`. */
-function takeStatements(dialect: SqlDialect, { first }: QueueSql, firstInOrder: string) {
-  const { table, address, seq, skipLocked, among } = dialect;
-  const unreserved = "(reserved_until is null or reserved_until <= $3)";
-  const startable = `due_at <= $3 and worker is null and ${unreserved}
-    and (debounce_key is null or (${sameKeyAheadOf(dialect)}) is null)`;
-  const columns = `${address} as address, priority, due_at, ${seq} as seq`;
-  const candidates = (scan: Pick<Scan, "index" | "where" | "order">): string =>
-    `select ${columns} ${first({ ...scan, queue: "$2", limit: 'i."count"' })}
-    ${skipLocked}`;
-  const byPriority = candidates({
-    index: "jobs_sorted",
-    where: `lane = 'sorted' and group_key = i."groupKey" and ${startable}`,
-    order: `priority desc, due_at, ${seq}`,
-  });
-  const fifo = candidates({
-    where: `lane = 'fifo' and due_at <= $3 and worker is null and ${unreserved}`,
-    order: `due_at, ${seq}`,
-  });
-  const claim = (picked: string): string => `update ${table("jobs")}
-    set version = version + 1, ${LEASE}
-    where ${address} ${among(`select address from ${dialect.forEachRow(GROUP, picked)} picked`)}
-    returning ${TAKEN}, group_key, priority, ${seq} as "seq"`;
-  return {
-    claimByPriority: claim(byPriority),
+/** Builds the query for a column of the waiting Job that was enqueued first in a group. */
+export const firstOfGroupIn =
+  ({ seq }: SqlDialect, { first }: QueueSql) =>
+  (column: string, queue: string, groupKey: string): string =>
+    `select ${column} ${first({
+      queue,
+      where: `group_key = ${groupKey} and group_key <> '' and ${WAITING}`,
+      order: seq,
+      limit: "1",
+    })}`;
 
-    claimInOrder: claim(`select ${columns} from ${table("jobs")} c
-      where ${address} = (${firstInOrder}) and ${startable}
-      ${skipLocked}`),
-
-    /** Merges the Jobs that have a priority or a debounce key with the plain ones. */
-    claimUngrouped: claim(`select * from (${byPriority}) sorted
-      union all
-      select * from (${fifo}) fifo
-      order by priority desc, due_at, seq
-      limit i."count"`),
-  };
-}
+/** Builds the query for a handler's first group with due Jobs whose key meets a condition. */
+export const nextGroupIn =
+  ({ table }: SqlDialect) =>
+  (work: string, condition: string): string =>
+    `select group_key from ${table("jobs")}
+    where work = ${work} and lane = 'sorted' and group_key ${condition} and ${WAITING}
+    order by group_key limit 1`;
 
 /** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
 export function sameKeyAheadOf({ table, seq }: SqlDialect): string {

@@ -5,6 +5,7 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange, QueueStore } from "../exchange.ts";
+import type { FlowTransaction } from "../flow.ts";
 import type { NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
@@ -103,6 +104,8 @@ export interface CensusSql {
 export interface JobDriver {
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
+  /** The deprecated methods of a transaction. */
+  readonly groupClaims: (run: Run) => Pick<FlowTransaction, "groups" | "claim" | "saveTurn">;
   readonly peers?: QueueStore["peers"];
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */

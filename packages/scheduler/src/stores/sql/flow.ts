@@ -56,6 +56,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
           ...claimOperations(send, ofClaims.single, now, driver.lastLimits),
           ofSharedQueue: () => claimOperations(send, ofClaims.shared, now, driver.lastLimits),
           ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
+          ...driver.groupClaims(send),
           tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });
       const caller = transaction === undefined ? undefined : database.within(transaction);

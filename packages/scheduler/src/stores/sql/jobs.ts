@@ -2,7 +2,7 @@ import { compare } from "../../model/collections.ts";
 import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
-import { claimMethods } from "../claims.ts";
+import { claimMethods } from "../claim-methods.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";

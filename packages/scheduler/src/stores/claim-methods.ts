@@ -1,19 +1,16 @@
+// The released methods that claim, for the test scheduler and for a caller that wraps a store.
+
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
-import type { JobRecord } from "../model/records.ts";
 import {
+  claimableAt,
   type Exchange,
-  type ExchangeResult,
+  type LastClaim,
   type QueueReport,
-  type QueueRequest,
   queueNames,
   type ReservedJob,
-  type ServedQueue,
-  storedFlags,
 } from "./exchange.ts";
 import type { ClaimRequest, Store } from "./store.ts";
-
-// Adapters between the exchange and the released methods of a store, in both directions.
 
 interface ClaimOptions extends Pick<Store, "now" | "waitingWorks"> {
   /** How soon a blocked queue is due again, where the end of an attempt sends no notification. */
@@ -91,80 +88,5 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
       }
       return nextAt === Infinity ? undefined : nextAt;
     },
-  };
-}
-
-interface LastClaim {
-  readonly report: QueueReport;
-  readonly at: Instant;
-}
-
-/** When to claim again for a handler whose first waiting Job is due at `since`. */
-export function claimableAt(
-  since: Instant,
-  last: LastClaim | undefined,
-  pollMs = Infinity,
-): Instant {
-  const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
-  return isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
-}
-
-const isSettled = ({ state }: QueueReport): boolean =>
-  state !== "skipped" && state !== "backlog" && state !== "locked";
-
-/** The store's own exchange, unless a caller has overridden a method that it would bypass. */
-export function ownExchange(store: Store): Exchange | undefined {
-  const { exchange, replaces = {} } = store.queues ?? {};
-  const isIntact =
-    store.claimJobs === replaces.claimJobs &&
-    store.reserveJobs === replaces.reserveJobs &&
-    store.saveJobs === replaces.saveJobs;
-  return isIntact ? exchange : undefined;
-}
-
-/** The exchange of a caller's own store. Its claims are for all queues, and report as one. */
-export function exchangeOfMethods(
-  store: Store,
-  all: readonly ServedQueue[],
-  countRunning: (queue: string) => number,
-): Exchange {
-  const works = all.flatMap(({ name, works = [name] }) => works);
-  const sharedQueues = all.flatMap(({ name, works }) => (works ? { name, works } : []));
-  const queueOf = queueNames(sharedQueues);
-  return async ({ writes, queues, slots, ahead, ...rest }) => {
-    // The worker repeats a write that was not stored, and reports its error then.
-    const written = writes.length === 0 ? [] : await store.saveJobs(writes).catch(() => []);
-    const limited = new Set<string>();
-    const onControlled = (work: string): unknown => limited.add(work);
-    const request = { ...rest, works, sharedQueues, countRunning, onControlled };
-    const isShort = (work: string): boolean =>
-      queues.some(({ name, mayReserve }) => mayReserve && name === work);
-    let reserved: readonly ReservedJob[] = [];
-    let leased: readonly JobRecord[] = [];
-    let nextAt: Instant | undefined;
-    let failure: ExchangeResult["failure"];
-    const mayHaveMore = (): boolean =>
-      reserved.length + leased.length > 0 || slots === 0 || !!failure;
-    try {
-      if (ahead > 0)
-        reserved = (await store.reserveJobs?.({ ...request, limit: ahead }, isShort)) ?? [];
-      if (slots > 0) leased = await store.claimJobs({ ...request, limit: slots });
-      if (!mayHaveMore()) nextAt = await store.nextDueAt(works, "waiting");
-    } catch (error) {
-      failure = { error };
-    }
-    const jobs = leased.map((record) => ({ record, wasAbandoned: false })).concat(reserved);
-    const served = new Set(jobs.map(({ record }) => queueOf(record.work)));
-    const isFull = jobs.length === slots + ahead;
-    const reportOf = ({ name, mayReserve }: QueueRequest): QueueReport => ({
-      name,
-      state: isFull && served.has(name) ? "backlog" : mayHaveMore() ? "skipped" : "drained",
-      nextAt: nextAt ?? Infinity,
-      isLimited: limited.has(name),
-      // A store that reserves nothing is asked for leases next.
-      prefetch: limited.has(name) || (mayReserve && reserved.length === 0) ? "none" : "any",
-      hasProcessLimit: false,
-    });
-    return { stored: storedFlags(writes, written), jobs, queues: queues.map(reportOf), failure };
   };
 }
