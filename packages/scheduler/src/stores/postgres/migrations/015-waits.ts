@@ -1,4 +1,3 @@
-import { FUNCTIONS, routines } from "./routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
 /** Adds children, and the notices that wake a waiting Job. It rewrites no row of a Job. */
@@ -29,6 +28,4 @@ export const waits = (schema: string): PostgresMigration => ({
       where true
       on conflict do nothing`,
   ],
-  functions: FUNCTIONS,
-  routines: routines(schema),
 });

@@ -14,8 +14,10 @@ import { sharedQueues } from "./012-shared-queues.ts";
 import { requeued } from "./013-requeued.ts";
 import { keys } from "./014-keys.ts";
 import { waits } from "./015-waits.ts";
+import { upkeep } from "./016-upkeep.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { PREVIOUS_INDEXES } from "./previous-release.ts";
+import { FUNCTIONS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
 /** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
@@ -51,7 +53,20 @@ const MIGRATIONS = [
   requeued,
   keys,
   waits,
+  upkeep,
 ];
+
+/** The routines need the columns of all migrations, so they are installed with the last one. */
+function migrationsOf(schema: string): readonly PostgresMigration[] {
+  return MIGRATIONS.map((migration, i) => ({
+    ...migration(schema),
+    ...(i === MIGRATIONS.length - 1 && {
+      locks: [...new Set([...TRIGGER_TABLES, ...(migration(schema).locks ?? [])])],
+      functions: FUNCTIONS,
+      routines: routines(schema),
+    }),
+  }));
+}
 
 /** The migrations of the scheduler's tables in `schema`. */
 export const schedulerMigrations = (schema: string): PostgresMigrations & WithLargeTable => ({
@@ -59,7 +74,7 @@ export const schedulerMigrations = (schema: string): PostgresMigrations & WithLa
   stepsTable: "steps",
   lockKey: `mesh:${schema}`,
   largeTable: "jobs",
-  migrations: MIGRATIONS.map((migration) => migration(quoteName(schema))),
+  migrations: migrationsOf(quoteName(schema)),
   newer: {
     reason: `the schema ${schema} was written by a newer release of @mesh/scheduler`,
     help: "install that release, or a newer one, in every process",

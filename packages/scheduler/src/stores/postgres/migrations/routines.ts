@@ -15,7 +15,7 @@ import {
 import type { PostgresMigration } from "./script.ts";
 
 /** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 6;
+export const ROUTINES_VERSION = 7;
 
 /** The installed name of a type, or of a function that is not a trigger's. */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
@@ -34,6 +34,16 @@ const declaredIn = (text: string): readonly string[] =>
 
 /** The functions that a restricted role must be able to call. */
 export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS).map(versioned);
+
+/** The tables that have triggers, in the order in which migrations lock them. */
+export const TRIGGER_TABLES: readonly string[] = [
+  "jobs",
+  "handlers",
+  "work_pauses",
+  "job_counts",
+  "job_data",
+  "dependencies",
+];
 
 /** The functions and triggers of the latest migration. They need its columns. */
 export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
@@ -135,7 +145,8 @@ const grantToWriters = (schema: string): string => `declare
         where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
       loop
         execute 'grant select, insert, update, delete
-          on ${schema}.turns, ${schema}.key_locks, ${schema}.notices to ' || writer;
+          on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps
+          to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
           ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
