@@ -58,11 +58,13 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
   }
 
   function remote<T extends object>(local: T): T {
-    const asynchronous = Object.entries(local).filter(([name]) => !LOCAL_ONLY.includes(name));
-    const entries = asynchronous.map(([name, value]) => {
-      if (typeof value === "object") return [name, remote(value)];
-      if (typeof value !== "function") return [name, value];
-      return [name, (...values: unknown[]) => send(async () => value(...values), name)];
+    // Unlike `Object.keys`, this includes the symbol of the store's internal members.
+    const keys = Reflect.ownKeys(local).filter((key) => !LOCAL_ONLY.includes(String(key)));
+    const entries = keys.map((key) => {
+      const value: unknown = Reflect.get(local, key);
+      if (typeof value === "object" && value !== null) return [key, remote(value)];
+      if (typeof value !== "function") return [key, value];
+      return [key, (...values: unknown[]) => send(async () => value(...values), String(key))];
     });
     return Object.fromEntries(entries);
   }
