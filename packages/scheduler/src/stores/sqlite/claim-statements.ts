@@ -127,22 +127,3 @@ export const CLAIM = {
     join mesh_jobs j on j.rowid = address
     left join mesh_handlers h on h.work = j.work`,
 };
-
-const WAKE_BEHIND_KEY = `update mesh_turns set ready_at = 0
-  where work = coalesce((select queue from mesh_handlers where work = old.work), old.work)
-    and ready_at <> 0 and group_key in (select group_key from mesh_jobs
-      where work = old.work and debounce_key = old.debounce_key and group_key <> old.group_key
-        and coalesce(due_at, lease_expires_at) is not null);`;
-
-/**
- * Wakes the other groups that wait for the debounce key of a Job. These triggers belong to no
- * numbered migration, so that the previous release still opens the file.
- */
-export const KEY_TRIGGERS: readonly string[] = [
-  `create trigger if not exists mesh_wake_on_key_update after update of due_at on mesh_jobs
-    when old.debounce_key is not null and new.lease_expires_at is null
-    begin ${WAKE_BEHIND_KEY} end`,
-  `create trigger if not exists mesh_wake_on_key_delete after delete on mesh_jobs
-    when old.debounce_key is not null and coalesce(old.due_at, old.lease_expires_at) is not null
-    begin ${WAKE_BEHIND_KEY} end`,
-];

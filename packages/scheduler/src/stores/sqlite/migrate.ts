@@ -1,7 +1,12 @@
 import { migrationError, StoreError } from "../../model/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
-import { KEY_TRIGGERS } from "./claim-statements.ts";
+import {
+  type CompatibleMigration,
+  hasTable,
+  pendingStatements,
+  triggersOf,
+} from "./compatible-migrations.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
@@ -20,11 +25,12 @@ import {
   countsAndRequeued,
   START_COUNTING,
 } from "./migrations/013-counts-and-requeued.ts";
-import { NOTICE_TRIGGERS, waits } from "./migrations/014-waits.ts";
-import { execEach, query, type SqliteDatabase } from "./statement.ts";
+import { waits } from "./migrations/014-waits.ts";
+import { upkeep } from "./migrations/015-upkeep.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
 import { hasTables } from "./transaction.ts";
 
-/** Append only: a released migration never changes. */
+/** Each is recorded as a step. A released migration never changes. */
 const MIGRATIONS: readonly Migration[] = [
   createTables,
   listsAndPauses,
@@ -41,8 +47,11 @@ const MIGRATIONS: readonly Migration[] = [
   countsAndRequeued,
 ];
 
+/** They follow the steps. Append only. */
+const COMPATIBLE_MIGRATIONS: readonly CompatibleMigration[] = [waits, upkeep];
+
 const STEPS_TABLE = "mesh_steps";
-const CREATE = /^create (\w+) (?:if not exists )?/;
+const BEFORE_NAME = /^create (?:table|view|trigger|index|unique index) (?:if not exists )?/;
 const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if exists )?(\w+)/;
 
 /**
@@ -53,9 +62,7 @@ export function migrationSql(): string {
   const statements = [
     createStepsTable(STEPS_TABLE),
     ...targetOf("the database").upgradeFrom(0),
-    ...waits.statements,
-    ...KEY_TRIGGERS,
-    ...NOTICE_TRIGGERS,
+    ...COMPATIBLE_MIGRATIONS.flatMap(({ statements }) => statements),
   ];
   return `${statements.join(";\n")};\n`;
 }
@@ -66,7 +73,6 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   try {
     makeTables(database, file);
     restoreCounts(database);
-    execEach(database, [...KEY_TRIGGERS, ...NOTICE_TRIGGERS]);
     finish();
     database.exec("commit");
   } catch (error) {
@@ -86,7 +92,8 @@ export function checkMigrated(database: SqliteDatabase, file: string): void {
   const step = Number(last?.step ?? 0);
   const { latestStep, newer } = targetOf(file);
   if (step > latestStep) throw new StoreError("newer", newer.reason, newer.help);
-  if (step === latestStep && hasTable(database, "mesh_notices")) return;
+  if (step === latestStep && pendingStatements(database, COMPATIBLE_MIGRATIONS).length === 0)
+    return;
   throw notMigrated(file, step === 0 ? "has no Mesh tables" : "is from an older release");
 }
 
@@ -110,46 +117,39 @@ export function lockForWrite(own: SqliteDatabase, mayMigrate: boolean): void {
 
 /** Brings the tables up to date in the open transaction. */
 export function makeTables(database: SqliteDatabase, file: string): void {
+  const home = homeOf(database);
+  const exec: Exec = (statement) =>
+    void database.exec(statement.replace(BEFORE_NAME, (start) => `${start}${home}.`));
   migrateSync(targetOf(file), (text) => {
     if (text.startsWith("select")) return query(database, text);
-    database.exec(text);
+    exec(text);
     return [];
   });
-  addWaits(database);
-  restoreIndexes(database, file);
-}
-
-/** Applies what is missing of the migration without a step, in the database that has the Jobs. */
-function addWaits(database: SqliteDatabase): void {
-  const columns = query(database, "select name from pragma_table_info('mesh_jobs')");
-  const hasColumns = columns.some(({ name }) => name === "has_waits");
-  if (hasColumns && hasTable(database, "mesh_notices")) return;
-  const home = query(database, "pragma database_list").find(({ name }) =>
-    hasTables(database, String(name)),
-  );
-  const schema = `"${String(home?.name).replaceAll('"', '""')}"`;
-  for (const statement of [...waits.statements, ...NOTICE_TRIGGERS]) {
-    if (hasColumns && statement.startsWith("alter")) continue;
-    database.exec(
-      statement.replace(CREATE, (_, kind) => `create ${kind} if not exists ${schema}.`),
-    );
+  for (const statement of pendingStatements(database, COMPATIBLE_MIGRATIONS)) exec(statement);
+  const objects = query(database, `select name from ${home}.sqlite_master`);
+  const existing = new Set(objects.map(({ name }) => name));
+  restoreIndexes(exec, existing, file);
+  for (const [name, create] of triggersOf(COMPATIBLE_MIGRATIONS)) {
+    if (!existing.has(name)) exec(create);
   }
 }
 
-const hasTable = (database: SqliteDatabase, name: string): boolean =>
-  query(database, `select 1 from pragma_table_info('${name}')`).length > 0;
+/** Runs a statement, and puts what it creates into the database that has the Jobs. */
+type Exec = (statement: string) => void;
+
+/** The quoted name of the database with the Jobs. On a caller's connection it may be attached. */
+function homeOf(database: SqliteDatabase): string {
+  const names = query(database, "pragma database_list").map(({ name }) => String(name));
+  const home = names.find((name) => hasTables(database, name)) ?? "main";
+  return `"${home.replaceAll('"', '""')}"`;
+}
 
 /** Creates the indexes that were dropped: statements name them, and keys need the unique ones. */
-function restoreIndexes(database: SqliteDatabase, file: string): void {
-  const indexes = indexesOf([...MIGRATIONS, waits]);
-  // On a caller's connection the tables may be in an attached database.
-  const lists = [...new Set(indexes.map(({ table }) => table))].map(
-    (table) => `select name from pragma_index_list('${table}')`,
-  );
-  const existing = new Set(query(database, lists.join(" union all ")).map(({ name }) => name));
+function restoreIndexes(exec: Exec, existing: ReadonlySet<unknown>, file: string): void {
+  const indexes = indexesOf([...MIGRATIONS, ...COMPATIBLE_MIGRATIONS]);
   for (const { name, create } of indexes.filter((index) => !existing.has(index.name))) {
     try {
-      database.exec(create);
+      exec(create);
     } catch (error) {
       const { message } = error as Error;
       if (!message.includes("UNIQUE")) throw error;

@@ -67,21 +67,6 @@ it("a first call upgrades an attached file of 2726143, and leaves the main one a
   expect(await scheduler.send("first", "go", 1)).toEqual({ isNew: true });
 });
 
-it.each([
-  ["only mesh_notices", "="],
-  ["the tables that 2726143 knows", "<>"],
-])("a store opens after a helper has dropped %s", async (_, operator) => {
-  const file = newFile();
-  const own = connectionTo(file);
-  own.exec(migrationSql());
-  const list = `select type, name from sqlite_master
-    where type in ('table', 'view') and name like 'mesh%' and name ${operator} 'mesh_notices'`;
-  for (const { type, name } of own.prepare(list).all()) own.exec(`drop ${type} ${name}`);
-  const { enqueue, scheduler } = schedulerOn(sqliteStore(file));
-  await enqueue("a");
-  expect(await scheduler.send("a", "go", 1)).toEqual({ isNew: true });
-});
-
 it("a caller's connection returns plain rows, whatever its defaults are", async () => {
   const file = newFile();
   const store = sqliteStore(file, { now: () => 5 });

@@ -1,0 +1,60 @@
+import type { Migration } from "../sql/migrate.ts";
+import { query, type SqliteDatabase } from "./statement.ts";
+
+/**
+ * A migration after which the previous release keeps working. That release would refuse a step
+ * that it does not know, so the marker is the only record of it.
+ *
+ * It runs again if its marker or an earlier one was dropped. What exists is then neither created
+ * nor added again, so write `create` without `if not exists`. Any other statement must be safe to
+ * repeat. To replace a trigger or an index, put `drop ... if exists` before its `create`.
+ */
+export interface CompatibleMigration extends Migration {
+  /** A table that it creates. */
+  readonly marker: string;
+}
+
+const ADD_COLUMN = /^alter table (\w+) add column (\w+)/;
+const CREATE = /^create (?:table|view|trigger|index|unique index) /;
+
+/** The statements that are still to run, from the first migration that is not applied. */
+export function pendingStatements(
+  database: SqliteDatabase,
+  migrations: readonly CompatibleMigration[],
+): readonly string[] {
+  const first = migrations.findIndex((migration) => !isApplied(database, migration));
+  if (first === -1) return [];
+  return migrations
+    .slice(first)
+    .flatMap(({ statements }) => statements)
+    .filter((statement) => !addsExistingColumn(database, statement))
+    .map((statement) => statement.replace(CREATE, "$&if not exists "));
+}
+
+/** The statements that create the triggers that exist after these migrations, by name. */
+export function triggersOf(migrations: readonly Migration[]): ReadonlyMap<string, string> {
+  const triggers = new Map<string, string>();
+  for (const statement of migrations.flatMap(({ statements }) => statements)) {
+    const [, verb, name = ""] = /^(create|drop) trigger (?:if exists )?(\w+)/.exec(statement) ?? [];
+    if (verb === "create") triggers.set(name, statement);
+    if (verb === "drop") triggers.delete(name);
+  }
+  return triggers;
+}
+
+export const hasTable = (database: SqliteDatabase, name: string): boolean =>
+  query(database, `select 1 from pragma_table_info('${name}')`).length > 0;
+
+/** The columns count too: a test helper that drops the tables that it knows leaves the marker. */
+const isApplied = (database: SqliteDatabase, migration: CompatibleMigration): boolean =>
+  hasTable(database, migration.marker) &&
+  migration.statements
+    .filter((statement) => ADD_COLUMN.test(statement))
+    .every((statement) => addsExistingColumn(database, statement));
+
+function addsExistingColumn(database: SqliteDatabase, statement: string): boolean {
+  const [, table, column] = ADD_COLUMN.exec(statement) ?? [];
+  if (table === undefined) return false;
+  const found = `select 1 from pragma_table_info('${table}') where name = '${column}'`;
+  return query(database, found).length > 0;
+}
