@@ -14,6 +14,7 @@ const SERIAL = [
   "harmful-jobs",
   "migration-operations",
   "pools",
+  "replication",
   "unreachable",
   // The result depends on how fast Jobs are processed.
   "plans",
@@ -29,7 +30,7 @@ const VERSION_DEPENDENT = [
   // Store contracts
   /^system\/(postgres|clocked|dashboard|keys-and-sync)\.|contract\./,
   // Query plans, triggers, session settings and request counts
-  /^system\/(plans|queue|job-counts|connections)\.|^system\/exchange\//,
+  /^system\/(plans|queue|job-counts|connections|replication)\.|^system\/exchange\//,
   // Migrations
   /migration|^system\/released-store\./,
 ];

@@ -77,7 +77,7 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
       return await work(session);
     } catch (error) {
       throw sqlStateOf(error) === LOCK_TIMEOUT
-        ? await lockError(session.run, schema, error)
+        ? await lockError(session.run, { schema, retryMs: lockRetryMs(pool) }, error)
         : error;
     } finally {
       release(pool, client, session.isBroken());

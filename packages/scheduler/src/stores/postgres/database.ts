@@ -14,6 +14,7 @@ import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
+import { awaitStandby } from "./replication.ts";
 import { statistics } from "./statistics.ts";
 import { type CallerRun, isCallerRun, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
@@ -98,6 +99,7 @@ export function postgresDatabase(
     run,
     urgent: heartbeats(pool, schema, listenerOf(listen), calls),
     transact: transactions(calls, warn),
+    awaitStandby: () => calls.withSession((session) => awaitStandby(session, prefix)),
     forEnqueue(isOneCall) {
       const options = { onLock: isOneCall ? "waitOrPoll" : "split" } as const;
       return {
@@ -156,7 +158,7 @@ function heartbeats(pool: PostgresPool, schema: string, listener: Listener, call
       } catch (error) {
         if (sqlStateOf(error) !== LOCK_TIMEOUT) return viaPool(text, values);
         if (performance.now() < retryUntil) return send();
-        throw await lockError(reserved, schema, error);
+        throw await lockError(reserved, { schema, retryMs: lockRetryMs(pool) }, error);
       }
     };
     return inTurn(send, responseMs, () => noResponse(responseMs));

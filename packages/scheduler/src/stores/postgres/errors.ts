@@ -93,31 +93,68 @@ export function noResponse(timeoutMs: number, cause?: unknown): StoreError {
   return new StoreError("unreachable", reason, CHECK_SERVER, cause);
 }
 
+/** For a commit that the primary has, and that a failover may lose. */
+export function unconfirmedCommit(why: string, cause?: unknown): StoreError {
+  const reason = `the outcome of a call to PostgreSQL is unknown: ${why}`;
+  const help = "check the server's load and its standbys in pg_stat_replication";
+  return new StoreError("unreachable", reason, help, cause);
+}
+
 export function poolExhausted(waitMs: number, code: StoreErrorCode = "poolExhausted"): StoreError {
   const reason = `the PostgreSQL pool is exhausted: no client became free within ${waitMs} ms`;
   return new StoreError(code, reason, "raise the pool's max, or release its clients sooner");
 }
 
-/** The wait is over by now, so this is an estimate: the strongest lock, then the oldest. */
+/** The key of a shared advisory lock that tells the store's own transactions from a service's. */
+export const OWN_TRANSACTION = 0x6d657368;
+
+/**
+ * The wait is over by now, so this is an estimate: a stalled session, then the strongest lock, then
+ * the oldest. $2 is the time in milliseconds after which a session counts as stalled.
+ */
 const LOCK_HOLDER = `
-  select l.pid, l.mode, c.relname, a.application_name
+  select l.pid, l.mode, c.relname, a.application_name,
+    case when a.state_change < clock_timestamp() - $2::float8 * interval '1 ms' then
+      case when a.wait_event = 'SyncRep' then 'a synchronous standby'
+        when a.wait_event_type = 'Client' and a.pid in (select pid from pg_locks
+          where locktype = 'advisory' and (classid, objid, objsubid) = (0, ${OWN_TRANSACTION}, 1))
+        then 'a scheduler that does not respond' end
+    end as awaited
   from pg_locks l
   join pg_database d on d.oid = l.database and d.datname = current_database()
   join pg_class c on c.oid = l.relation and c.relkind = 'r'
   join pg_namespace n on n.oid = c.relnamespace and n.nspname = $1
   join pg_stat_activity a on a.pid = l.pid
   where l.granted and a.wait_event_type is distinct from 'Lock'
-  order by l.mode ~ '^(AccessExclusive|Exclusive|ShareRowExclusive|Share)Lock$' desc, a.xact_start
+  order by awaited nulls last,
+    l.mode ~ '^(AccessExclusive|Exclusive|ShareRowExclusive|Share)Lock$' desc, a.xact_start
   limit 1`;
 
-/** The error for a lock timeout, naming the session that probably holds the lock. */
-export async function lockError(run: Run, schema: string, cause: unknown): Promise<StoreError> {
-  const [holder] = await run(LOCK_HOLDER, [schema]).catch(() => []);
+interface LockWait {
+  readonly schema: string;
+  /** How long the call retries in all. */
+  readonly retryMs: number;
+}
+
+/**
+ * The error for a lock timeout, naming the session that probably holds the lock. A lock that only
+ * lasts because a standby or a connection was lost is part of that outage.
+ */
+export async function lockError(
+  run: Run,
+  { schema, retryMs }: LockWait,
+  cause: unknown,
+): Promise<StoreError> {
+  const [holder] = await run(LOCK_HOLDER, [schema, retryMs / 2]).catch(() => []);
   let reason = `lock timeout in the PostgreSQL schema ${schema}`;
   if (holder !== undefined) {
-    const { pid, mode, relname, application_name: application } = holder;
+    const { pid, mode, relname, application_name: application, awaited } = holder;
     const session = application ? `${pid} (${application})` : pid;
     reason += `: process ${session} holds ${mode} on ${relname}`;
+    if (awaited) {
+      const help = "check the network and the standbys; see pg_stat_activity";
+      return new StoreError("unreachable", `${reason}, and waits for ${awaited}`, help, cause);
+    }
   }
   const help = "wait for the transaction that holds the lock, or end it; see pg_stat_activity";
   return new StoreError("locked", reason, help, cause);

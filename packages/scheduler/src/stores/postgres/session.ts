@@ -3,9 +3,10 @@ import type { Row, Run, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
-import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
+import { noResponse, OWN_TRANSACTION, READ_ONLY, sqlStateOf } from "./errors.ts";
 import { type Pipeline, pipelineOf, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
+import { WARNINGS, withConfirmedCommit } from "./replication.ts";
 import { asParameter } from "./transaction.ts";
 import { runUntimed } from "./untimed-command.ts";
 import { withTimeout } from "./waiting.ts";
@@ -32,25 +33,32 @@ const KEEPS_CONNECTION = /^([2-4]....|55...|57014|MSH..)$/;
 const ROLLBACK_MS = 1_000;
 /** Our statements rely on row locks and on seeing what was committed while they waited. */
 const BEGIN = "begin isolation level read committed";
+const MARK = `pg_advisory_xact_lock_shared(${OWN_TRANSACTION})`;
 
 /** One statement without rows that makes all these settings, until the end of the transaction. */
-function setLocal(settings: Readonly<Record<string, string | number>>): string {
+function setLocal(settings: Readonly<Record<string, string | number>>, ...more: string[]): string {
   const calls = Object.entries(settings).map(
     ([name, value]) => `set_config('${name}', '${value}', true)`,
   );
-  return `select where concat(${calls.join(", ")}) is null`;
+  return `select where concat(${[...calls, ...more].join(", ")}) is null`;
 }
 
 const planOf = (text: string) => (text.endsWith(INDEX_ORDER) ? PINNED_PLAN : undefined);
 
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
-  const limits = { lock_timeout: timeouts.lockMs, statement_timeout: timeouts.statementMs };
+  const limits = {
+    lock_timeout: timeouts.lockMs,
+    statement_timeout: timeouts.statementMs,
+    ...WARNINGS,
+  };
   let isBroken = false;
   const send = (pipeline: Pipeline, timeoutMs = timeouts.responseMs): Promise<Result> =>
-    withTimeout(sendPipeline(client, pipeline), timeoutMs, () => {
-      isBroken = true;
-      return noResponse(timeoutMs);
-    });
+    withConfirmedCommit(client, () =>
+      withTimeout(sendPipeline(client, pipeline), timeoutMs, () => {
+        isBroken = true;
+        return noResponse(timeoutMs);
+      }),
+    );
   const sendBetween = async (
     before: readonly string[],
     [text, values]: Statement,
@@ -82,7 +90,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       throw error;
     });
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
-    await send(pipelineOf(setLocal({ ...limits, ...IDLE_TIMEOUT }), [BEGIN]));
+    await send(pipelineOf(setLocal({ ...limits, ...IDLE_TIMEOUT }, MARK), [BEGIN]));
     const result = await work((text, values) => {
       const plan = planOf(text);
       return sendBetween(plan ? [setLocal(plan)] : [], [text, values], [], encode);

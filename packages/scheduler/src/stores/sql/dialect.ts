@@ -11,7 +11,13 @@ import type { JobScan } from "../listing.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
 /** A connection with the whole dialect. `Database` and `Dialect` are its released parts. */
-export type SqlDatabase = Database & SqlDialect;
+export interface SqlDatabase extends Database, SqlDialect {
+  /**
+   * Waits until what is visible is as durable as a write would be. For a call that is acknowledged
+   * because it finds the rows of an earlier one, whose commit may not have been replicated.
+   */
+  awaitStandby?(): Promise<void>;
+}
 
 export interface SqlDialect extends Dialect {
   /** Several transactions write at once, from processes that each have their own clock. */

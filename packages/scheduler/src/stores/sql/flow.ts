@@ -63,6 +63,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
       const result = await (caller === undefined ? own.transact(on) : on(caller));
       if (works.size > 0) await database.notify("jobs", caller, [...works]);
+      else if (insert && caller === undefined) await database.awaitStandby?.();
       return result;
     },
     findByKey: async (items) =>

@@ -78,6 +78,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
           (driver.insert?.(jobs, isOneCall) ?? run(sql.insert, [insertRows(jobs)]))
         : driver.insertWithin(transaction, jobs, options));
       database.grew(added.length);
+      if (transaction === undefined && added.length === 0) await database.awaitStandby?.();
       if (transaction === undefined && added.length > 0 && jobs.some(isQueued)) {
         await database.notify("jobs", undefined, worksOf(jobs));
       }

@@ -95,8 +95,9 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
       }
       const [job] = await (caller ?? run)(sql.whyNotSent, key);
       if (job === undefined) return "unknown";
-      if (job.earlier !== null) return "repeated";
-      return isTerminalJob(job.status as JobStatus) ? "finished" : "full";
+      if (job.earlier === null) return isTerminalJob(job.status as JobStatus) ? "finished" : "full";
+      if (caller === undefined) await database.awaitStandby?.();
+      return "repeated";
     },
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });

@@ -15,7 +15,9 @@ begin
     raise sqlstate 'MSH02' using message =
       'the isolation level, timeout or role needs a transaction block: the scheduler retries';
   end if;
-  perform set_config('lock_timeout', lock_ms::text, true), pg_advisory_xact_lock_shared(call_id);
+  perform set_config('lock_timeout', lock_ms::text, true), pg_advisory_xact_lock_shared(call_id),
+    -- Only a warning reports a commit that no standby has confirmed: see replication.ts.
+    set_config('client_min_messages', 'warning', true);
 end $$;
 
 -- A column of a batch has one value on each line, and a hyphen for null: see batch-writes.ts.

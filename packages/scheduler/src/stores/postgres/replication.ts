@@ -1,0 +1,53 @@
+// With synchronous replication, a commit is first stored on the primary, and then waits for a
+// standby. A cancellation ends that wait but cannot undo the commit, so the server reports success
+// with a warning, and others see rows that a failover would lose.
+
+import { randomInt } from "node:crypto";
+import type { Run } from "../database.ts";
+import { unconfirmedCommit } from "./errors.ts";
+import type { PostgresClient } from "./pool.ts";
+
+/** Without this setting, the defaults of a role or database could suppress that warning. */
+export const WARNINGS = { client_min_messages: "warning" };
+
+/** Settles like `send`, but rejects if its commit has stopped waiting for a standby. */
+export async function withConfirmedCommit<T>(
+  client: PostgresClient,
+  send: () => Promise<T>,
+): Promise<T> {
+  const events = client as unknown as NodeJS.EventEmitter;
+  let warning: unknown;
+  // The message depends on the server's language, and its SQLSTATE is that of any warning.
+  const onNotice = (notice: { readonly routine?: string }): void => {
+    if (notice.routine === "SyncRepWaitForLSN") warning = notice;
+  };
+  events.on("notice", onNotice);
+  try {
+    const result = await send();
+    if (warning === undefined) return result;
+    throw unconfirmedCommit("its wait for a synchronous standby was cancelled", warning);
+  } finally {
+    events.off("notice", onNotice);
+  }
+}
+
+/** What is needed of a session. */
+interface Sender {
+  readonly runBare: Run;
+  transact(work: (run: Run) => Promise<void>): Promise<void>;
+}
+
+const HAS_STANDBY = "select current_setting('synchronous_standby_names') <> '' as has_standby";
+
+/**
+ * Resolves once the synchronous standbys have every commit that is visible now. Only a transaction
+ * that writes waits for them, so this inserts a row and deletes it again.
+ */
+export async function awaitStandby({ runBare, transact }: Sender, prefix: string): Promise<void> {
+  if (!(await runBare(HAS_STANDBY, []))[0]?.has_standby) return;
+  const hash = randomInt(2 ** 47, 2 ** 48);
+  await transact(async (run) => {
+    await run(`insert into ${prefix}.key_locks (hash) values ($1)`, [hash]);
+    await run(`delete from ${prefix}.key_locks where hash = $1`, [hash]);
+  });
+}
