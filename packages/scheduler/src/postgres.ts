@@ -18,7 +18,6 @@ import {
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
-import { finishUpgradeStatement } from "./stores/postgres/migrations/previous-release.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
@@ -126,13 +125,14 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
 }
 
 /**
- * The SQL that ends a rolling upgrade from preview 4, which then refuses to start. It removes the
- * functions and indexes that only that release needs. While one of its workers is listed, or a
- * migration is pending, it changes nothing and raises an SQL warning.
+ * An SQL statement that does nothing.
+ *
+ * @deprecated An upgrade needs no finishing step: remove the call from your deploy script.
  */
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("finishUpgradeSql", options, ["schema"]);
-  return `${finishUpgradeStatement(schedulerMigrations(checkSchema(options.schema)))};\n`;
+  checkSchema(options.schema);
+  return "do $$ begin end $$;\n";
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */

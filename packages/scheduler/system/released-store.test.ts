@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { finishUpgradeSql, postgresStore } from "../src/postgres.ts";
+import { postgresStore } from "../src/postgres.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
 import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
@@ -46,10 +46,7 @@ function storeIn(folder: string): ReleasedStore {
     return {
       store: (now) => postgresStore(pool, { now }),
       query: async (sql) => (await pool.query(sql)).rows,
-      async schema() {
-        await pool.query(finishUpgradeSql());
-        return (await pool.query(SCHEMA)).rows;
-      },
+      schema: async () => (await pool.query(SCHEMA)).rows,
     };
   };
   return { kind: "postgres", folder, create };

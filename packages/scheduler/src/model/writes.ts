@@ -284,7 +284,7 @@ function remainingStartOf(record: JobRecord, state: WorkState): Instant {
 
 /** The state without its spec, as the `history` column stores it. */
 export function historyText({ job: { spec: _, snooze, ...job }, tasks }: WorkState): string {
-  // Release 2726143 refuses an unknown field of the Job, but ignores one beside it.
+  // `snooze` is stored beside the Job, where released code reads it.
   return JSON.stringify({ snooze, job, tasks: withoutOldMessages(tasks) });
 }
 

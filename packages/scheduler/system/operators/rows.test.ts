@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers } from "../../src/index.ts";
 import { postgresStore } from "../../src/postgres.ts";
 import { expectResumedAfter } from "../../test/contracts/deleted-run.ts";
+import { expectNoChildLeft } from "../../test/contracts/emptied-jobs.ts";
 import { driverOf } from "../../test/support/exchange.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
@@ -73,6 +74,9 @@ it.each(["delete from", "truncate"])("%s jobs leaves no dependencies", async (co
 it.each(["delete from", "truncate"])("%s jobs resumes a schedule that waits", (command) =>
   expectResumedAfter(command, database().newStore),
 );
+
+it("delete from jobs leaves no child of a waiting parent", () =>
+  expectNoChildLeft(database().newStore()));
 
 it("a running worker keeps its limits when all tables are emptied", async () => {
   const { newStore, sql, tables } = database();

@@ -9,8 +9,8 @@ import { freshDatabase } from "../fresh-database.ts";
 import { LIMITS } from "./flow-limits.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
-const { previous, current, scratch } = await buildReleases("2726143", ["flow-service"]);
-const RELEASES = { "2726143": previous, "the work tree": current };
+const { previous, current, scratch } = await buildReleases("c91b7496", ["flow-service"]);
+const RELEASES = { c91b7496: previous, "the work tree": current };
 const WAIT = { timeout: 90_000, interval: 50 };
 /** Each process estimates the database clock. */
 const CLOCK_ERROR_MS = 100;
@@ -65,7 +65,7 @@ async function deployment() {
   };
 }
 
-it.each(["2726143", "the work tree"] as const)(
+it.each(["c91b7496", "the work tree"] as const)(
   "limits, order and pauses hold through a deploy and a rollback, on a schema of %s",
   async (creator) => {
     const { pool, journal, attempts, count, routines, triggerVersions, clientOf, start } =
@@ -134,6 +134,12 @@ it.each(["2726143", "the work tree"] as const)(
     expect(flowViolations([...(journal() as Entry[]), ...sent], LIMITS)).toEqual([]);
     const runs = attempts().map(({ run }) => run);
     expect([new Set(runs).size, await count("mesh.jobs")]).toEqual([runs.length, runs.length]);
+    for (const client of [oldClient, newClient]) {
+      const counts = Object.values(await client.counts());
+      const total = (status: "pending" | "running" | "succeeded"): number =>
+        counts.reduce((sum, ofHandler) => sum + ofHandler[status], 0);
+      expect([total("pending"), total("running"), total("succeeded")]).toEqual([0, 0, runs.length]);
+    }
     const ranks = paused() as unknown as { priority: number; sequence: number }[];
     expect(ranks).toEqual(
       ranks.toSorted((a, b) => b.priority - a.priority || a.sequence - b.sequence),
@@ -148,9 +154,8 @@ it.each(["2726143", "the work tree"] as const)(
 );
 
 it.each([
-  ["2726143", "2726143"],
-  ["2726143", "the work tree"],
-  ["the work tree", "the work tree"],
+  ["c91b7496", "c91b7496"],
+  ["c91b7496", "the work tree"],
 ] as const)("workers of %s and %s resolve the dependencies of both releases", async (...names) => {
   const { journal, attempts, count, clientOf, start } = await deployment();
   const [oldClient, newClient] = [clientOf(previous), clientOf(current)];

@@ -2,14 +2,14 @@ import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
 import type { JobRecord } from "../../src/model/records.ts";
-import { finishUpgradeSql, migrate } from "../../src/postgres.ts";
+import { migrate } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
 import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
-const releases = await buildReleases("2726143");
+const releases = await buildReleases("c91b7496");
 const { previous, current } = releases;
 type Name = "previous" | "current";
 
@@ -35,7 +35,6 @@ describe.each<Name>(["previous", "current"])("on a schema of the %s release", (c
         a: limits,
       });
     await open(creator);
-    // In a schema that is new to it, the previous release installs its triggers last.
     const drivers = { current: await open("current"), previous: await open("previous") };
     const { perGroup = 1, global = Infinity } = limits.concurrency ?? {};
     const waiting: { id: string; group: string; priority: number }[] = [];
@@ -73,7 +72,7 @@ describe.each<Name>(["previous", "current"])("on a schema of the %s release", (c
   });
 });
 
-/** A schema that 2726143 has created. */
+/** A schema that c91b7496 has created. */
 async function previousSchema() {
   const fixture = postgresFixture();
   const { admin, schema, newPool } = fixture;
@@ -100,18 +99,10 @@ async function previousSchema() {
       await runJob();
       return { ...worker, runJob };
     },
-    /** Runs `finishUpgradeSql`, and returns its warnings. */
-    async finish() {
-      const client = await admin.connect();
-      const warnings: unknown[] = [];
-      client.on("notice", ({ message }) => warnings.push(message));
-      await client.query(finishUpgradeSql({ schema })).finally(() => client.release(true));
-      return warnings;
-    },
   };
 }
 
-it("a restricted role of 2726143 keeps working and restarts, without new grants", async () => {
+it("a restricted role of c91b7496 keeps working and restarts, without new grants", async () => {
   const { admin, schema, newPool, start, problems } = await previousSchema();
   const role = `${schema}_app`;
   await admin.query(`create role ${role} login; ${previous.grantsSql({ schema, role })}`);
@@ -143,47 +134,33 @@ it("the migration gets its locks between the calls of busy workers, and fails no
   expect(problems).toEqual([]);
 });
 
-it("the migration defers the scan of a large table, and is not repeated without its index", async () => {
+it("the migration scans no Jobs", async () => {
   const { admin, schema, start } = await previousSchema();
   await (await start(previous)).stop();
   await admin.query(`insert into ${schema}.jobs (namespace, id, version, work, status, spec, created_at)
     select 'old', n, 1, 'mail', 'succeeded', repeat(' ', 1700), 0 from generate_series(1, 10000) n`);
   const client = await postgresFixture().admin.connect();
   onTestFinished(() => client.release(true));
-  await client.query(`begin; ${postgresTarget(schedulerMigrations(schema)).upgradeFrom(13)}`);
+  await client.query(`begin; ${postgresTarget(schedulerMigrations(schema)).upgradeFrom(15)}`);
   const { rows } = await client.query(`select seq_scan + idx_scan as scans
     from pg_stat_xact_user_tables where relid = '${schema}.jobs'::regclass`);
   expect(rows).toEqual([{ scans: "0" }]);
   await client.query("commit");
-  // That release restarts while an index is still to be built.
   await (await start(previous)).stop();
-  await migrate(admin, { schema, onWarning() {} });
-  await client.query(`drop index ${schema}.turns_in_order;
-    alter table ${schema}.turns drop constraint turns_pkey`);
-  await expect(migrate(admin, { schema })).resolves.toBeUndefined();
 });
 
-it("finishing waits for the migration and for 2726143, locks that out, and can be undone", async () => {
-  const { admin, schema, start, finish, lock, problems } = await previousSchema();
-  expect(await finish()).toEqual([expect.stringMatching(/not finished: its migration is pending/)]);
-  await migrate(admin, { schema });
-  const old = await start(previous);
-  expect(await finish()).toEqual([expect.stringMatching(/worker of preview 4 \(process \d+ on/)]);
-  await old.runJob();
-  await old.stop();
-
-  const fresh = await start(current);
-  expect(await finish()).toEqual([]);
-  await fresh.runJob();
-  await fresh.stop();
-  await (await start(current)).stop();
-  expect(problems).toEqual([]);
+it("the finishing step of either release changes nothing, and raises no warning", async () => {
+  const { admin, schema, start, lock, problems } = await previousSchema();
+  const workers = [await start(previous), await start(current)];
+  const client = await admin.connect();
+  onTestFinished(() => client.release(true));
+  client.on("notice", ({ message }) => problems.push(String(message)));
   const unlock = await lock("jobs", "access share");
-  expect(await finish()).toEqual([]);
+  for (const release of [previous, current]) {
+    await client.query(release.finishUpgradeSql({ schema }));
+  }
   await unlock();
-  await expect(start(previous)).rejects.toMatchObject({ code: "newer" });
-
-  await admin.query(`delete from ${schema}.steps where step = 14`);
+  for (const worker of workers) await worker.runJob();
   await start(previous);
-  expect(problems.at(-1)).toMatch(/lacks the indexes turns_ready.*jobs_ranked/);
+  expect(problems).toEqual([]);
 });

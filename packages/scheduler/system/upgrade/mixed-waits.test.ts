@@ -1,4 +1,4 @@
-// Release 2726143 knows no parents or messages, but runs, ends and deletes the Jobs around them.
+// Parents, children, messages and dependencies pass between release c91b7496 and the work tree.
 
 import type { HandlerContext, JobContext, JobHandlers, Scheduler } from "@mesh/scheduler";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -7,7 +7,8 @@ import { newFile } from "../../test/support/sqlite.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
-const { previous, current } = await buildReleases("2726143");
+const releases = await buildReleases("c91b7496");
+const { previous, current } = releases;
 
 type Clock = { readonly now?: () => number };
 
@@ -32,11 +33,15 @@ async function handler({ input, children, receive }: HandlerContext) {
 const parent = { handler };
 
 describe.each([
-  ["PostgreSQL", postgres],
-  ["SQLite", sqlite],
-] as const)("a worker of 2726143 on %s", (_, newDatabase) => {
-  /** Only the old worker has the handler `part`. It opens the database after the migration. */
-  async function setUp({ creator = previous, isRealTime = false, oldWork = {} } = {}) {
+  ["PostgreSQL", "current", "previous", postgres],
+  ["PostgreSQL", "previous", "current", postgres],
+  ["SQLite", "current", "previous", sqlite],
+  ["SQLite", "previous", "current", sqlite],
+] as const)("on %s, parents on the %s release and children on the %s", (...row) => {
+  const [, ofParents, ofParts, newDatabase] = row;
+
+  /** Both workers open the database after the migration. */
+  async function setUp({ creator = previous, isRealTime = false } = {}) {
     const storeOf = newDatabase();
     let now = START;
     const [problems, ran]: [string[], string[]] = [[], []];
@@ -56,10 +61,10 @@ describe.each([
       return input;
     }
     onTestFinished(() => expect(problems).toEqual([]));
-    await (await open(creator, {})).stop();
-    const fresh = await open(current, { parent });
-    const old = await open(previous, { part: { handler: part }, ...oldWork });
-    /** Lets one worker do what is due so many seconds later, and returns the parent. */
+    for (const release of [creator, current]) await (await open(release, {})).stop();
+    const parents = await open(releases[ofParents], { parent });
+    const parts = await open(releases[ofParts], { part: { handler: part } });
+    /** Lets one worker do what is due so many seconds later, and returns the Job `p`. */
     async function run(worker: Scheduler, seconds = 0) {
       now += seconds * 1000;
       await worker.runDue();
@@ -67,106 +72,92 @@ describe.each([
     }
     /** Starts the parent `p`, which then waits for its children and has an unread message. */
     async function begin(input: readonly object[], fields = {}) {
-      await fresh.enqueue({ work: "parent", id: "p", input, ...fields });
-      await run(fresh);
-      await fresh.send("p", "approval", "yes");
+      await parents.enqueue({ work: "parent", id: "p", input, ...fields });
+      await run(parents);
+      await parts.send("p", "approval", "yes");
     }
-    return { fresh, old, ran, open, run, begin };
+    return { parents, parts, ran, open, run, begin };
   }
 
-  it.each([
-    ["it", previous],
-    ["this release", current],
-  ])("runs each child once beside started workers, on tables that %s made", async (_, creator) => {
-    const { fresh, old, ran, open } = await setUp({ creator, isRealTime: true });
-    // A second new process would repair the triggers, if the old one had replaced them.
-    const others = creator === previous ? [await open(current, { parent })] : [];
-    for (const worker of [old, fresh, ...others]) await worker.start();
-    const ids = Array.from({ length: 20 }, (_, i) => `p${i}`);
-    await fresh.enqueueMany(ids.map((id) => ({ work: "parent", id, input: [{}, {}, {}] })));
-    for (const id of ids) await fresh.send(id, "approval", id);
-    const results = () => Promise.all(ids.map(async (id) => (await old.job(id))?.result));
-    await expect.poll(results, WAIT).toEqual(ids.map((id) => [0, 1, 2, id]));
-    expect([ran.length, new Set(ran).size]).toEqual([60, 60]);
-  });
-
-  it.each([
-    ["fails", { input: "bad" }, "failed"],
-    ["applies the deadline of", { work: "other", activeDeadlineSeconds: 30 }, "failed"],
-    ["cancels", { work: "other" }, "cancelled"],
-  ])("wakes the parent when it %s the last child", async (_, fields, status) => {
-    const { fresh, old, run, begin } = await setUp();
-    await begin([{}, { id: "last", delaySeconds: 10, ...fields }]);
-    await run(old);
-    expect(await run(fresh)).toMatchObject({ status: "pending" });
-    if (status === "cancelled") await old.cancel("last");
-    await run(old, 60);
-    expect(await old.job("last")).toMatchObject({ status });
-    expect(await run(fresh)).toMatchObject({ result: [0, status, "yes"] });
-  });
-
-  it.each(["cancelled", "failed"])(
-    "leaves no child of a parent that it has %s and deleted",
-    async (end) => {
-      const { fresh, old, run, begin } = await setUp();
-      await begin([{ id: "c", work: "other" }], {
-        activeDeadlineSeconds: 30,
-        ttlSecondsAfterFinished: 0,
-      });
-      if (end === "cancelled") await old.cancel("p");
-      await run(old, 60);
-      expect(await run(old, 60)).toBeUndefined();
-      await run(fresh);
-      expect(await old.job("c")).toMatchObject({ status: "cancelled" });
+  it.each(["previous", "current"] as const)(
+    "started workers run each child once and count it, on tables of the %s release",
+    async (creator) => {
+      const { parents, parts, ran } = await setUp({ creator: releases[creator], isRealTime: true });
+      for (const worker of [parts, parents]) await worker.start();
+      const ids = Array.from({ length: 20 }, (_, i) => `p${i}`);
+      await parents.enqueueMany(ids.map((id) => ({ work: "parent", id, input: [{}, {}, {}] })));
+      for (const id of ids) await parts.send(id, "approval", id);
+      const results = () => Promise.all(ids.map(async (id) => (await parts.job(id))?.result));
+      await expect.poll(results, WAIT).toEqual(ids.map((id) => [0, 1, 2, id]));
+      expect([ran.length, new Set(ran).size]).toEqual([60, 60]);
+      for (const worker of [parts, parents]) {
+        expect(await worker.counts()).toMatchObject({
+          parent: { pending: 0, running: 0, succeeded: 20 },
+          part: { pending: 0, running: 0, succeeded: 60 },
+        });
+      }
     },
   );
 
-  it("promotes a waiting parent, which then waits again", async () => {
-    const { fresh, old, ran, run, begin } = await setUp();
+  it.each([
+    ["fails", { input: "bad" }, "failed"],
+    ["passes its deadline", { work: "other", activeDeadlineSeconds: 30 }, "failed"],
+    ["is cancelled", { work: "other" }, "cancelled"],
+  ])("the parent wakes when the last child %s", async (_, fields, status) => {
+    const { parents, parts, run, begin } = await setUp();
+    await begin([{}, { id: "last", delaySeconds: 10, ...fields }]);
+    await run(parts);
+    expect(await run(parents)).toMatchObject({ status: "pending" });
+    if (status === "cancelled") await parts.cancel("last");
+    await run(parts, 60);
+    expect(await parts.job("last")).toMatchObject({ status });
+    expect(await run(parents)).toMatchObject({ result: [0, status, "yes"] });
+  });
+
+  it("cancelling the parent cancels its children", async () => {
+    const { parents, parts, run, begin } = await setUp();
+    await begin([{ id: "c", work: "other" }]);
+    await parts.cancel("p");
+    await run(parents);
+    expect(await parts.job("c")).toMatchObject({ status: "cancelled" });
+  });
+
+  it("a waiting parent resumes on the other release, and runs no child again", async () => {
+    const { parents, parts, ran, open, run, begin } = await setUp();
     await begin([{}]);
-    await old.promote("p");
-    expect(await run(fresh)).toMatchObject({ status: "pending" });
-    await run(old);
-    expect(await run(fresh)).toMatchObject({ result: [0, "yes"] });
+    await parents.stop();
+    await run(parts);
+    expect(await run(await open(releases[ofParts], { parent }))).toMatchObject({
+      result: [0, "yes"],
+    });
     expect(ran).toHaveLength(1);
   });
 
-  it("claims a parent only once it is woken, and a retry finds its children and message", async () => {
-    const { fresh, old, ran, open, run, begin } = await setUp({ oldWork: { parent } });
-    await begin([{}]);
-    expect(await run(old)).toMatchObject({ status: "pending" });
-    await run(await open(current, { other() {} }));
-    expect(await run(old)).toMatchObject({ status: "failed" });
-    await run(fresh);
-    await old.retry("p");
-    expect(await run(fresh)).toMatchObject({ result: [0, "yes"] });
-    expect(ran).toHaveLength(1);
-  });
-
-  it("keeps a child beyond its TTL until its parent has ended", async () => {
-    const { fresh, old, run, begin } = await setUp();
-    await begin([{}, { id: "c", ttlSecondsAfterFinished: 1 }]);
-    await run(old);
-    await run(old, 60);
-    expect(await run(fresh)).toMatchObject({ result: [0, 1, "yes"] });
-    await run(old, 3_600);
-    expect(await old.job("c")).toBeUndefined();
+  it("a child outlives its TTL until its parent has ended", async () => {
+    const { parents, parts, run, begin } = await setUp();
+    const expiring = [0, 1].map((ttl) => ({ id: `c${ttl}`, ttlSecondsAfterFinished: ttl }));
+    await begin(expiring);
+    await run(parts);
+    await run(parts, 600);
+    await run(parts, 7_200);
+    expect(await parts.enqueue({ work: "part", id: "c1" })).toMatchObject({ isNew: false });
+    expect(await run(parents)).toMatchObject({ result: [0, 1, "yes"] });
+    await run(parts, 3_600);
+    expect([await parts.job("c0"), await parts.job("c1")]).toEqual([undefined, undefined]);
   });
 
   it.each([
+    ["Fail", "succeeded", "succeeded"],
     ["Fail", "failed", "failed"],
     ["Continue", "failed", "succeeded"],
-    ["Continue", "cancelled", "cancelled"],
   ] as const)(
-    "with onDependencyFailure %s, a dependency that it %s leaves the Job %s",
-    async (onDependencyFailure, end, status) => {
-      const { fresh, old, run } = await setUp();
-      await fresh.enqueue({ work: "part", id: "first", input: "bad" });
-      await fresh.enqueue({ work: "part", id: "p", after: ["first"], onDependencyFailure });
-      if (end === "cancelled") await old.cancel("first");
-      await run(old);
-      await run(fresh);
-      expect(await run(old)).toMatchObject({ status });
+    "with onDependencyFailure %s, a dependency that has %s leaves the Job %s",
+    async (onDependencyFailure, input, status) => {
+      const { parents, parts, run } = await setUp();
+      await parents.enqueue({ work: "part", id: "first", input: input === "failed" ? "bad" : 1 });
+      await parents.enqueue({ work: "part", id: "p", after: ["first"], onDependencyFailure });
+      await run(parts);
+      expect(await run(parts)).toMatchObject({ status });
     },
   );
 });

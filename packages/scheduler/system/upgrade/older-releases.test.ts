@@ -1,12 +1,15 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Scheduler } from "../../src/index.ts";
+import type { HandlerContext, Scheduler } from "../../src/index.ts";
 import { migrate, migrationSql } from "../../src/postgres.ts";
+import { WAIT } from "../../test/support/exchange.ts";
+import { newFile } from "../../test/support/sqlite.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 import { buildReleases, type Release } from "./releases.ts";
 
 const { previous: previewTwo } = await buildReleases("e67ec33");
 const { previous: previewThree } = await buildReleases("9348852");
 const { previous: previewFour } = await buildReleases("2726143");
+const { previous: previewFive, current } = await buildReleases("c91b7496");
 
 /** A worker of the release, on a schema of preview 2. Its Job `held` runs until it is stopped. */
 async function withWorker(release: Release, now?: () => number) {
@@ -40,19 +43,23 @@ async function withWorker(release: Release, now?: () => number) {
 describe.each([
   ["preview 2", previewTwo, /preview 2 \(\S+, running the Job held\)/],
   ["preview 3", previewThree, /preview 3 \(process \d+ on \S+\)/],
+  ["preview 4", previewFour, /preview 4 \(process \d+ on \S+\)/],
 ])("a worker of %s", (_, release, worker) => {
+  // The release after it could run beside it, and has migrated the schema further.
+  const successor = release === previewFour ? previewFive : previewFour;
+
   it.each([false, true])(
-    "prevents the migration until it stops, and is then refused (beside preview 4: %s)",
-    async (isBesideFour) => {
+    "prevents the migration until it stops, and is then refused (beside a later one: %s)",
+    async (isBesideLater) => {
       const { admin, schema, open, stop, newScheduler } = await withWorker(release);
-      if (isBesideFour) await open(previewFour);
+      if (isBesideLater) await open(successor);
       const objects = `select relname, relnatts from pg_class
         where relnamespace = '${schema}'::regnamespace order by 1`;
       const { rows: before } = await admin.query(objects);
       await expect(migrate(admin, { schema })).rejects.toMatchObject({
         code: "failed",
         reason: expect.stringMatching(`^the schema "${schema}" cannot be .*${worker.source}`),
-        help: expect.stringMatching(/^stop every process of previews 2 and 3.*nothing was changed/),
+        help: expect.stringMatching(/^stop every process of previews 2 to 4.*nothing was changed/),
       });
       await expect(admin.query(migrationSql({ schema }))).rejects.toThrow(worker);
       expect((await admin.query(objects)).rows).toEqual(before);
@@ -69,8 +76,8 @@ describe.each([
   });
 });
 
-it("preview 4 keeps its lease and reservation, and an idle preview 2 can claim no more", async () => {
-  const { admin, schema, open } = await withWorker(previewFour);
+it("the leases of a killed preview 4 stay, and an idle preview 2 can claim no more", async () => {
+  const { admin, schema, open } = await withWorker(previewFour, () => Date.now() - 86_400_000);
   const idle = await open(previewTwo);
   await admin.query(`update ${schema}.jobs set reserved_until = 1, lease_expires_at = 1
     where id = 'waiting'`);
@@ -84,3 +91,49 @@ it("preview 4 keeps its lease and reservation, and an idle preview 2 can claim n
   const claim = { works: ["mail"], worker: "idle", limit: 1, leaseMs: 1_000 };
   await expect(idle.claimJobs(claim)).rejects.toThrow(/only_waiting_jobs_are_due/);
 });
+
+it("preview 4 is refused on a new schema, whose migration spares the application's functions", async () => {
+  const { admin, schema, newPool } = postgresFixture();
+  await admin.query(`create schema ${schema};
+    create function ${schema}.claim(jsonb) returns int language sql as 'select 7'`);
+  await migrate(admin, { schema });
+  const store = previewFour.postgresStore(newPool(), { schema });
+  await expect(store.open()).rejects.toMatchObject({ code: "newer" });
+  expect((await admin.query(`select ${schema}.claim('{}')`)).rows).toEqual([{ claim: 7 }]);
+});
+
+it.each(["start", "runDue"] as const)(
+  "on SQLite, %s of preview 4 deletes expired Jobs, but no child that a parent needs",
+  async (call) => {
+    const file = newFile();
+    const open = (release: Release, work: object, now?: () => number): Scheduler => {
+      const store = release.sqliteStore(file, now && { now });
+      const scheduler: Scheduler = release.createScheduler({ store, work, onEvent() {} } as never);
+      onTestFinished(() => scheduler.stop());
+      return scheduler;
+    };
+    const expiring = { work: "part", ttlSecondsAfterFinished: 60 };
+    const handler = async ({ children, receive }: HandlerContext) => {
+      const [child] = await children("parts", [expiring, { work: "part", delaySeconds: 600 }]);
+      return [child?.result, await receive("go", { timeoutSeconds: 86_400 })];
+    };
+    const work = { parent: { handler }, part: { handler: () => "done" } };
+    const anHourAgo = Date.now() - 3_600_000;
+    const earlier = open(current, work, () => anHourAgo);
+    await earlier.enqueueMany([
+      { work: "parent", id: "p" },
+      { ...expiring, id: "alone" },
+    ]);
+    await earlier.runDue();
+    await earlier.stop();
+
+    const old = open(previewFour, { other() {} });
+    await old[call]();
+    await expect.poll(() => old.job("alone"), WAIT).toBeUndefined();
+    await old.stop();
+    const later = open(current, work);
+    await later.send("p", "go", "yes");
+    await later.runDue();
+    expect(await later.job("p")).toMatchObject({ result: ["done", "yes"] });
+  },
+);

@@ -30,8 +30,6 @@ export interface SqlDialect extends Dialect {
   readonly bytewise: string;
   /** The function that returns where a string has a substring, or 0. */
   readonly strpos: string;
-  /** Boolean columns of `workers` that tell this release from earlier ones beside it. */
-  readonly workerFlags: readonly string[];
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
   readonly lockName?: string;
   /** The locking clause, or nothing where no row is ever locked. */

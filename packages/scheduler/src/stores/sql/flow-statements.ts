@@ -6,8 +6,6 @@ import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 
 /** A claim that read the clock before a start expired must still find that start. */
 const KEEP_STARTS_MS = 60_000;
-/** An expired listing tells release 2726143 that its worker may have left reservations behind. */
-const KEEP_LISTINGS_MS = 600_000;
 
 export const UNIQUE_KEY: Columns = [
   ["work", "work", "text"],
@@ -25,7 +23,7 @@ export const HANDLER: Columns = [
 
 /** The statements of `FlowStore` and of an enqueue, by the names of their methods. */
 export function flowStatements(dialect: SqlDialect) {
-  const { table, rows, seq, locked, workerFlags } = dialect;
+  const { table, rows, seq, locked } = dialect;
   const jobs = table("jobs");
   const job = nameWithin(jobs);
   const sameKeyAhead = sameKeyAheadOf(dialect);
@@ -158,9 +156,8 @@ export function flowStatements(dialect: SqlDialect) {
       order by started_at, id`,
 
     saveWorker: `insert into ${table("workers")} (
-        id, host, pid, works, concurrency, started_at, seen_at, expires_at
-        ${workerFlags.map((flag) => `, ${flag}`).join("")})
-      values ($1, $2, $3, $4, $5, $6, $7, $8${", true".repeat(workerFlags.length)})
+        id, host, pid, works, concurrency, started_at, seen_at, expires_at)
+      values ($1, $2, $3, $4, $5, $6, $7, $8)
       on conflict (id) do update
       set works = excluded.works,
         concurrency = excluded.concurrency,
@@ -168,8 +165,7 @@ export function flowStatements(dialect: SqlDialect) {
         expires_at = excluded.expires_at`,
 
     prune: [
-      `delete from ${table("workers")}
-        where expires_at <= cast($1 as bigint) - ${KEEP_LISTINGS_MS}`,
+      `delete from ${table("workers")} where expires_at <= $1`,
       `delete from ${table("work_pauses")} where until_at <= $1`,
       `delete from ${table("rate_starts")}
         where expires_at <= cast($1 as bigint) - ${KEEP_STARTS_MS}`,

@@ -35,7 +35,6 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
-    workerFlags: ["skips_reserved", "has_own_routines"],
     rowLock: (clause) => clause,
     isRowLocked: IS_ROW_LOCKED,
     outcomeHold: outcomeHoldOf(jobs),

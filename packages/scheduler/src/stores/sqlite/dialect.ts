@@ -86,7 +86,6 @@ export const SQLITE_DIALECT: SqlDialect = {
   skipLocked: "",
   locked: "",
   impatient: "",
-  workerFlags: [],
   rowLock: () => "",
   indexedBy: (index) => `indexed by mesh_${index}`,
   among: (query) => `in (${query})`,

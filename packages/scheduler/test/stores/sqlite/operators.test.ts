@@ -1,7 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
 import { expectResumedAfter } from "../../contracts/deleted-run.ts";
-import { driverOf } from "../../support/exchange.ts";
+import { expectNoChildLeft } from "../../contracts/emptied-jobs.ts";
+import { driverOf, START } from "../../support/exchange.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const INDEXES =
@@ -38,6 +39,13 @@ it("duplicates that keep a unique index from being created are reported", async 
 
 it("deleting all Jobs resumes a schedule that waits for its run", () =>
   expectResumedAfter("delete from", (now) => sqliteStore(":memory:", { now })));
+
+it.each([
+  ["the machine's", undefined],
+  ["a past", () => START - 10 * 365 * 86_400_000],
+])("deleting all Jobs leaves no child of a waiting parent, under %s clock", (_, now) =>
+  expectNoChildLeft(sqliteStore(":memory:", { now })),
+);
 
 it("a running worker keeps its limits when its handler's row is deleted", async () => {
   const file = newFile();

@@ -5,7 +5,7 @@ import type { PostgresMigration } from "./script.ts";
 /** The SQLSTATE of a migration that a running worker prevents. */
 export const OLDER_WORKER = "MSH03";
 export const STOP_OLDER_WORKERS =
-  "stop every process of previews 2 and 3, wait for the lease of any that was killed, " +
+  "stop every process of previews 2 to 4, wait for the lease of any that was killed, " +
   "and start again: nothing was changed";
 
 /** Gives every table a key, and locks out the releases before 2726143. It scans no Jobs. */

@@ -15,8 +15,8 @@ import { requeued } from "./013-requeued.ts";
 import { keys } from "./014-keys.ts";
 import { waits } from "./015-waits.ts";
 import { upkeep } from "./016-upkeep.ts";
+import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
 import type { WithLargeTable } from "./deferred.ts";
-import { PREVIOUS_INDEXES } from "./previous-release.ts";
 import { FUNCTIONS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
@@ -27,11 +27,11 @@ function jobCountsWithoutScan(schema: string): PostgresMigration {
   return { ...released, statements };
 }
 
-/** Migration 11 without the indexes that only release 2726143 reads. */
+/** Migration 11 without the indexes that migration 17 drops. */
 function turnsWithoutUnusedIndexes(schema: string): PostgresMigration {
   const released = turns(schema);
   const statements = released.statements.filter(
-    (text) => !PREVIOUS_INDEXES.some((name) => text.startsWith(`create index ${name} `)),
+    (text) => !UNUSED_INDEXES.some((name) => text.startsWith(`create index ${name} `)),
   );
   return { ...released, statements };
 }
@@ -54,6 +54,7 @@ const MIGRATIONS = [
   keys,
   waits,
   upkeep,
+  lockOut,
 ];
 
 /** The routines need the columns of all migrations, so they are installed with the last one. */

@@ -100,7 +100,7 @@ const isUpToDate = (schema: string, name: string): string =>
   `coalesce(substring(pg_get_functiondef(to_regproc('${schema}.${name}'))
     from 'routines version ([0-9]+)')::int >= ${ROUTINES_VERSION}, false)`;
 
-/** Triggers of release 2726143. Their functions stay, or it would install them again. */
+/** Triggers of earlier releases. In a renamed schema, they would fail the writes of a migration. */
 const REMOVED_TRIGGERS = {
   jobs: [
     "wake_on_insert",
@@ -109,6 +109,7 @@ const REMOVED_TRIGGERS = {
     "protect_reservation",
     "notice_other_claim",
     "keep_unique_key",
+    "keep_before_delete",
   ],
   work_pauses: ["wake_on_resume"],
   handlers: [

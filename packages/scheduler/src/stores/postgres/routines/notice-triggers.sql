@@ -1,5 +1,5 @@
 -- The triggers that request a check of a Job whose wait may be over: see docs/internals/waits.md.
--- They only append, so no writer waits for a parent, and they also fire for release 2726143.
+-- They only append, so no writer waits for a parent.
 -- An update of jobs adds its notices in wake_for_update, which saves each Job a trigger.
 
 -- A Job has received a message.
@@ -60,20 +60,3 @@ end $$;
 
 create trigger record_after_edge after insert on mesh.dependencies
 for each row execute function mesh.record_dependent();
-
--- Retention of release 2726143 does not know that a parent needs the outcome of its child. This
--- skips such a deletion, and doubles the time for which the child is kept.
-create or replace function mesh.keep_child() returns trigger
-language plpgsql :pinned_plans as $$
-begin
-  :check_trigger_schema;
-  update mesh.jobs set wake_at = wake_at + greatest(wake_at - created_at, 60000)
-  where namespace = old.namespace and id = old.id
-    and (select status in ('pending', 'running') and created_at <= old.created_at from mesh.jobs
-      where namespace = old.namespace and id = old.parent_id);
-  return case when not found then old end;
-end $$;
-
-create trigger keep_before_delete before delete on mesh.jobs
-for each row when (old.parent_id is not null and old.status not in ('pending', 'running'))
-execute function mesh.keep_child();

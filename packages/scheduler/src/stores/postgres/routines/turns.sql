@@ -133,10 +133,7 @@ create or replace function mesh.keep_turn(addresses tid[], handlers text[])
 returns boolean language plpgsql as $$
 begin
   delete from mesh.turns where ctid = any(addresses[2:]);
-  -- The defaults make release 2726143 read the group from its start.
-  update mesh.turns
-  set only_for = handlers, ready_at = 0, xid = default,
-    first_rank = default, first_due_at = default, first_seq = default, first_leased = default
+  update mesh.turns set only_for = handlers, ready_at = 0, xid = default
   where ctid = addresses[1] and (cardinality(addresses) = 1 and only_for = handlers) is not true;
   return found;
 end $$;

@@ -1,6 +1,5 @@
 -- The triggers that give a group a turn whenever it may have become able to start a Job: see
--- turns.sql. A turn too many costs one visit. They also serve the claim of release 2726143.
--- Their names differ from those of that release, which installs its own in a schema new to it.
+-- turns.sql. A turn too many costs one visit.
 
 -- A Job was enqueued. A delayed one gets its turn when a claim moves it to the sorted lane.
 create or replace function mesh.wake_for_insert() returns trigger language plpgsql as $$
@@ -142,11 +141,7 @@ begin
         order by j.group_key limit 1)
       from groups where group_key is not null)
     insert into mesh.turns (work, group_key)
-    select queue, group_key from groups where group_key <> ''
-    union all
-    -- Release 2726143 must count the leases of the new handler in the groups that it knows.
-    select work, group_key from mesh.turns
-    where work = coalesce(new.queue, new.work) and is_bookmark;
+    select queue, group_key from groups where group_key <> '';
   end if;
   return null;
 end $$;

@@ -1,0 +1,84 @@
+import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
+import type { PostgresMigration } from "./script.ts";
+
+/** The indexes of migration 11 that only release 2726143 reads. */
+export const UNUSED_INDEXES: readonly string[] = [
+  "jobs_ranked",
+  "jobs_delayed_in_group",
+  "turns_ready",
+  "turns_of_group",
+  "turns_timed",
+  "turns_bookmarks",
+];
+
+/** With their arguments, because the schema may also hold functions of the application. */
+const UNUSED_FUNCTIONS: readonly string[] = [
+  "claim(jsonb)",
+  "await_queue(bigint)",
+  "wake_new_groups()",
+  "wake_changed_groups()",
+  "wake_group()",
+  "wake_all_groups()",
+  "wake_moved_groups()",
+  "refuse_claim()",
+  "recount_group()",
+  "restore_key()",
+];
+
+/** Dropping them also drops the functions that take them. */
+const UNUSED_TYPES: readonly string[] = ["claim_request", "claim_state", "claim_turn"];
+
+/**
+ * Locks out release 2726143, and drops what only it used. Its columns of `turns` and `workers`
+ * stay, because release c91b7496 writes them. It scans no Jobs.
+ */
+export const lockOut = (schema: string): PostgresMigration => ({
+  isCompatible: true,
+  marker: "has_lock_out",
+  locks: ["jobs", "workers", "turns"],
+  statements: [
+    refuseOlderWorkers(schema),
+    // Release c91b7496 knows this step, and earlier releases refuse to start on it.
+    `insert into ${schema}.steps
+      select generate_series(1, 15) except select step from ${schema}.steps`,
+    // A logical replica, which is migrated later, must not take a new worker for an older one.
+    `alter table ${schema}.workers
+      alter column skips_reserved set default true,
+      alter column has_own_routines set default true`,
+    dropUnused(schema),
+    // Only the marker: a type, because an operator may drop an index.
+    `create type ${schema}.has_lock_out as ()`,
+  ],
+});
+
+const refuseOlderWorkers = (schema: string): string => `declare
+      older text;
+    begin
+      select format('process %s on %s', pid, host) into older from ${schema}.workers
+      where not has_own_routines and ${isCurrent("seen_at", "expires_at")} limit 1;
+      if found then
+        raise sqlstate '${OLDER_WORKER}' using
+          message = format('the schema ${schema} cannot be migrated: it has a worker of '
+            || 'preview 4 (%s), which cannot run beside this release', older),
+          hint = '${STOP_OLDER_WORKERS}';
+      end if;
+    end`;
+
+/** If that release never installed its claim, the other names may be the application's. */
+function dropUnused(schema: string): string {
+  const qualified = (names: readonly string[]): string =>
+    names.map((name) => `${schema}.${name}`).join(", ");
+  return `declare
+      previous_messages text := current_setting('client_min_messages');
+    begin
+      perform set_config('client_min_messages', 'warning', true);
+      if exists (select from pg_proc where proargtypes[0] = to_regtype('${schema}.claim_state'))
+      then
+        drop function if exists ${qualified(UNUSED_FUNCTIONS)} cascade;
+      end if;
+      drop function if exists ${schema}.keep_child() cascade;
+      drop index if exists ${qualified(UNUSED_INDEXES)};
+      drop type if exists ${qualified(UNUSED_TYPES)} cascade;
+      perform set_config('client_min_messages', previous_messages, true);
+    end`;
+}

@@ -1,0 +1,23 @@
+import { expect, onTestFinished } from "vitest";
+import { createScheduler, type HandlerContext, type Store } from "../../src/index.ts";
+
+/** Checks that deleting all Jobs under a worker also deletes the children of a waiting parent. */
+export async function expectNoChildLeft(store: Store): Promise<void> {
+  async function order({ children, receive }: HandlerContext): Promise<void> {
+    await children("parts", [{ work: "part" }, { work: "part" }]);
+    await receive("approval", { timeoutSeconds: 3_600 });
+  }
+  const work = { order: { handler: order }, part: { handler() {} } };
+  const scheduler = createScheduler({ store, work, onEvent() {} });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.enqueue({ work: "order", id: "order" });
+  await scheduler.runDue();
+  await scheduler.start();
+  const { run, table } = store.database as NonNullable<Store["database"]>;
+  const jobs = table("jobs");
+  expect(await run(`select id from ${jobs} where status = 'succeeded'`, [])).toHaveLength(2);
+  // SQLite visits rows by rowid, and the children must come before their parent.
+  if (jobs === "mesh_jobs") await run("update mesh_jobs set rowid = 1000 where id = 'order'", []);
+  await run(`delete from ${jobs}`, []);
+  expect(await run(`select id from ${jobs}`, [])).toEqual([]);
+}
