@@ -8,6 +8,7 @@ const SERIAL = [
   "chaos",
   // A lease, timeout or debounce interval of a few seconds or less must not expire.
   "connections",
+  "failover",
   "flow/debounce",
   "flow/limits",
   "flow/scenarios",

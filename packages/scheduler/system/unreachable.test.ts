@@ -1,12 +1,12 @@
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
-import { afterAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, expect, it } from "vitest";
 import { createScheduler, isStoreError, type SchedulerEvent } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import type { Exchange, QueueStore } from "../src/stores/exchange.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
+import { startProxy } from "./proxy.ts";
 
 const address = new URL(process.env.MESH_TEST_POSTGRES_URL as string);
 const schema = `unreachable_${process.pid}`;
@@ -17,39 +17,6 @@ afterAll(async () => {
   await client.query(`drop schema if exists ${schema} cascade`);
   await client.end();
 });
-
-/** A proxy for PostgreSQL that can be stopped, and restarted on the same port. */
-async function startProxy() {
-  const sockets = new Set<Socket>();
-  let server: Server | undefined;
-  let port = 0;
-  const restore = async (): Promise<void> => {
-    server = createServer((incoming) => {
-      const outgoing = connect(Number(address.port), address.hostname);
-      for (const [from, to] of [[incoming, outgoing] as const, [outgoing, incoming] as const]) {
-        sockets.add(from);
-        from.on("error", () => to.destroy()).on("close", () => to.destroy());
-        from.pipe(to);
-      }
-    });
-    await new Promise<void>((done) => server?.listen(port, "127.0.0.1", done));
-    port = (server.address() as AddressInfo).port;
-  };
-  const cut = (): void => {
-    server?.close();
-    for (const socket of sockets) socket.destroy();
-    sockets.clear();
-  };
-  /** Current connections get no further response, and no error either. */
-  const silence = (): void => {
-    for (const socket of sockets) socket.unpipe().resume();
-  };
-  await restore();
-  onTestFinished(cut);
-  const url = new URL(address);
-  url.port = String(port);
-  return { url: url.href, cut, restore, silence };
-}
 
 it("a worker waits out a database outage, and repeats no finished attempt", async () => {
   const { url, cut, restore } = await startProxy();

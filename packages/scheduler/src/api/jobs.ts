@@ -34,7 +34,7 @@ import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
-import type { Runtime } from "../runtime/context.ts";
+import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
@@ -114,7 +114,9 @@ export function jobCalls<W extends JobHandlers>(
       const { store } = runtime;
       const refreshing = runtime.definitions?.refresh([job?.work], transaction);
       if (refreshing) await refreshing;
-      const record = newJob(runtime, job, namespaceOf(options));
+      const record = keepingId(options, job, 0, (own) =>
+        newJob(runtime, own, namespaceOf(options)),
+      );
       const checking = runtime.definitions?.checkInput(job);
       if (checking) await checking;
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
@@ -137,7 +139,9 @@ export function jobCalls<W extends JobHandlers>(
       const works = Array.isArray(jobs) ? new Set(jobs.map((job) => job?.work)) : [];
       const refreshing = runtime.definitions?.refresh([...works], transaction);
       if (refreshing) await refreshing;
-      const records = recordsOfJobs(jobs, (job) => newJob(runtime, job, namespace));
+      const records = recordsOfJobs(jobs, (job, index) =>
+        keepingId(options, job, index, (own) => newJob(runtime, own, namespace)),
+      );
       for (const [index, record] of records.entries()) {
         const checking = runtime.definitions?.checkInput(jobs[index] as EnqueuedJob, index);
         if (checking) await checking;
@@ -312,6 +316,20 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
     job?.id === undefined ? undefined : runtime.newId(),
   );
   if (record.flow !== undefined) checkPart(runtime.store, "flow");
+  return record;
+}
+
+/** Creates the record of a request, with the id that it had in an earlier try of its call. */
+function keepingId(
+  options: object | undefined,
+  job: EnqueuedJob,
+  index: number,
+  create: (job: EnqueuedJob) => JobRecord,
+): JobRecord {
+  const ids = (options as Repeatable | undefined)?.[EARLIER_IDS];
+  const id = ids?.[index];
+  const record = create(id === undefined ? job : { ...job, id });
+  if (ids !== undefined) ids[index] = record.id;
   return record;
 }
 

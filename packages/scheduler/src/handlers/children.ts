@@ -16,7 +16,8 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ChildRow } from "../stores/waits.ts";
 import { check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";
-import { checkStepName, duringOutage, type Steps, saveEntry, type WriteEntry } from "./steps.ts";
+import { duringOutage } from "./outage.ts";
+import { checkStepName, type Steps, saveEntry, type WriteEntry } from "./steps.ts";
 import type { Checked } from "./waits.ts";
 
 // A call is one step, which is stored together with its children, and one entry for its outcome.

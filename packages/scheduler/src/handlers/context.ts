@@ -9,12 +9,13 @@ import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts
 import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
-import type { HandlerCalls } from "../runtime/context.ts";
+import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
 import { checkChildren } from "./children.ts";
+import { duringFailover } from "./outage.ts";
 import { reporterOf } from "./progress.ts";
 import { receiverOf } from "./receive.ts";
 import { type Steps, stepsOf } from "./steps.ts";
@@ -76,15 +77,21 @@ function functionsOf(source: AttemptSource): Functions {
 
 /** It awaits nothing first, because a synchronous transaction would then be over. */
 function enqueueFrom<Result>(
-  { runtime, attempt, tools }: AttemptSource,
+  source: AttemptSource,
   call: keyof HandlerCalls,
   jobs: unknown,
   options: EnqueueOptions = {},
 ): Promise<Result> {
+  const { runtime, attempt, tools } = source;
   if (tools?.steps.isSuspended()) return tools.steps.refuse();
   const namespace = options?.namespace ?? attempt.record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
-  return runtime.calls?.()[call](jobs as never, own) as Promise<Result>;
+  const send = (given: EnqueueOptions) =>
+    runtime.calls?.()[call](jobs as never, given) as Promise<Result>;
+  // An outage ends the handler's transaction too.
+  if (!isPlainMap(own) || own.transaction !== undefined) return send(own);
+  const repeatable: EnqueueOptions & Repeatable = { ...own, [EARLIER_IDS]: [] };
+  return duringFailover(source, () => send(repeatable));
 }
 
 const FUNCTIONS = [

@@ -8,7 +8,8 @@ import type { Message } from "../stores/waits.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent, SNOOZE } from "./attempt.ts";
-import { checkStepName, duringOutage, type Steps, storedName } from "./steps.ts";
+import { duringOutage } from "./outage.ts";
+import { checkStepName, type Steps, storedName } from "./steps.ts";
 import type { Checked } from "./waits.ts";
 
 type Receive = (name: string, options: ReceiveOptions) => Promise<Checked<unknown>>;

@@ -1,13 +1,12 @@
 import { createHash } from "node:crypto";
-import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate } from "node:timers/promises";
 import { type Diagnostic, describeProblems, type Instant, mapOf, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
-import { isPermanentError, isStoreError, PermanentError, StoreError } from "../model/errors.ts";
+import { isPermanentError, PermanentError } from "../model/errors.ts";
 import type { StepOptions } from "../model/handler.ts";
 import { asMeshStep, isInStep } from "../model/handler-frame.ts";
 import { readJob } from "../model/job-state.ts";
-import { inNeutralContext } from "../model/neutral-context.ts";
 import { isActive } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import { decodeOutcome, encodeOutcome } from "../model/values.ts";
@@ -17,10 +16,10 @@ import type { JobDataEntry } from "../stores/job-data.ts";
 import { duration, oneStart, startAtOf } from "../validation/durations.ts";
 import { anyValue, check, keyName, satisfying } from "../validation/input.ts";
 import { type AttemptHandle, leaseLost, SNOOZE } from "./attempt.ts";
+import { duringOutage } from "./outage.ts";
 
 const MAX_STEPS = 1_000;
 const MAX_STEP_BYTES = 64 * 1024;
-const RETRY_MS = 500;
 /** A step that hangs must not keep a handler that has given up on it from being retried. */
 const MAX_WAIT_MS = 600_000;
 /** A handler that catches this many snoozes and goes on is in an endless loop. */
@@ -289,7 +288,7 @@ export async function saveEntry(
   const entry = { kind, name, value, at: store.now() };
   let { record } = handle.attempt;
   while (!(await duringOutage(handle, () => write(record, entry)))) {
-    const [stored] = await store.loadJobs([record]);
+    const [stored] = await duringOutage(handle, () => store.loadJobs([record]));
     const isOwn =
       stored !== undefined &&
       stored.version > record.version &&
@@ -299,32 +298,5 @@ export async function saveEntry(
       !isStartedAnew(readJob(record), readJob(stored));
     if (!isOwn) throw leaseLost(`the step ${quote(name)} was not stored`);
     record = stored;
-  }
-}
-
-/**
- * Repeats a call while the store is down and the attempt lasts, so that no step runs twice for
- * that.
- */
-export async function duringOutage<T>(
-  { signal }: AttemptHandle,
-  call: () => Promise<T>,
-): Promise<T> {
-  for (;;) {
-    try {
-      return await inNeutralContext(call);
-    } catch (error) {
-      if (!isStoreError(error) || signal().aborted) throw error;
-      // The handler itself may be holding the lock or the last connection.
-      if (error.code === "locked" || error.code === "poolExhausted") {
-        throw new StoreError(
-          error.code,
-          error.reason,
-          "call step outside your own transaction",
-          error,
-        );
-      }
-      await sleep(RETRY_MS);
-    }
   }
 }

@@ -3,7 +3,8 @@ import type { JobWaitFor } from "@mesh/jobs";
 import { isPermanentError } from "../model/errors.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { type AttemptHandle, SNOOZE } from "./attempt.ts";
-import { duringOutage, type Steps, storedName } from "./steps.ts";
+import { duringOutage } from "./outage.ts";
+import { type Steps, storedName } from "./steps.ts";
 import { lazily, type Race, waitPromise } from "./wait-promise.ts";
 
 // `children` and `receive` end their attempt as a delayed step does: they throw, and the handler

@@ -48,6 +48,14 @@ export type HandlerCalls = Record<
   (jobs: never, options: EnqueueOptions) => Promise<unknown>
 >;
 
+export const EARLIER_IDS: unique symbol = Symbol("earlierIds");
+
+/** The options of an enqueue that is repeated while its outcome is unknown. */
+export interface Repeatable {
+  /** The first try fills in the ids of its Jobs, so that no later one stores them again. */
+  readonly [EARLIER_IDS]?: string[];
+}
+
 /** Traces and metrics through OpenTelemetry. They cost next to nothing while no SDK is set up. */
 export interface Telemetry {
   /** The caller's active span, as a `traceparent`. */

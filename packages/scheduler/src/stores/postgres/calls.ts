@@ -1,16 +1,26 @@
 import { performance } from "node:perf_hooks";
-import { isStoreError, LostRaceError } from "../../model/errors.ts";
+import { LostRaceError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import {
   LOCK_TIMEOUT,
   lockError,
+  noResponse,
   poolExhausted,
   READ_ONLY,
   sqlStateOf,
   translate,
 } from "./errors.ts";
 import type { PostgresPool, Timeouts } from "./pool.ts";
-import { connect, ignore, release, sharedOn, sizeOf, timeoutsOf } from "./pool.ts";
+import {
+  checkoutsOn,
+  connect,
+  ignore,
+  isHeldByService,
+  release,
+  sharedOn,
+  sizeOf,
+  timeoutsOf,
+} from "./pool.ts";
 import { type Session, sessionOn } from "./session.ts";
 import { type Limiter, limiter, sleep } from "./waiting.ts";
 
@@ -41,8 +51,8 @@ interface Usage {
   readonly urgentLimit: Limiter;
   /** False once a pooler has lost a prepared statement. */
   canPrepare: boolean;
-  /** Explains the timeout of calls that were queued behind the failed one. */
-  lastFailure?: unknown;
+  /** The last lock timeout, which explains the timeout of calls that were queued behind it. */
+  lastLock?: { readonly error: unknown; readonly at: number };
   /** Until then, new connections are expected to be read-only as well. */
   readOnlyUntil: number;
 }
@@ -70,16 +80,26 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   const defaults = timeoutsOf(pool);
   const short = { ...defaults, lockMs: Math.min(defaults.lockMs, SHORT_LOCK_MS) };
   const lockWaits = sharedOn(pool, "lockWaits.1", () => ({ free: Math.floor(sizeOf(pool) / 4) }));
+  const checkouts = checkoutsOn(pool);
+  /** Why a call has had no turn since `queuedAt`. Calls that wait for a lock keep timing out. */
+  const queueError = (queuedAt: number): unknown => {
+    if (isHeldByService(pool, queuedAt)) return poolExhausted(defaults.responseMs);
+    const { error, at = -Infinity } = usage.lastLock ?? {};
+    return performance.now() - at < lockRetryMs(pool) ? error : noResponse(defaults.responseMs);
+  };
   const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);
     const session = sessionOn(client, timeouts, usage.canPrepare);
+    checkouts.inCalls += 1;
     try {
       return await work(session);
     } catch (error) {
-      throw sqlStateOf(error) === LOCK_TIMEOUT
-        ? await lockError(session.run, { schema, retryMs: lockRetryMs(pool) }, error)
-        : error;
+      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
+      const locked = await lockError(session.run, { schema, retryMs: lockRetryMs(pool) }, error);
+      usage.lastLock = { error: locked, at: performance.now() };
+      throw locked;
     } finally {
+      checkouts.inCalls -= 1;
       release(pool, client, session.isBroken());
       client.off("error", ignore);
     }
@@ -89,9 +109,6 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     const { timeouts = onLock === undefined ? defaults : short } = options;
     const limit = options.isUrgent ? usage.urgentLimit : usage.limit;
     const mayRetry = retryPolicy(pool, usage, retriesLocks);
-    const earlierFailure = usage.lastFailure;
-    const queueError = (): unknown =>
-      usage.lastFailure === earlierFailure ? poolExhausted(defaults.responseMs) : usage.lastFailure;
     let isBlocked = false;
     for (;;) {
       const waitsLong = isBlocked && lockWaits.free > 0;
@@ -99,12 +116,12 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
       lockWaits.free -= Number(waitsLong);
       try {
         const send = () => attempt(work, waitsLong ? defaults : timeouts);
-        return await limit(send, defaults.responseMs, queueError);
+        const queuedAt = performance.now();
+        return await limit(send, defaults.responseMs, () => queueError(queuedAt));
       } catch (thrown) {
         const error = translate(thrown);
         const isLocked = sqlStateOf(error) === LOCK_TIMEOUT;
         if (isLocked && onLock === "split") throw (error as Error).cause;
-        if (isStoreError(error)) usage.lastFailure = error;
         if (sqlStateOf(error) === READ_ONLY) onReadOnly();
         if (!mayRetry(error)) throw error;
         isBlocked = isLocked && onLock === "waitOrPoll";

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { StoreError, typeError } from "../../model/errors.ts";
 import { connectionError, noResponse, poolExhausted } from "./errors.ts";
-import { UNLIMITED_MS, withTimeout } from "./waiting.ts";
+import { setTimer, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
 export interface PostgresClient {
@@ -42,6 +42,13 @@ interface PoolState {
   readonly idleCount?: number;
   readonly waitingCount?: number;
   readonly ending?: boolean;
+  /** Private to `pg`, which has no other way to reach a connection attempt. */
+  readonly _clients?: readonly PoolMember[];
+}
+
+interface PoolMember {
+  readonly _connecting?: boolean;
+  readonly connection?: { readonly stream?: { destroy(): void } };
 }
 
 /** The server's limits are shorter than the client's, so no abandoned statement keeps running. */
@@ -110,6 +117,41 @@ export function sharedOn<T>(pool: PostgresPool, key: string, create: () => T): T
   return Reflect.get(pool, symbol) as T;
 }
 
+/** What the stores on one pool have done with its clients. */
+interface Checkouts {
+  /** The clients that calls hold now. The reserved client is not counted. */
+  inCalls: number;
+  /** When a client was last discarded. */
+  discardedAt: number;
+}
+
+export const checkoutsOn = (pool: PostgresPool): Checkouts =>
+  sharedOn(pool, "checkouts.1", () => ({ inCalls: 0, discardedAt: -Infinity }));
+
+/**
+ * Whether the service's own clients explain a wait that began at `since`. In an outage, the pool is
+ * full too: of unanswered calls, connection attempts, or clients that have lost their server.
+ */
+export function isHeldByService(pool: PostgresPool, since: number): boolean {
+  const { totalCount = 0, idleCount = 0 } = pool as PoolState;
+  const { inCalls, discardedAt } = checkoutsOn(pool);
+  const isFull = idleCount === 0 && totalCount >= sizeOf(pool);
+  return isFull && inCalls === 0 && discardedAt < since && connectingOn(pool).length === 0;
+}
+
+const connectingOn = (pool: PostgresPool): readonly PoolMember[] =>
+  (pool as PoolState)._clients?.filter((client) => client._connecting) ?? [];
+
+/**
+ * A queued request can become a connection attempt, which then has no timeout and keeps its place
+ * in the pool forever. This ends the current attempts that get no response for another `waitMs`.
+ */
+function limitAttempts(pool: PostgresPool, waitMs: number): void {
+  for (const client of connectingOn(pool)) {
+    setTimer(() => client._connecting && client.connection?.stream?.destroy(), waitMs).unref();
+  }
+}
+
 /** Checks out a client within a time limit, or rejects with a `StoreError`. */
 export function connect(pool: PostgresPool): Promise<PostgresClient> {
   const options: PoolOptions = pool.options ?? {};
@@ -121,7 +163,8 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
   let isAbandoned = false;
   const timedOut = (cause?: unknown): unknown => {
     isAbandoned = true;
-    if (!isQueued) return noResponse(waitMs, cause);
+    if (isQueued && !configuredMs) limitAttempts(pool, waitMs);
+    if (!isQueued || !isHeldByService(pool, startedAt)) return noResponse(waitMs, cause);
     // Callers know the expiry of the pool's own timeout by the code `unreachable`.
     return poolExhausted(waitMs, configuredMs ? "unreachable" : "poolExhausted");
   };
@@ -178,6 +221,7 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
   options.allowExitOnIdle = true;
   // In pipeline mode, pg would close the client only after its last response, which may never come.
   if (isBroken) leavePipelineMode(client);
+  if (isBroken) checkoutsOn(pool).discardedAt = performance.now();
   try {
     client.release(isBroken);
   } finally {

@@ -1,0 +1,151 @@
+// An outage is never the Job's fault. All Jobs here have the default `backoffLimit` of 0.
+
+import type pg from "pg";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createScheduler, type HandlerContext, type JobHandlers } from "../src/index.ts";
+import { migrate, postgresStore } from "../src/postgres.ts";
+import type { Database } from "../src/stores/database.ts";
+import { gate } from "../test/support/started.ts";
+import { waitUntil } from "../test/support/time.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+import { startProxy } from "./proxy.ts";
+
+type Link = Awaited<ReturnType<typeof startProxy>>;
+
+/** A worker behind a proxy, and a producer with a direct connection. */
+async function setUp(work: JobHandlers, config: pg.PoolConfig = {}, leaseSeconds = 300) {
+  const { schema, admin, newPool, newScheduler } = postgresFixture();
+  await migrate(admin, { schema });
+  const proxy = await startProxy();
+  const pool = newPool({ connectionString: proxy.url, query_timeout: 1_000, ...config });
+  const store = postgresStore(pool, { schema });
+  const worker = createScheduler({ store, work, leaseSeconds, onEvent() {} });
+  onTestFinished(async () => {
+    // A silent transaction would keep the schema from being dropped.
+    proxy.disconnect();
+    await worker.stop();
+  });
+  const jobs = async () =>
+    (await admin.query(`select status, last_error from ${schema}.job_view`)).rows;
+  return {
+    proxy,
+    pool,
+    worker,
+    producer: newScheduler(newPool()).scheduler as ReturnType<typeof createScheduler>,
+    /** The status of each Job once all have finished, or the error of a failed one. */
+    async outcomes(): Promise<readonly string[]> {
+      const unfinished = async () => (await jobs()).filter((job) => /ing$/.test(job.status));
+      await expect.poll(unfinished, { timeout: 120_000, interval: 100 }).toEqual([]);
+      return (await jobs()).map((job) => (job.status === "failed" ? job.last_error : job.status));
+    },
+  };
+}
+
+const succeeded = (count: number): string[] => Array(count).fill("succeeded");
+
+const OUTAGES: Readonly<Record<string, (proxy: Link) => unknown>> = {
+  "connections close": (proxy) => proxy.disconnect(),
+  "connections go silent": (proxy) => proxy.silence(),
+  async "new connections are silent too"(proxy) {
+    proxy.silence();
+    proxy.silenceNew();
+    await waitUntil(() => proxy.unanswered() >= 6, "connection attempts");
+    await proxy.restore();
+  },
+};
+
+const CALLS: Readonly<Record<string, (context: HandlerContext) => Promise<unknown>>> = {
+  step: ({ step }) => step("one", () => 1),
+  children: ({ children }) => children("parts", [{ work: "part" }]),
+  receive: ({ receive }) => receive("approval", { timeoutSeconds: 3_600 }),
+  enqueue: ({ enqueue }) => enqueue({ work: "part" }),
+  enqueueMany: ({ enqueueMany }) => enqueueMany([{ work: "part" }]),
+};
+
+describe.each(Object.entries(OUTAGES))("when %s", (_, outage) => {
+  it.each([2, 10])("Jobs in the calls of their context go on, with %i clients", async (max) => {
+    const begun = gate();
+    let entered = 0;
+    const handler = async (context: HandlerContext) => {
+      entered += 1;
+      await begun.opened;
+      await CALLS[context.input as string]?.(context);
+    };
+    const { proxy, worker, producer, outcomes } = await setUp({ handler, part() {} }, { max });
+    onTestFinished(begun.open);
+    const inputs = Object.keys(CALLS).flatMap((call) => Array<string>(4).fill(call));
+    const jobs = await producer.enqueueMany(inputs.map((input) => ({ work: "handler", input })));
+    for (const { id } of jobs) await producer.send(id, "approval", true);
+    await worker.start({ concurrency: 20 });
+    await waitUntil(() => entered === 20, "all handlers");
+    const ended = outage(proxy);
+    begun.open();
+    await ended;
+    expect(await outcomes()).toEqual(succeeded(20 + 12));
+  });
+});
+
+it.each([
+  ["enqueue", ({ enqueue }, input) => enqueue({ work: "part", input })],
+  ["enqueueMany", ({ enqueueMany }, input) => enqueueMany([{ work: "part", input }])],
+  // Its transaction stays open on the server, and locks the parent.
+  ["children", ({ children }, input) => children("parts", [{ work: "part", input }])],
+] satisfies [string, (context: HandlerContext, input: string) => unknown][])(
+  "%s creates its Job once if the response is lost",
+  async (_, call) => {
+    const work = { handler: (context: HandlerContext) => call(context, "marker"), part() {} };
+    const { proxy, worker, producer, outcomes } = await setUp(work);
+    await producer.enqueue({ work: "handler" });
+    proxy.silenceAfter("marker");
+    await worker.start();
+    expect(await outcomes()).toEqual(succeeded(2));
+  },
+);
+
+it.each(["cut", "silenceNew"] as const)(
+  "a Job whose lease ends during an outage runs again, and keeps its steps: %s",
+  async (fault) => {
+    const seen: string[] = [];
+    const handler = async ({ step, signal }: HandlerContext) => {
+      await step("first", () => void seen.push("first"));
+      await step("second", () => {
+        if (seen.push("second") > 2) return;
+        proxy.silence();
+        proxy[fault]();
+      }).catch((error) => {
+        seen.push(signal.reason.code);
+        throw error;
+      });
+    };
+    const { proxy, worker, producer, outcomes } = await setUp({ handler }, {}, 4);
+    await producer.enqueue({ work: "handler" });
+    await worker.start();
+    await waitUntil(() => seen.length === 3, "the end of the lease");
+    await proxy.restore();
+    expect(await outcomes()).toEqual(succeeded(1));
+    expect(seen).toEqual(["first", "second", "leaseLost", "second"]);
+  },
+);
+
+it("a step fails if its handler holds the last client", async () => {
+  const handler = async ({ step }: HandlerContext) => {
+    const client = await pool.connect();
+    await step("one", () => 1).finally(() => client.release());
+  };
+  const { pool, worker, producer, outcomes } = await setUp({ handler }, { max: 2 });
+  await producer.enqueue({ work: "handler" });
+  await worker.start();
+  expect(await outcomes()).toEqual([expect.stringMatching(/exhausted.*outside your own/s)]);
+});
+
+it("a queued request that becomes a silent connection attempt frees its place", async () => {
+  const { pool, proxy } = await setUp({}, { max: 1 });
+  const { run } = postgresStore(pool).database as Database;
+  const client = await pool.connect();
+  proxy.silenceNew();
+  const queued = run("select", []);
+  await waitUntil(() => pool.waitingCount === 1);
+  client.release(true);
+  await expect(queued).rejects.toMatchObject({ code: "unreachable" });
+  await waitUntil(() => pool.totalCount === 0, "the end of the attempt");
+});
