@@ -54,6 +54,8 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "http/document",
     "http/outage",
     "simulator",
+    "simulator-rotation",
+    "simulator-seeds",
     "schedules/simulator-laws",
     "volume",
     "exchange/statements",

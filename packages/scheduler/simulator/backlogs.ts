@@ -52,12 +52,12 @@ const handlers = one<NonNullable<Scenario["handlers"]>[]>(
 );
 
 const batch = fc.record({
-  size: one(1, 10, 120, 240),
+  size: one<number[]>(1, 10, 120, 240),
   works: one(["a"], ["b"], ["a", "b"]),
   groups: one(0, 0, 1, 3, 240, 240),
   /** Shifts the groups, so that a debounce key comes again in another one. */
   firstGroup: one(0, 1),
-  priorities: one(1, 1, 3, 241),
+  priorities: one<number[]>(1, 1, 3, 241),
   ms: one(0, 5, 200, 600),
   wait: one(undefined, undefined, undefined, undefined, "brief", "delay", "backoff", "backoff"),
 });
@@ -87,7 +87,7 @@ const pause = fc
 
 /** A batch, and sometimes a pause or a fault while its Jobs are being claimed. */
 const round = fc.record({
-  afterMs: one(0, 200, 1_500, 10_000),
+  afterMs: one<number[]>(0, 200, 1_500, 10_000),
   machine: fc.nat(MACHINES - 1),
   batch,
   disturbance: fc.oneof({ weight: 10, arbitrary: fc.constant(undefined) }, pause, fault),
@@ -101,21 +101,20 @@ const fields = {
   seed: fc.noShrink(fc.nat()),
 };
 
-/** Workers with one handler each compete for the limit of a shared queue, under a long backlog. */
-const contested: typeof fields = {
-  ...fields,
-  rounds: fc.tuple(round, round).map(([first, next]) => {
-    const { batch } = first;
-    const long: Batch = { ...batch, size: 120, works: ["a", "b"], ms: 600, wait: undefined };
-    return [{ ...first, batch: long }, next];
-  }),
-  release: limits.map((own) => sharedRelease(own, 3)),
-  handlers: one([["a"], ["b"]], [["a"], ["a"], ["b"]]),
-};
+type Fields = typeof fields;
 
-export const backlogs: fc.Arbitrary<Scenario> = fc
-  .oneof({ weight: 2, arbitrary: fc.record(fields) }, fc.record(contested))
-  .map(({ rounds, isDebounced, ...rest }) => ({
+/** The first batch is a long backlog with these fields, and nothing disturbs it. */
+const beginningWith = (own: fc.Arbitrary<Partial<Batch>>): Fields["rounds"] =>
+  fc.tuple(round, round, own).map(([first, next, given]) => {
+    const batch: Batch = { ...first.batch, size: 120, ms: 600, wait: undefined, ...given };
+    return [
+      { ...first, batch, disturbance: undefined },
+      { ...next, afterMs: 20_000, batch: { ...next.batch, size: 10 } },
+    ];
+  });
+
+const scenariosOf = (own: Partial<Fields>): fc.Arbitrary<Scenario> =>
+  fc.record({ ...fields, ...own }).map(({ rounds, isDebounced, ...rest }) => ({
     ...rest,
     machines: rest.handlers.length,
     steps: rounds.flatMap(({ afterMs, machine, batch, disturbance }) => {
@@ -125,3 +124,28 @@ export const backlogs: fc.Arbitrary<Scenario> = fc
       return disturbance ? [step, { afterMs: 50, machine, action: disturbance }] : [step];
     }),
   }));
+
+export const backlogs = scenariosOf({});
+
+/** Workers with one handler each compete for the global limit of a shared queue. */
+export const contests = scenariosOf({
+  rounds: beginningWith(fc.record({ works: one(["a", "b"]), groups: one(0, 0, 1, 3) })),
+  release: one(1, 2).map((global) => sharedRelease({ concurrency: { global } }, 3)),
+  handlers: one([["a"], ["b"]], [["a"], ["a"], ["b"]]),
+});
+
+/** A few groups with long lines wait for their own limit, and not for slots. */
+export const limitedGroups = scenariosOf({
+  rounds: beginningWith(fc.record({ size: one(60), groups: one(1, 3) })),
+  release: one<FlowLimits[]>({ concurrency: { perGroup: 1 } }, { ordered: true }).map((own) =>
+    sharedRelease(own, 10),
+  ),
+  isDebounced: one(false),
+});
+
+/** A few groups with several priorities compete for a few slots. */
+export const scarceSlots = scenariosOf({
+  rounds: beginningWith(fc.record({ works: one(["a"]), groups: one(3), priorities: one(7, 241) })),
+  release: one(1, 2).map((concurrency) => sharedRelease({}, concurrency)),
+  handlers: one([["a", "b"]], [["a"], ["a", "b"]]),
+});

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import type { EnqueuedJob } from "../src/index.ts";
-import { backlogs } from "./backlogs.ts";
 import {
   behaviour,
   CALLS,
@@ -22,7 +21,6 @@ import {
   START,
   type Step,
 } from "./scenario.ts";
-import { trees } from "./trees.ts";
 
 // Three ways to put steps together: a wide mix, a few that repeat, and the life of one schedule.
 
@@ -46,7 +44,7 @@ const FAULTS = ["deploy", "crash", "outage", "delay", "stepClock", "loseReplies"
  * A scenario has only some kinds of steps, and its Jobs share some fields. That makes a few
  * features meet often, where an even mix would make all of them meet rarely.
  */
-const mixed: fc.Arbitrary<Scenario> = fc
+export const mixed: fc.Arbitrary<Scenario> = fc
   .record({
     steps: fc.array(step, { maxLength: 120, size: "max" }),
     methods: fc.subarray(METHODS),
@@ -107,7 +105,7 @@ const OPERATIONS: readonly Method[] = [
  * A scenario that repeats a few requests and operations, as a real service does. Its Jobs use two
  * or three features, so the same id or key comes again while an earlier Job is in each state.
  */
-const repetitive: fc.Arbitrary<Scenario> = fc
+export const repetitive: fc.Arbitrary<Scenario> = fc
   .tuple(
     fc.subarray([...FEATURES], { minLength: 2, maxLength: 3 }),
     fc.noShrink(fc.nat(999)),
@@ -185,9 +183,8 @@ const operation = fc.oneof(
 );
 
 /** How a schedule begins, how it is edited and operated, and the times between those steps. */
-const LIVES = [
-  {
-    weight: 5,
+const LIVES = {
+  frequent: {
     first: fc
       .tuple(schedule, one(undefined, 7, 20, 20), one(undefined, 15, 40))
       .map(([{ schedule, dialect, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
@@ -205,8 +202,7 @@ const LIVES = [
     gapsMs: [5, 200, 1_500, 10_000, 10_000, 25_000],
     maxSteps: 12,
   },
-  {
-    weight: 2,
+  monthly: {
     first: calendar.map((fields) => ({ ...fields, schedule: "0 0 * * *" })),
     edit: calendar.map(({ monthlyPosition, excludedDates }) => ({
       monthlyPosition,
@@ -216,8 +212,7 @@ const LIVES = [
     maxSteps: 6,
   },
   // Hundreds of short runs, so that reads of one page do not see them all.
-  {
-    weight: 1,
+  long: {
     first: historyLimits.map((fields) => ({ ...fields, everySeconds: 1, missed: "All" })),
     edit: fc
       .tuple(historyLimits, one([], [{ end: "permanent" }]))
@@ -225,10 +220,11 @@ const LIVES = [
     gapsMs: [5_000, 210_000],
     maxSteps: 2,
   },
-];
+};
 
 /** A scenario that edits and operates one schedule, so that its features meet. */
-function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.Arbitrary<Scenario> {
+export function lifeOf(name: keyof typeof LIVES): fc.Arbitrary<Scenario> {
+  const { first, edit, gapsMs, maxSteps } = LIVES[name];
   const isLong = gapsMs.some((ms) => ms > 60_000);
   const jobTemplate = { work: "a", input: { calls: [] } };
   return fc.tuple<[object, boolean]>(first, fc.boolean()).chain(([fields, hasFaults]) => {
@@ -259,7 +255,7 @@ function lifeOf({ first, edit, gapsMs, maxSteps }: (typeof LIVES)[number]): fc.A
 }
 
 /** A few Jobs that keep failing, so that their backoffs meet their deadlines. */
-const failing: fc.Arbitrary<Scenario> = fc.record({
+export const failing: fc.Arbitrary<Scenario> = fc.record({
   seed: fc.noShrink(fc.nat()),
   machines: fc.integer({ min: 1, max: MACHINES }),
   release: one<Release[]>({ work: { a: { onError: true, onFailed: true } } }),
@@ -279,12 +275,3 @@ const failing: fc.Arbitrary<Scenario> = fc.record({
     { minLength: 1, maxLength: 6 },
   ),
 });
-
-export const scenarios: fc.Arbitrary<Scenario> = fc.oneof(
-  { weight: 12, arbitrary: mixed },
-  { weight: 16, arbitrary: repetitive },
-  { weight: 4, arbitrary: failing },
-  { weight: 8, arbitrary: backlogs },
-  { weight: 16, arbitrary: trees },
-  ...LIVES.map((life) => ({ weight: life.weight, arbitrary: lifeOf(life) })),
-);

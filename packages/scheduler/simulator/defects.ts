@@ -78,4 +78,50 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
+  "notifications-are-ignored": inScheduler("service/background", "worker.wake(works, ticket);"),
+  "end-gives-no-turn": inScheduler(
+    "stores/sqlite/migrations/012-shared-queues",
+    "coalesce(old.due_at, old.lease_expires_at, new.due_at) is not null",
+    "coalesce(old.due_at, new.due_at) is not null",
+  ),
+  "no-room-for-others": inScheduler(
+    "stores/local-claim",
+    "sumOf(others, ({ slots }) => slots)",
+    "0",
+  ),
+  "group-stays-in-front": inScheduler(
+    "stores/sqlite/claim-statements",
+    "moveTurn: `insert or replace",
+    "moveTurn: `insert or ignore",
+  ),
+  "priorities-are-reversed": inScheduler(
+    "stores/sqlite/claim-statements",
+    "order by priority desc,",
+    "order by priority,",
+  ),
+  "retry-starts-late": {
+    file: "jobs/src/lifecycle/create.ts",
+    edit: ["const delaySeconds = isCounted\n    ? ", "const delaySeconds = isCounted ? 20 + "],
+  },
+  "parent-wakes-late": inScheduler(
+    "jobs/notices",
+    "wakeUps.push(wakeUp(job, now))",
+    "wakeUps.push(await new Promise((end) => setTimeout(end, 5_000, wakeUp(job, now))))",
+  ),
+  "idle-worker-polls-often": inScheduler(
+    "worker/queues",
+    "IDLE_POLL_MS = 10_000",
+    "IDLE_POLL_MS = 100",
+  ),
+  "idle-rotation-polls-often": inScheduler(
+    "worker/queues",
+    "rotation.isShared ? Infinity :",
+    "rotation.isShared ? 100 :",
+  ),
+  "every-member-polls": inScheduler("runtime/rotation", "if (hasTurn(slot())) polls", "polls"),
+  "every-member-claims": inScheduler(
+    "worker/queues",
+    "isForAll || rotation.hasTurn(ticket)",
+    "true",
+  ),
 };

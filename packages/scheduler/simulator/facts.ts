@@ -1,12 +1,22 @@
-import type { EnqueuedJob, FlowLimits, PauseOptions } from "../src/index.ts";
+import type { EnqueuedJob, FlowLimits, PauseOptions, SendOptions } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
-import type { Attempt, Call, Fault, Journal, Request } from "./journal.ts";
+import {
+  type Attempt,
+  type Call,
+  type Fault,
+  type Journal,
+  type Request,
+  runIdOf,
+} from "./journal.ts";
 import { type Definition, type Method, START } from "./scenario.ts";
 
 // What the laws derive from a journal.
 
 /** One of the manual's guarantees, as a check that yields its violations. */
-export type Law = (journal: Journal) => Iterable<string>;
+export type Law = (journal: Journal, judged: Tally) => Iterable<string>;
+
+/** Counts a case in which a law could have been broken. A law can tell kinds of cases apart. */
+export type Tally = (kind?: string) => void;
 
 /** The longest lease in a scenario. */
 const LEASE_MS = 30_000;
@@ -99,8 +109,12 @@ export function valuesOf<K extends keyof NonNullable<Definition["defaults"]>>(
   return job[field] === undefined ? (defaults as EnqueuedJob[K][]) : [job[field]];
 }
 
-export function groupOf({ requests }: Journal, { tag }: Attempt): string | undefined {
-  const { namespace, job } = requests.get(tag) ?? {};
+/** What was asked for with this tag, by a caller or by a parent. */
+export const originOf = ({ requests, children }: Journal, tag: string) =>
+  requests.get(tag) ?? children.get(tag);
+
+export function groupOf(journal: Journal, { tag }: Attempt): string | undefined {
+  const { namespace, job } = originOf(journal, tag) ?? {};
   return job?.group && `${namespace}/${job.group}`;
 }
 
@@ -114,7 +128,7 @@ export function scopeOfPause({ args }: Call) {
 }
 
 /** The unique or debounce key of a request. */
-export function keyOf(request: Request | undefined): string | undefined {
+export function keyOf(request: Pick<Request, "namespace" | "job"> | undefined): string | undefined {
   const { namespace, job } = request ?? {};
   if (job?.unique !== undefined) return `unique key ${namespace}/${job.work}/${job.unique}`;
   return job?.debounce && `debounce key ${namespace}/${job.work}/${job.debounce.key}`;
@@ -149,3 +163,14 @@ export function startOf({ job, call }: Request): readonly [earliest: number, lat
   if (job.delaySeconds === undefined) return [startAt, startAt];
   return [Math.floor(call.from) + job.delaySeconds * 1_000, call.to + job.delaySeconds * 1_000];
 }
+
+export const isNewMessage = ({ result }: Call) => (result as { isNew: boolean } | undefined)?.isNew;
+
+export const receiverOf = ({ args }: Call): string =>
+  runIdOf((args[3] as SendOptions).namespace ?? "default", args[0] as string);
+
+/** The calls of `send` that have added a message with this name for the Job. */
+export const sentTo = ({ calls }: Journal, runId: string, name: string): readonly Call[] =>
+  calls
+    .filter((call) => call.method === "send" && isNewMessage(call))
+    .filter((call) => receiverOf(call) === runId && call.args[1] === name);

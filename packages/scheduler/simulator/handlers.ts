@@ -10,12 +10,18 @@ import type {
 import type { Transaction } from "./databases.ts";
 import { type Attempt, type Journal, runIdOf } from "./journal.ts";
 import type { Process } from "./process.ts";
-import type { Behaviour, Input, Release, Wait } from "./scenario.ts";
+import {
+  type Behaviour,
+  type Input,
+  RETRY_AFTER_SECONDS,
+  type Release,
+  SNOOZE_SECONDS,
+  type Wait,
+} from "./scenario.ts";
 
 // The handlers of a simulated service. They do what their input says, and record it.
 
 const STEP_MS = 50;
-const SNOOZE_SECONDS = 1;
 
 export interface Host {
   readonly process: Pick<Process, "library" | "after">;
@@ -106,8 +112,9 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
   if (signal.aborted) onAbort();
   signal.addEventListener("abort", onAbort);
   try {
-    if (input.waits) await awaitAll(input.waits, context, entry);
+    if (input.waits) await awaitAll(input.waits, context, journal, entry);
     behaviour = input.calls[length] ?? {};
+    entry.end = behaviour.end;
     const result = await behave(behaviour, context, host, entry);
     entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
     return result;
@@ -122,7 +129,8 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
 
 async function awaitAll(
   waits: readonly Wait[],
-  { children, receive }: HandlerContext<Input>,
+  { children, receive, namespace }: HandlerContext<Input>,
+  journal: Journal,
   entry: Attempt,
 ): Promise<void> {
   const found: unknown[] = [];
@@ -135,6 +143,8 @@ async function awaitAll(
     }
     const jobs = wait.children.map((job, index) => {
       const origin = { tag: `${entry.tag}/${i}.${index}`, call: `${entry.job} ${i}` };
+      // The runs of a schedule have no tag, so the tags of their children are ambiguous.
+      if (!origin.tag.startsWith("/")) journal.children.set(origin.tag, { namespace, job });
       return { ...job, input: { ...(job.input as Input), ...origin } };
     });
     const outcomes = await children(`parts-${i}`, jobs, { onFailure: wait.onFailure });
@@ -224,7 +234,7 @@ function endAs(
     case "permanent":
       throw new library.PermanentError("no such user");
     case "retryAfter":
-      throw new library.RetryAfterError("too many requests", { seconds: 2 });
+      throw new library.RetryAfterError("too many requests", { seconds: RETRY_AFTER_SECONDS });
     case "snooze":
       return snooze({ seconds: SNOOZE_SECONDS });
     case "snoozeInStep":

@@ -7,7 +7,7 @@ import type {
   SchedulerEvent,
   ScheduleView,
 } from "../src/index.ts";
-import type { Action, Method, Release } from "./scenario.ts";
+import type { Action, Behaviour, Method, Release } from "./scenario.ts";
 
 // What handlers, callers and operators have observed. The laws read nothing else.
 // Times are milliseconds on the timeline, and `Infinity` for what has not happened.
@@ -28,6 +28,8 @@ export interface Attempt extends Span {
   readonly tag: string;
   readonly scheduledAt: number | undefined;
   outcome?: "returned" | "threw" | "snoozed" | "crashed";
+  /** How its input told it to end, once it had got past its waits. */
+  end?: Behaviour["end"];
   abortedAt: number;
   abortCode?: string;
   /** What its context said when it threw an ordinary error. */
@@ -70,7 +72,17 @@ export interface Request {
 
 export interface Fault extends Span {
   readonly kind: Exclude<Action["kind"], "call">;
+  /** The delay of a link. */
   readonly ms?: number;
+  /** The step of the clock. */
+  readonly stepMs?: number;
+}
+
+/** A request of a process to the database. */
+export interface StoreCall {
+  readonly at: number;
+  /** The store's method, or `announce` for a message to the rotation. */
+  readonly name: string;
 }
 
 export interface Journal {
@@ -83,12 +95,16 @@ export interface Journal {
   readonly calls: Call[];
   /** By the tag in their input. */
   readonly requests: Map<string, Request>;
+  /** The children that their Jobs have asked for, also by tag. */
+  readonly children: Map<string, Pick<Request, "namespace" | "job">>;
+  readonly storeCalls: StoreCall[];
   readonly events: SchedulerEvent[];
   readonly faults: Fault[];
   /** The code of every process that has started. */
   readonly releases: Release[];
-  /** How many of them ran from the beginning. */
-  readonly machines: number;
+  /** By process: from when it was a worker with all its handlers, until it crashed or stopped. */
+  readonly workers: Map<number, Span>;
+  readonly hasRotation: boolean;
   /** When the processes that are scripts were started as workers. */
   scriptsUntil: number;
   /** The longest claim on a real database, whose notifications can be late too. 0 on SQLite. */
@@ -103,22 +119,27 @@ export interface Journal {
     readonly counts: JobCounts;
     /** The handlers of the running processes. */
     readonly handlers: readonly string[];
+    /** A time in which they had nothing to do. */
+    readonly idle: Span;
     /** The rows that they then wrote, by table. */
     readonly idleWrites: Readonly<Record<string, number>>;
   };
 }
 
-export const newJournal = (machines = 1): Journal => ({
-  machines,
+export const newJournal = (hasRotation = false): Journal => ({
+  hasRotation,
   attempts: [],
   successCalls: [],
   errorCalls: [],
   hookCalls: [],
   calls: [],
   requests: new Map(),
+  children: new Map(),
+  storeCalls: [],
   events: [],
   faults: [],
   releases: [],
+  workers: new Map(),
   scriptsUntil: 0,
   claimMs: 0,
   problems: [],

@@ -8,6 +8,7 @@ import {
   pairs,
   rivalsOf,
   runningAt,
+  type Tally,
   valuesOf,
   wasCalled,
 } from "./facts.ts";
@@ -27,17 +28,18 @@ export const KEY_LAWS: Readonly<Record<string, Law>> = {
 const ENQUEUE_MS = 3_000;
 
 /** The handlers of one unique or debounce key do not overlap. */
-function* keys(journal: Journal): Iterable<string> {
+function* keys(journal: Journal, judged: Tally): Iterable<string> {
   const { requests } = journal;
   for (const attempt of journal.attempts) {
     const key = keyOf(requests.get(attempt.tag));
     const same = runningAt(journal, attempt).filter(({ tag }) => keyOf(requests.get(tag)) === key);
+    if (key !== undefined) judged();
     if (key !== undefined && same.length > 1) yield `${attempt.runId} started beside its ${key}`;
   }
 }
 
 /** No input of a debounce key runs after a newer one, unless a rerun asks for that. */
-function* newestInput(journal: Journal): Iterable<string> {
+function* newestInput(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "rerun")) return;
   const requestOf = ({ tag }: { readonly tag: string }) => journal.requests.get(tag) as Request;
   const debounced = journal.attempts.filter((one) => requestOf(one)?.job.debounce);
@@ -45,12 +47,13 @@ function* newestInput(journal: Journal): Iterable<string> {
     const [newer, older] = [requestOf(first), requestOf(next)];
     // Nothing is known of a Job that is no longer retained.
     if (mayBeDeleted(journal, newer.job) || isExcused(journal, first, next)) continue;
+    judged();
     if (older.call.to < newer.call.from) yield `${next.runId} ran after a newer input`;
   }
 }
 
 /** An id stands for its Job until the Job's retention ends, and no longer. */
-function* ids(journal: Journal): Iterable<string> {
+function* ids(journal: Journal, judged: Tally): Iterable<string> {
   if (hasFault(journal, 0, Infinity) || wasCalled(journal, "retry", "retryMany")) return;
   const named = [...journal.requests].filter(([, { job }]) => job.id !== undefined);
   for (const [, { job, namespace, call, stored }] of named) {
@@ -58,6 +61,7 @@ function* ids(journal: Journal): Iterable<string> {
     const owners = same.filter(([, one]) => one.stored?.isNew && one.call.from < call.to);
     const [tag, owner] = owners.at(-1) ?? [];
     if (owner === undefined || owner.call.to > call.from) continue;
+    judged();
     const isRefused = isCallError(call.error) && call.error.code === "notFound";
     if (isRefused && call.method === "enqueue" && !mayBeGone(journal, owner, call.to)) {
       yield `the repeated id ${job.id} was refused: ${call.error}`;
@@ -110,7 +114,7 @@ function mayBeGone(journal: Journal, { job, namespace }: Request, at: number): b
 }
 
 /** A Job exists only once its transaction has committed, and only its rivals wait for that. */
-function* transactions(journal: Journal): Iterable<string> {
+function* transactions(journal: Journal, judged: Tally): Iterable<string> {
   for (const { tag, runId } of journal.attempts) {
     const { transaction } = journal.requests.get(tag)?.call ?? {};
     if (transaction === "rollback") yield `${runId} outlived the rollback of its transaction`;
@@ -118,6 +122,7 @@ function* transactions(journal: Journal): Iterable<string> {
   if (journal.faults.length > 0) return;
   for (const call of journal.calls) {
     if (!call.method.startsWith("enqueue") || call.transaction !== undefined) continue;
+    judged();
     if (call.to - call.from < ENQUEUE_MS || rivalsOf(journal, call).length > 0) continue;
     yield `${call.method} waited ${Math.ceil(call.to - call.from)} ms for the key of another`;
   }

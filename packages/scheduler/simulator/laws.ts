@@ -12,6 +12,7 @@ import {
   limitsOf,
   mayBeDeleted,
   NOTICE_MS,
+  originOf,
   pairs,
   queuesOf,
   rivalsOf,
@@ -19,11 +20,13 @@ import {
   scopeOfPause,
   shareQueue,
   startOf,
+  type Tally,
   valuesOf,
   wasCalled,
 } from "./facts.ts";
 import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
 import { KEY_LAWS } from "./key-laws.ts";
+import { quiet } from "./quiet-law.ts";
 import { type Input, LONG_BACKOFF, LONG_WAIT_SECONDS, type Method, START } from "./scenario.ts";
 import { SCHEDULE_LAWS } from "./schedule-laws.ts";
 import { WAIT_LAWS } from "./wait-laws.ts";
@@ -51,6 +54,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   times,
   starts,
   ...CLAIM_LAWS,
+  quiet,
   dependencies,
   pauses,
   occurrences,
@@ -60,11 +64,36 @@ export const LAWS: Readonly<Record<string, Law>> = {
   ...SCHEDULE_LAWS,
 };
 
+export interface Verdict {
+  readonly violations: readonly { readonly law: string; readonly text: string }[];
+  /** How many cases were judged, by law, or by "law: kind" if it tells kinds apart. */
+  readonly cases: ReadonlyMap<string, number>;
+}
+
+/** Checks a journal against the laws with these names. */
+export function checkLaws(journal: Journal, names: readonly string[] = Object.keys(LAWS)): Verdict {
+  const cases = new Map<string, number>();
+  const violations = names.flatMap((law) => {
+    const judged: Tally = (kind) => {
+      const key = kind === undefined ? law : `${law}: ${kind}`;
+      cases.set(key, (cases.get(key) ?? 0) + 1);
+    };
+    return Array.from(LAWS[law]?.(journal, judged) ?? [], (text) => ({ law, text }));
+  });
+  return { violations, cases };
+}
+
+/** The names of the laws that a journal breaks. */
+export const brokenLaws = (journal: Journal, names?: readonly string[]): readonly string[] => [
+  ...new Set(checkLaws(journal, names).violations.map(({ law }) => law)),
+];
+
 /** Every call ends, and fails only for a documented reason. A stopped scheduler leaves nothing. */
-function* errors(journal: Journal): Iterable<string> {
+function* errors(journal: Journal, judged: Tally): Iterable<string> {
   yield* journal.problems;
   for (const call of journal.calls) {
     const { method, from, to, error, result, hasCrashed } = call;
+    judged();
     const isOffline = hasFault(journal, from, to, ["loseReplies"]);
     if (to === Infinity && !hasCrashed) yield `${method} never ended`;
     if (method === "handler" && Number(result) >= 500 && !isOffline) yield `HTTP status ${result}`;
@@ -78,11 +107,12 @@ function* errors(journal: Journal): Iterable<string> {
 }
 
 /** A stored Job stays until its retention ends, and succeeds only if its handler has returned. */
-function* lostJobs(journal: Journal): Iterable<string> {
+function* lostJobs(journal: Journal, judged: Tally): Iterable<string> {
   const { end, attempts, events, faults, requests } = journal;
   if (end === undefined) return;
   const kept = new Set(end.jobs.map(({ namespace, id }) => runIdOf(namespace, id)));
   for (const { namespace, job, stored } of requests.values()) {
+    if (stored !== undefined) judged();
     if (stored === undefined || kept.has(runIdOf(namespace, stored.id))) continue;
     // A request can get the child that has its id, and that child has its own retention.
     const isChild =
@@ -111,15 +141,16 @@ const originalIdOf = (id: string): string => id.replace(/-rerun-\d+$/, "");
 const isHook = (work: string): boolean => work.endsWith(".onFailed");
 
 /** Only a fault or an abort lets a Job start again after a success, or beside itself. */
-function* repeats(journal: Journal): Iterable<string> {
+function* repeats(journal: Journal, judged: Tally): Iterable<string> {
   for (const [first, next] of pairs(journal.attempts, ({ job }) => job)) {
+    judged();
     if (first.outcome !== "returned" && next.from >= first.to) continue;
     if (!isExcused(journal, first, next)) yield `${next.runId} ran again without a cause`;
   }
 }
 
 /** A Job fails at most `backoffLimit` + 1 times. */
-function* retries(journal: Journal): Iterable<string> {
+function* retries(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "retry", "retryMany")) return;
   for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
     const [{ runId, tag }] = own as [Attempt];
@@ -129,23 +160,28 @@ function* retries(journal: Journal): Iterable<string> {
     const failures = own.filter(
       (one, i) => one.outcome === "threw" && !isExcused(journal, one, own[i + 1] ?? one),
     );
+    if (failures.length > 0) judged();
     if (failures.length > limit + 1) yield `${runId} failed ${failures.length} times`;
   }
 }
 
 /** A step that has finished does not run again. */
-function* steps(journal: Journal): Iterable<string> {
+function* steps(journal: Journal, judged: Tally): Iterable<string> {
   for (const { runId, keyedRuns = 0 } of journal.attempts) {
     if (keyedRuns > 1) yield `${runId} ran the step of one key ${keyedRuns} times`;
   }
   const withStep = journal.attempts.filter(({ step }) => step !== undefined);
+  for (const first of withStep) {
+    if (journal.attempts.some(({ job, from }) => job === first.job && from > first.from)) judged();
+  }
   for (const [first, next] of pairs(withStep, ({ job }) => job)) {
     if (!isExcused(journal, first, next)) yield `a finished step of ${next.runId} ran again`;
   }
 }
 
 /** A snooze is no failure. */
-function* snoozes(journal: Journal): Iterable<string> {
+function* snoozes(journal: Journal, judged: Tally): Iterable<string> {
+  for (const { outcome } of journal.attempts) if (outcome === "snoozed") judged();
   for (const { type, jobId, namespace = "", attempt, error } of journal.events) {
     if (!/^job\.(failed|retried)$/.test(type) || error === undefined) continue;
     const own = journal.attempts.filter(({ runId }) => runId === runIdOf(namespace, jobId ?? ""));
@@ -161,7 +197,7 @@ function* snoozes(journal: Journal): Iterable<string> {
  * `onFailed` is called for each failed Job until it returns. Neither it nor `onError` without a
  * retry is called for another Job.
  */
-function* hooks(journal: Journal): Iterable<string> {
+function* hooks(journal: Journal, judged: Tally): Iterable<string> {
   const { end, errorCalls, hookCalls, events, faults } = journal;
   for (const runId of journal.successCalls) {
     const hasReturned = journal.attempts.some(
@@ -173,6 +209,7 @@ function* hooks(journal: Journal): Iterable<string> {
   const lastErrors = wasCalled(journal, ...REVIVALS, ...REMOVALS) ? [] : errorCalls;
   const finalCalls = [...hookCalls, ...lastErrors.filter(({ willRetry }) => !willRetry)];
   for (const { runId } of faults.length > 0 ? [] : finalCalls) {
+    judged();
     const hasFailed = events.some(
       (one) => one.type === "job.failed" && runIdOf(one.namespace ?? "", one.jobId ?? "") === runId,
     );
@@ -198,7 +235,7 @@ const REMOVALS = [
 ] as const;
 
 /** `willRetry` and `isLastAttempt` agree with what follows, unless something later interferes. */
-function* promises(journal: Journal): Iterable<string> {
+function* promises(journal: Journal, judged: Tally): Iterable<string> {
   const { attempts, calls, end } = journal;
   if (end === undefined || !isUndisturbed(journal)) return;
   for (const [i, attempt] of attempts.entries()) {
@@ -208,6 +245,7 @@ function* promises(journal: Journal): Iterable<string> {
     const endedAt = Math.min(to, abortedAt);
     if (calls.some((call) => methods.includes(call.method) && call.to >= endedAt)) continue;
     if (!wasRetried && mayMissRetry(journal, attempt)) continue;
+    if ((willRetry ?? isLastAttempt) !== undefined) judged();
     if (willRetry === !wasRetried) yield `willRetry of ${runId} was ${willRetry}`;
     // A handler cannot know of a cancellation that is on its way, or how long its steps will take.
     const isKnown =
@@ -237,7 +275,7 @@ function mayMissRetry(journal: Journal, attempt: Attempt): boolean {
   return rivals.length >= slots || limits.some((one) => one.rateLimit);
 }
 
-function* concurrency(journal: Journal): Iterable<string> {
+function* concurrency(journal: Journal, judged: Tally): Iterable<string> {
   for (const attempt of journal.attempts) {
     const { work, process, runId } = attempt;
     const limitOf = (read: (limits: FlowLimits) => number | undefined): number =>
@@ -259,12 +297,13 @@ function* concurrency(journal: Journal): Iterable<string> {
     for (const [name, [{ length }, limit]] of Object.entries(usage)) {
       // `runDue` is a second worker in the process.
       if (/slots|perProcess/.test(name) && wasCalled(journal, "runDue")) continue;
+      if (length === limit) judged();
       if (length > limit) yield `${runId} started as number ${length}, but ${name} is ${limit}`;
     }
   }
 }
 
-function* rates(journal: Journal): Iterable<string> {
+function* rates(journal: Journal, judged: Tally): Iterable<string> {
   for (const attempt of journal.attempts) {
     const { work, from, runId } = attempt;
     const [rate, ...others] = limitsOf(journal, work).map(({ rateLimit }) => rateLimit);
@@ -281,12 +320,13 @@ function* rates(journal: Journal): Iterable<string> {
         one.from <= from &&
         scopeOf(one) === scopeOf(attempt),
     );
+    if (length === rate.starts) judged();
     if (length > rate.starts) yield `${runId} was start number ${length} in its rate window`;
   }
 }
 
 /** In an ordered group, no attempt of a Job follows one of a later Job. */
-function* order(journal: Journal): Iterable<string> {
+function* order(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "retry", "retryMany", "rerun")) return;
   const isInLine = (attempt: Attempt): boolean => {
     const { job } = journal.requests.get(attempt.tag) ?? {};
@@ -305,12 +345,13 @@ function* order(journal: Journal): Iterable<string> {
       one.call === other.call
         ? tags.indexOf(next.tag) < tags.indexOf(first.tag)
         : other.call.to < one.call.from;
+    judged();
     if (isEarlier) yield `${first.runId} overtook ${next.runId}`;
   }
 }
 
 /** No attempt starts before `startAt`. At the deadline the Job fails and its attempt ends. */
-function* times(journal: Journal): Iterable<string> {
+function* times(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "rerun")) return;
   for (const [tag, request] of journal.requests) {
     const { job, stored, namespace } = request;
@@ -322,6 +363,7 @@ function* times(journal: Journal): Iterable<string> {
       (one) => one.tag === tag,
     )) {
       if (hasFault(journal, 0, from, ["stepClock"])) continue;
+      if (startAt > request.call.from || deadline < Infinity) judged();
       if (from < startAt) yield `${runId} started ${Math.ceil(startAt - from)} ms early`;
       if (from > deadline) yield `${runId} started ${Math.ceil(from - deadline)} ms late`;
       const overMs = isUndisturbed(journal) ? Math.min(to, abortedAt) - deadline : 0;
@@ -365,7 +407,7 @@ const isUndisturbed = ({ faults, releases, claimMs }: Journal): boolean =>
   faults.length === 0 && claimMs === 0 && releases.every(({ isScript }) => !isScript);
 
 /** A Job that nothing holds back starts soon, if a worker or a `runDue` call has a free slot. */
-function* starts(journal: Journal): Iterable<string> {
+function* starts(journal: Journal, judged: Tally): Iterable<string> {
   const { faults, claimMs, attempts, calls, releases } = journal;
   if (
     faults.length > 0 ||
@@ -386,6 +428,7 @@ function* starts(journal: Journal): Iterable<string> {
     const to = from + NOTICE_MS;
     const busy = attempts.filter((one) => one.from < to && one.to > from).length;
     const hasSlot = isScript ? calls.some((call) => isWorking(call, from, to, busy)) : slots > busy;
+    if (hasSlot) judged();
     if (hasSlot && first.from > to)
       yield `${first.runId} waited ${Math.ceil(first.from - from)} ms`;
   }
@@ -397,11 +440,12 @@ function isWorking(call: Call, from: number, to: number, busy: number): boolean 
   return call.method === "runDue" && call.from <= from && end >= to && concurrency > busy;
 }
 
-function* dependencies({ attempts, requests }: Journal): Iterable<string> {
+function* dependencies({ attempts, requests }: Journal, judged: Tally): Iterable<string> {
   for (const { tag, from, runId } of attempts) {
     const { job, namespace = "" } = requests.get(tag) ?? {};
     if (job?.onDependencyFailure === "Continue") continue;
     for (const other of job?.after?.map((id) => runIdOf(namespace, id)) ?? []) {
+      judged();
       const ended = attempts.filter((one) => one.runId === other && one.to <= from);
       if (!ended.some(({ outcome }) => outcome === "returned")) yield `${runId} overtook ${other}`;
     }
@@ -409,7 +453,7 @@ function* dependencies({ attempts, requests }: Journal): Iterable<string> {
 }
 
 /** Nothing starts during a pause, which lasts until its own end or `resumeWork`. */
-function* pauses(journal: Journal): Iterable<string> {
+function* pauses(journal: Journal, judged: Tally): Iterable<string> {
   const { calls, attempts } = journal;
   for (const pause of calls.filter(({ method }) => method === "pauseWork")) {
     if (pause.error !== undefined || pause.hasCrashed) continue;
@@ -419,6 +463,7 @@ function* pauses(journal: Journal): Iterable<string> {
       const scope = scopeOfPause(call);
       return shareQueue(journal, scope.work, work, "ever") && scope.group === group;
     });
+    judged();
     const end = Math.min(until, ...resumes.map(({ from }) => from));
     for (const attempt of attempts) {
       const { from, runId } = attempt;
@@ -437,25 +482,27 @@ function* pauses(journal: Journal): Iterable<string> {
 }
 
 /** An occurrence creates at most one run. */
-function* occurrences(journal: Journal): Iterable<string> {
+function* occurrences(journal: Journal, judged: Tally): Iterable<string> {
   // A schedule that was removed and created again is another one, with the same ids.
   if (wasCalled(journal, "remove") && hasFault(journal, 0, Infinity, ["stepClock"])) return;
   const runs = journal.attempts.filter(({ scheduledAt }) => scheduledAt !== undefined);
+  for (const _ of runs) judged();
   for (const [first, next] of pairs(runs, ({ runId }) => runId)) {
     if (first.job !== next.job) yield `${next.runId} was created twice`;
   }
 }
 
 /** At rest, every Job has ended, or waits for a reason that is true. */
-function* waits(journal: Journal): Iterable<string> {
+function* waits(journal: Journal, judged: Tally): Iterable<string> {
   const { end, calls } = journal;
   for (const { namespace, id, work, input, status, wait } of end?.jobs ?? []) {
     if (status !== "pending" && status !== "running") continue;
+    judged();
     const blockers = end?.jobs.filter(
       (job) => job.namespace === namespace && wait?.blockedBy?.includes(job.id),
     );
     const isBlocked = blockers?.some((job) => job.status === "pending");
-    const { job } = journal.requests.get((input as Input | undefined)?.tag ?? "") ?? {};
+    const { job } = originOf(journal, (input as Input | undefined)?.tag ?? "") ?? {};
     const isTrue: Partial<Record<string, boolean | undefined>> = {
       paused: calls.some(
         ({ method, args }) =>
@@ -481,12 +528,13 @@ const isWaitingRun =
     job.id !== id && job.status === "pending" && job.wait?.reason !== "ordered";
 
 /** `counts()` agrees with `jobs()`. */
-function* counts({ end }: Journal): Iterable<string> {
+function* counts({ end }: Journal, judged: Tally): Iterable<string> {
   if (end === undefined) return;
   const listed = groupBy(end.jobs, ({ work, status }) => `${work} ${status}`);
   for (const [work, byStatus] of Object.entries(end.counts)) {
     for (const [status, count] of Object.entries(byStatus)) {
       const length = listed.get(`${work} ${status}`)?.length ?? 0;
+      if (count > 0) judged();
       if (length !== count) yield `${work} has ${count} ${status} Jobs, but lists ${length}`;
     }
   }

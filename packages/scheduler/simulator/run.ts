@@ -4,18 +4,20 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { compareSchedulers } from "./agreement.ts";
-import { scenarios } from "./compose.ts";
+import { shortfallsOf } from "./coverage.ts";
 import { postgres, sqlite } from "./databases.ts";
 import { DEFECTS } from "./defects.ts";
-import { LAWS } from "./laws.ts";
+import { checkLaws, LAWS, type Verdict } from "./laws.ts";
 import { compileLibrary } from "./process.ts";
 import type { Scenario } from "./scenario.ts";
+import { CYCLE_SEEDS, planOf, scenarioOf } from "./seeds.ts";
 import { simulate } from "./simulate.ts";
 
 const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]
 
   --seed N         the first seed (random by default)
   --runs N         how many seeds to run (100)
+  --cycles N       run this many cycles of ${CYCLE_SEEDS} seeds instead, each with every kind of scenario
   --minutes N      run seeds for this long instead
   --on TARGET      sqlite (the default), postgres at MESH_TEST_POSTGRES_URL, or test-scheduler
   --laws A,B       check only these: ${Object.keys(LAWS).join(", ")}
@@ -44,6 +46,7 @@ function readOptions() {
     const flags = {
       seed: text,
       runs: text,
+      cycles: text,
       minutes: text,
       on: text,
       laws: text,
@@ -54,7 +57,9 @@ function readOptions() {
     const { on = "sqlite", replay } = values;
     const minutes = Number(values.minutes ?? Infinity);
     const seed = Number(values.seed ?? Math.floor(Math.random() * 1e9));
-    const runs = Number(values.runs ?? (values.minutes ? 1e9 : 100));
+    const cycles = Number(values.cycles ?? 1);
+    const defaultRuns = values.cycles ? cycles * CYCLE_SEEDS : values.minutes ? 1e9 : 100;
+    const runs = Number(values.runs ?? defaultRuns);
     const laws = values.laws?.split(",") ?? Object.keys(LAWS);
     const unknown = laws.find((name) => !Object.hasOwn(LAWS, name));
     if (unknown !== undefined) throw new Error(`there is no law "${unknown}"`);
@@ -65,6 +70,8 @@ function readOptions() {
       throw new Error("--undo cannot be combined with --on, --minutes or --replay");
     }
     if (!Number.isSafeInteger(seed)) throw new Error("--seed must be a whole number");
+    if (values.cycles && values.runs) throw new Error("--cycles cannot be combined with --runs");
+    if (!Number.isSafeInteger(cycles) || cycles < 1) throw new Error("--cycles must be at least 1");
     if (!Number.isSafeInteger(runs) || runs < 1) throw new Error("--runs must be at least 1");
     if (!(minutes > 0)) throw new Error("--minutes must be more than 0");
     if (!TARGETS.includes(on)) throw new Error(`--on must be one of ${TARGETS.join(", ")}`);
@@ -77,29 +84,30 @@ function readOptions() {
   }
 }
 
-/** Runs a scenario, and returns its journal and the violations of these laws. */
+/** Runs a scenario, and returns its journal and the verdict of these laws. */
 async function judge(scenario: Scenario, laws: readonly string[], code = program) {
   if (options.on === "test-scheduler") {
     const { journal, difference: text } = await compareSchedulers(scenario);
-    return { journal, violations: text === undefined ? [] : [{ law: "agreement", text }] };
+    const violations = text === undefined ? [] : [{ law: "agreement", text }];
+    return { journal, violations, cases: new Map() };
   }
   const database = options.on === "postgres" ? postgres(POSTGRES_URL) : sqlite;
   const journal = await simulate(code, scenario, database);
-  const violations = laws.flatMap((law) =>
-    Array.from(LAWS[law]?.(journal) ?? [], (text) => ({ law, text })),
-  );
-  return { journal, violations };
+  return { journal, ...checkLaws(journal, laws) };
 }
 
 async function search(): Promise<boolean> {
   const endAt = performance.now() + options.minutes * 60_000;
   let attempts = 0;
   let runs = 0;
+  const judged: Verdict["cases"][] = [];
   for (; runs < options.runs && performance.now() < endAt; runs += 1) {
     const seed = options.seed + runs;
     let { laws } = options;
+    const { kind, scenarios } = planOf(seed);
     const holds = fc.asyncProperty(scenarios, async (scenario) => {
-      const { journal, violations } = await judge(scenario, laws);
+      const { journal, violations, cases } = await judge(scenario, laws);
+      judged.push(cases);
       attempts += journal.attempts.length;
       const [violation] = violations;
       if (violation === undefined) return;
@@ -113,14 +121,19 @@ async function search(): Promise<boolean> {
     const file = join(FOLDER, `scenario-${seed}.json`);
     mkdirSync(FOLDER, { recursive: true });
     writeFileSync(file, format(counterexample[0]));
-    console.log(`Seed ${seed} breaks the law "${laws}": ${(errorInstance as Error).message}`);
+    const { message } = errorInstance as Error;
+    console.log(`Seed ${seed} (${kind}) breaks the law "${laws}": ${message}`);
     console.log(
       `\n${format(counterexample[0])}\nRepeat it with --on ${options.on} --replay ${file}`,
     );
     return false;
   }
   console.log(`${runs} seeds from ${options.seed} kept the laws in ${attempts} attempts.`);
-  return true;
+  // On PostgreSQL, some laws excuse every case because a notification can be late.
+  if (runs < CYCLE_SEEDS || options.on !== "sqlite") return true;
+  const shortfalls = shortfallsOf(judged, options.laws);
+  for (const text of shortfalls) console.log(text);
+  return shortfalls.length === 0;
 }
 
 /** A defect counts as found by a seed that breaks a law with it, and none without it. */
@@ -130,7 +143,7 @@ async function findDefects(names: readonly string[]): Promise<boolean> {
     const broken = await compileLibrary(DEFECTS[name]);
     let result = `not found in ${options.runs} seeds`;
     for (let seed = options.seed; seed < options.seed + options.runs; seed += 1) {
-      const [scenario] = fc.sample(scenarios, { seed, numRuns: 1, unbiased: true }) as [Scenario];
+      const scenario = scenarioOf(seed);
       const [violation] = (await judge(scenario, options.laws, broken)).violations;
       if (!violation || (await judge(scenario, options.laws)).violations.length > 0) continue;
       result = `seed ${seed} breaks the law "${violation.law}": ${violation.text.split("\n")[0]}`;

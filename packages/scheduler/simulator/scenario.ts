@@ -15,6 +15,8 @@ export const MACHINES = 3;
 /** A delay or backoff that outlasts every scenario. */
 export const LONG_WAIT_SECONDS = 3_600;
 export const LONG_BACKOFF = { kind: "Constant", delaySeconds: LONG_WAIT_SECONDS } as const;
+export const SNOOZE_SECONDS = 1;
+export const RETRY_AFTER_SECONDS = 2;
 
 /** What a handler does in one call. */
 export interface Behaviour {
@@ -127,5 +129,7 @@ export interface Scenario {
   readonly machines: number;
   /** For each machine, the handlers of the release that it begins with. All by default. */
   readonly handlers?: readonly (readonly string[])[];
+  /** Workers wake in turn, as on PostgreSQL. Otherwise each acts by itself, as on SQLite. */
+  readonly hasRotation?: boolean;
   readonly steps: readonly Step[];
 }

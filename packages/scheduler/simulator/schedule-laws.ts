@@ -1,6 +1,7 @@
 import { checkSchedule, spreadOffsetMs } from "@mesh/concurrency";
 import { admitSchedule, localTime, type Timetable, timetable } from "@mesh/cron";
 import { type Applied, type CronJobInput, isStoreError, type RunView } from "../src/index.ts";
+import type { Tally } from "./facts.ts";
 import { type Attempt, type Call, type Journal, runIdOf } from "./journal.ts";
 import { START } from "./scenario.ts";
 import {
@@ -16,7 +17,7 @@ import {
 // The manual's guarantees about schedules. Occurrences and offsets come from the pure packages,
 // which have their own laws; nothing here asks them for a decision.
 
-type ScheduleLaw = (history: History, journal: Journal) => Iterable<string>;
+type ScheduleLaw = (history: History, journal: Journal, judged: Tally) => Iterable<string>;
 
 /** Without faults, a scheduler has reacted to anything by then. */
 const SETTLED_MS = 3_000;
@@ -25,9 +26,9 @@ const RECOVERED_MS = 75_000;
 const DAY = 86_400_000;
 
 const ofEach = (law: ScheduleLaw) =>
-  function* (journal: Journal): Iterable<string> {
+  function* (journal: Journal, judged: Tally): Iterable<string> {
     for (const history of historiesOf(journal)) {
-      for (const text of law(history, journal)) yield `${history.label}: ${text}`;
+      for (const text of law(history, journal, judged)) yield `${history.label}: ${text}`;
     }
   };
 
@@ -42,10 +43,12 @@ export const SCHEDULE_LAWS = {
 };
 
 /** `apply` and `sync` refuse only what the manual says they do. */
-function* declarations({ calls, faults }: Journal): Iterable<string> {
+function* declarations({ calls, faults }: Journal, judged: Tally): Iterable<string> {
   for (const call of calls) {
     const { method, args, error, to } = call;
-    if (!/^(apply|sync)$/.test(method) || error === undefined || isStoreError(error)) continue;
+    if (!/^(apply|sync)$/.test(method) || isStoreError(error)) continue;
+    judged();
+    if (error === undefined) continue;
     const list = [args[0]].flat() as CronJobInput[];
     const hasCause = (one: CronJobInput, i: number): boolean => {
       const { kind: _, key: __, jobTemplate: ___, ...spec } = one;
@@ -73,7 +76,7 @@ function hasOtherOwner(schedule: CronJobInput, call: Call, other: Call): boolean
 }
 
 /** Every occurrence is in the ledger, unless it and all later ones have a reason to wait. */
-function* lostRuns(history: History, journal: Journal): Iterable<string> {
+function* lostRuns(history: History, journal: Journal, judged: Tally): Iterable<string> {
   const { periods, view, observedAt } = history;
   const rows = history.runs.filter(({ origin }) => origin === "schedule");
   const last = periods.at(-1) as Period;
@@ -90,26 +93,29 @@ function* lostRuns(history: History, journal: Journal): Iterable<string> {
   for (const [i, period] of periods.entries()) {
     const end = Math.min(through, periods[i + 1]?.earliestAt ?? through);
     for (const at of timesOf(period.spec).between(period.certainAt, end, 10_000)) {
+      judged();
       if (!rows.some((row) => covers(row, at))) yield `${iso(at)} has no run and no reason`;
     }
   }
 }
 
 /** Only `trigger` and `rerun` give an occurrence a second run, and it has one outcome. */
-function* doubleRuns({ runs }: History): Iterable<string> {
+function* doubleRuns({ runs }: History, _: Journal, judged: Tally): Iterable<string> {
   const created = runs.filter((run) => run.jobId && !/^(trigger|rerun):/.test(run.origin));
   for (const run of created) {
     const rivals = run.origin === "schedule" ? runs.filter(({ jobId }) => !jobId) : [];
     const other = [...created, ...rivals].find(
       (one) => one !== run && covers(one, Number(run.lastAt)),
     );
+    judged();
     if (other !== undefined) yield `${run.jobId} is also ${other.jobId ?? other.reason}`;
   }
 }
 
 /** The reason of each outcome in the ledger is true of the schedule as it was then. */
-function* reasons(history: History, journal: Journal): Iterable<string> {
+function* reasons(history: History, journal: Journal, judged: Tally): Iterable<string> {
   for (const row of history.runs.filter(({ origin }) => origin === "schedule")) {
+    judged();
     const periods = periodsAt(history, Number(row.decidedAt));
     if (periods.some((period) => isTrue(row, period, history, journal))) continue;
     const outcome = `${row.outcome} (${row.reason})`;
@@ -146,13 +152,14 @@ function isTrue(row: RunView, period: Period, history: History, journal: Journal
 }
 
 /** No run starts beside another, unless it was triggered or the policy allows it. */
-function* overlaps({ periods, runs }: History, journal: Journal): Iterable<string> {
+function* overlaps({ periods, runs }: History, journal: Journal, judged: Tally): Iterable<string> {
   const policies = periods.map(({ spec }) => spec.concurrencyPolicy ?? "Allow");
   if (journal.faults.length > 0 || policies.some((one) => /Allow|Replace/.test(one))) return;
   const attempts = runs
     .filter(({ origin }) => !origin.startsWith("trigger:"))
     .flatMap((run) => attemptsOf(run, journal).map((attempt) => ({ ...attempt, run })));
   for (const first of attempts) {
+    judged();
     const graceMs = (journal.releases[first.process]?.graceSeconds ?? 20) * 1_000;
     // `Forbid` starts a backlog together, and does not wait for a run that is stopping.
     const isForbid = policies.includes("Forbid");
@@ -167,7 +174,7 @@ function* overlaps({ periods, runs }: History, journal: Journal): Iterable<strin
 }
 
 /** No more finished runs are kept than the limits say, and the limits delete no others. */
-function* historyLimits(history: History, journal: Journal): Iterable<string> {
+function* historyLimits(history: History, journal: Journal, judged: Tally): Iterable<string> {
   const { periods, runs, observedAt } = history;
   const last = periods.at(-1) as Period;
   const settledAt = observedAt - SETTLED_MS;
@@ -190,6 +197,7 @@ function* historyLimits(history: History, journal: Journal): Iterable<string> {
     const kept = finished.filter(({ attempts }) => attempts !== undefined);
     const { length } = kept.filter((run) => Number(ends.get(run)) < settledAt);
     const limit = last.spec[field] ?? Infinity;
+    if (finished.length > limit) judged();
     if (isApplied && length > limit) yield `${length} runs are kept, but ${field} is ${limit}`;
     const least = Math.min(finished.length, ...periods.map(({ spec }) => spec[field] ?? Infinity));
     if (kept.length < least && !mayBeDeleted && !wasCalled(journal, "retry", "retryMany")) {
@@ -199,7 +207,7 @@ function* historyLimits(history: History, journal: Journal): Iterable<string> {
 }
 
 /** An edit that leaves a month without its run, or with a second one, says so. */
-function* calendars(history: History): Iterable<string> {
+function* calendars(history: History, _: Journal, judged: Tally): Iterable<string> {
   for (const [i, { spec, call, earliestAt, certainAt }] of history.periods.entries()) {
     const before = history.periods[i - 1]?.spec;
     if (!before?.monthlyPosition || !spec.monthlyPosition) continue;
@@ -217,6 +225,7 @@ function* calendars(history: History): Iterable<string> {
     const rows = history.runs.filter(
       (row) => row.origin === "schedule" && row.reason !== "excluded" && +row.decidedAt < certainAt,
     );
+    judged();
     const { warnings, passedOver } = call.result as Applied;
     const codes = warnings.map(({ code }) => code);
     const isLost = rows.length === 0 && oldAt > certainAt && nextAt < earliestAt;

@@ -4,6 +4,7 @@ import { type Database, type OpenDatabase, sqlite, type Transaction } from "./da
 import { type Host, serviceOf } from "./handlers.ts";
 import { type Call, type Fault, type Journal, newJournal } from "./journal.ts";
 import { type Conditions, connect, type Link } from "./link.ts";
+import { type Channel, newChannel } from "./notifications.ts";
 import { type Process, type Program, startProcess } from "./process.ts";
 import { type Action, type Release, type Scenario, START } from "./scenario.ts";
 import { newTimeline, type Timeline } from "./timeline.ts";
@@ -26,6 +27,7 @@ interface World {
   readonly timeline: Timeline;
   readonly journal: Journal;
   readonly database: Database;
+  readonly channel: Channel | undefined;
   /** The wall clock. */
   readonly now: () => number;
   readonly clock: { stepMs: number };
@@ -38,6 +40,8 @@ interface Machine {
   readonly server: Store;
   readonly conditions: Conditions;
   release: Release;
+  /** The delay of its link. */
+  delay?: Fault | undefined;
   service?: Service | undefined;
   /** The end of the last crash or deploy, before which the next does not begin. */
   restarted: Promise<void>;
@@ -60,11 +64,12 @@ export async function simulate(
   open: OpenDatabase = sqlite,
 ): Promise<Journal> {
   const timeline = newTimeline(scenario.seed);
-  const journal = newJournal(scenario.machines);
+  const journal = newJournal(scenario.hasRotation);
   const clock = { stepMs: 0 };
   const now = (): number => START + clock.stepMs + Math.floor(timeline.now());
   const database = open(program, timeline, now);
-  const world: World = { program, timeline, journal, database, now, clock, checks: [] };
+  const channel = scenario.hasRotation ? newChannel(timeline) : undefined;
+  const world: World = { program, timeline, journal, database, channel, now, clock, checks: [] };
   const onError = (error: unknown): void => void journal.problems.push(String(error));
   process.on("unhandledRejection", onError);
   await timeline.complete(play(world, scenario)).catch(onError);
@@ -86,7 +91,10 @@ async function play(world: World, scenario: Scenario): Promise<void> {
   }
   await Promise.all(machines.map(({ restarted }) => restarted));
   await timeline.sleep(Math.max(0, LAST_INSTANT_MS - timeline.now()));
-  for (const { conditions } of machines) Object.assign(conditions, NO_FAULTS);
+  for (const machine of machines) {
+    endDelay(world, machine);
+    Object.assign(machine.conditions, NO_FAULTS);
+  }
   await awaitCalls(timeline, journal.calls);
   journal.scriptsUntil = timeline.now();
   for (const { service, release } of machines) {
@@ -114,7 +122,7 @@ const newMachine = (release: Release, server: Store): Machine => ({
 });
 
 function act(world: World, machine: Machine, action: Action): void {
-  const { timeline, journal } = world;
+  const { timeline } = world;
   const { conditions, service } = machine;
   const restart = (end: () => Promise<unknown>): void => {
     machine.restarted = machine.restarted.then(end).then(() => boot(world, machine));
@@ -140,18 +148,25 @@ function act(world: World, machine: Machine, action: Action): void {
     case "outage":
       conditions.offlineUntil = timeline.now() + action.ms;
       record(world, "outage").to = conditions.offlineUntil;
+      timeline.add(action.ms, () => machine.service?.link.reconnect());
       break;
     case "delay":
+      endDelay(world, machine);
       conditions.delayMs = action.ms;
-      journal.faults.push({ kind: "delay", from: timeline.now(), to: Infinity, ms: action.ms });
+      machine.delay = Object.assign(record(world, "delay"), { ms: action.ms });
       break;
     case "loseReplies":
       conditions.lostReplies = action.count;
       break;
     case "stepClock":
       world.clock.stepMs += action.ms;
-      record(world, "stepClock");
+      Object.assign(record(world, "stepClock"), { stepMs: action.ms });
   }
+}
+
+function endDelay({ timeline }: World, machine: Machine): void {
+  if (machine.delay?.ms) machine.delay.to = timeline.now();
+  machine.delay = undefined;
 }
 
 function record({ journal, timeline }: World, kind: Fault["kind"]): Fault {
@@ -161,12 +176,14 @@ function record({ journal, timeline }: World, kind: Fault["kind"]): Fault {
 }
 
 function newService(world: World, { server, release, conditions }: Machine): Service {
-  const { program, timeline, journal, database } = world;
+  const { program, timeline, journal, database, channel } = world;
   const process = startProcess(program, timeline, world.now);
   const link = connect(server, process, {
     timeline,
     conditions,
     track: database.track,
+    channel,
+    onRequest: (name) => void journal.storeCalls.push({ at: timeline.now(), name }),
     onFailure: () => void record(world, "loseReplies"),
     onExchange(ms) {
       if (database.begin !== undefined) journal.claimMs = Math.max(journal.claimMs, ms);
@@ -201,10 +218,16 @@ function newService(world: World, { server, release, conditions }: Machine): Ser
   return { host, process, link, scheduler, register, transactions };
 }
 
-const start = (
-  { scheduler, register }: Service,
-  { concurrency, prefetch }: Release,
-): Promise<void> => scheduler.start({ concurrency, prefetch }).then(register);
+async function start({ scheduler, register, host }: Service, release: Release): Promise<void> {
+  await scheduler.start({ concurrency: release.concurrency, prefetch: release.prefetch });
+  register();
+  host.journal.workers.set(host.id, { from: host.now(), to: Infinity });
+}
+
+function noteWorkerEnd({ journal, id, now }: Host): void {
+  const worker = journal.workers.get(id);
+  if (worker !== undefined) worker.to = now();
+}
 
 const callsOf = ({ host }: Service): readonly Call[] =>
   host.journal.calls.filter(({ process }) => process === host.id);
@@ -228,6 +251,7 @@ function crash(world: World, machine: Machine): void {
   const { host, process, link, transactions } = machine.service as Service;
   const calls = callsOf(machine.service as Service);
   machine.service = undefined;
+  noteWorkerEnd(host);
   process.kill();
   link.disconnect();
   for (const { rollBack } of transactions) rollBack();
@@ -251,10 +275,11 @@ async function awaitCalls(timeline: Timeline, calls: readonly Call[]): Promise<v
 /** Stops a process once its calls have ended, as a server stops after its requests. */
 async function stop(world: World, machine: Machine, drainSeconds: number): Promise<void> {
   const { timeline, journal, checks } = world;
-  const { process, link, scheduler } = machine.service as Service;
+  const { host, process, link, scheduler } = machine.service as Service;
   const calls = callsOf(machine.service as Service);
   machine.service = undefined;
   await awaitCalls(timeline, calls);
+  noteWorkerEnd(host);
   await scheduler.stop({ drainSeconds });
   const check = (): void => {
     const left = { timers: process.countTimers(), connections: link.countConnections() };
@@ -288,10 +313,11 @@ async function observeEnd(world: World, machines: readonly Machine[]): Promise<v
     await timeline.sleep(rests === 0 ? restMs : lastEnd + restMs - timeline.now() + 1);
   }
   const idleWrites = await world.database.countWrites(IDLE_MS);
+  const idle = { from: timeline.now() - IDLE_MS, to: timeline.now() };
   const { items } = await scheduler.jobs({ limit: 1_000 });
   const jobs = await Promise.all(
     items.map(async (job) => ({ ...job, wait: await scheduler.whyJob(job.id, job) })),
   );
   const handlers = machines.flatMap(({ release }) => Object.keys(release.work));
-  journal.end = { jobs, counts: await scheduler.counts(), handlers, idleWrites };
+  journal.end = { jobs, counts: await scheduler.counts(), handlers, idle, idleWrites };
 }

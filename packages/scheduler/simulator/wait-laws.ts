@@ -1,7 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
-import type { SendOptions } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
-import { type Law, pairs, wasCalled } from "./facts.ts";
+import {
+  isNewMessage,
+  type Law,
+  pairs,
+  receiverOf,
+  sentTo,
+  type Tally,
+  wasCalled,
+} from "./facts.ts";
 import { type Call, type Journal, runIdOf } from "./journal.ts";
 import { type Input, LONG_WAIT_SECONDS } from "./scenario.ts";
 
@@ -18,7 +25,7 @@ const isUnfinished = ({ status }: { readonly status: string }): boolean =>
   status === "pending" || status === "running";
 
 /** At rest, a Job waits only for unfinished children, or for a message that was not sent. */
-function* wakeUps(journal: Journal): Iterable<string> {
+function* wakeUps(journal: Journal, judged: Tally): Iterable<string> {
   const { end, attempts } = journal;
   for (const { namespace, id, input, wait } of end?.jobs ?? []) {
     if (wait?.reason !== "snoozed") continue;
@@ -37,13 +44,15 @@ function* wakeUps(journal: Journal): Iterable<string> {
       const hasFailed = all?.some(({ status }) => status === "failed" || status === "cancelled");
       return all?.some(isUnfinished) && !(hasFailed && one.onFailure === "Fail");
     });
+    judged();
     if (!isOpen) yield `${id} was not woken: ${wait.message}`;
   }
 }
 
 /** At rest, an unfinished child has an unfinished parent, unless an operator has retried it. */
-function* orphans(journal: Journal): Iterable<string> {
+function* orphans(journal: Journal, judged: Tally): Iterable<string> {
   if (wasCalled(journal, "retryMany")) return;
+  for (const { parent } of journal.end?.jobs ?? []) if (parent) judged();
   const jobs = journal.end?.jobs.filter(isUnfinished) ?? [];
   for (const { id, parent } of jobs) {
     if (parent && !jobs.some((job) => job.id === parent)) yield `${id} outlived ${parent}`;
@@ -51,7 +60,7 @@ function* orphans(journal: Journal): Iterable<string> {
 }
 
 /** A child is created once, and its parent gets its true outcome, whatever its TTL. */
-function* children(journal: Journal): Iterable<string> {
+function* children(journal: Journal, judged: Tally): Iterable<string> {
   const own = journal.attempts.filter(({ call }) => call !== undefined);
   const mayBeGone = wasCalled(journal, "delete", "deleteMany");
   for (const [first, next] of pairs(own, ({ call, tag }) => `${call} ${tag}`)) {
@@ -65,6 +74,7 @@ function* children(journal: Journal): Iterable<string> {
           .some((one) => one.outcome === "returned" && one.to <= to);
         const isFalse = isUnfinished(outcome) || (outcome.status === "succeeded" && !hasReturned);
         const isLost = outcome.error === "it was deleted" && !mayBeGone;
+        judged();
         if (isFalse || isLost) yield `${runId} got the outcome ${JSON.stringify(outcome)}`;
       }
     }
@@ -72,30 +82,21 @@ function* children(journal: Journal): Iterable<string> {
 }
 
 /** A wait has one outcome in all attempts. A message is read once, by the Job that it is for. */
-function* messages(journal: Journal): Iterable<string> {
+function* messages(journal: Journal, judged: Tally): Iterable<string> {
   for (const own of groupBy(journal.attempts, ({ job }) => job).values()) {
     const first: unknown[] = [];
     for (const { runId, found = [] } of own) {
       for (const [i, value] of found.entries()) {
         if (value === undefined) continue;
+        judged();
         first[i] ??= value;
         if (!isDeepStrictEqual(first[i], value)) yield `wait ${i} of ${runId} had two outcomes`;
         if (typeof value !== "number") continue;
         if (first.indexOf(value) !== i) yield `${runId} read message ${value} twice`;
         const call = journal.calls[value] as Call;
-        const isDropped = call.transaction === "rollback" || isNew(call) === false;
+        const isDropped = call.transaction === "rollback" || isNewMessage(call) === false;
         if (isDropped || receiverOf(call) !== runId) yield `${runId} must not get message ${value}`;
       }
     }
   }
 }
-
-const isNew = ({ result }: Call) => (result as { isNew: boolean } | undefined)?.isNew;
-
-const receiverOf = ({ args }: Call): string =>
-  runIdOf((args[3] as SendOptions).namespace ?? "default", args[0] as string);
-
-const sentTo = ({ calls }: Journal, runId: string, name: string): readonly Call[] =>
-  calls
-    .filter((call) => call.method === "send" && isNew(call))
-    .filter((call) => receiverOf(call) === runId && call.args[1] === name);

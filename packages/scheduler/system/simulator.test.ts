@@ -1,22 +1,37 @@
-import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { scenarios } from "../simulator/compose.ts";
 import { postgres } from "../simulator/databases.ts";
 import type { Journal } from "../simulator/journal.ts";
-import { LAWS } from "../simulator/laws.ts";
+import { checkLaws } from "../simulator/laws.ts";
 import { compileLibrary } from "../simulator/process.ts";
 import type { Scenario, Step } from "../simulator/scenario.ts";
+import { type KINDS, planOf, scenarioOf } from "../simulator/seeds.ts";
 import { simulate } from "../simulator/simulate.ts";
 import { serverUrl } from "./postgres-fixture.ts";
 
 const program = await compileLibrary();
 const run = (scenario: Scenario) => simulate(program, scenario, postgres(serverUrl));
-const violations = (journal: Journal) => Object.values(LAWS).flatMap((law) => [...law(journal)]);
+const violations = (journal: Journal) => checkLaws(journal).violations;
+
+/** The first seed of this kind in which workers rotate. */
+function seedOf(kind: keyof typeof KINDS): number {
+  let seed = 1;
+  while (planOf(seed).kind !== kind || !scenarioOf(seed).hasRotation) seed += 1;
+  return seed;
+}
 
 describe.skipIf(!serverUrl)("the simulator on PostgreSQL", () => {
-  it.each([1, 2, 3, 4, 5, 6])("seed %i keeps the laws", async (seed) => {
-    const [scenario] = fc.sample(scenarios, { seed, numRuns: 1, unbiased: true }) as [Scenario];
-    expect(violations(await run(scenario))).toEqual([]);
+  it.each<keyof typeof KINDS>([
+    "mixed",
+    "repetitive",
+    "trees",
+    "contest",
+    "limited groups",
+    "stream",
+    "recovery",
+  ])("workers in a rotation keep the laws in the scenario %s", async (kind) => {
+    const journal = await run(scenarioOf(seedOf(kind)));
+    expect(violations(journal)).toEqual([]);
+    expect(journal.storeCalls.map(({ name }) => name)).toContain("announce");
   });
 
   it("keeps a transaction open while other calls go on", async () => {

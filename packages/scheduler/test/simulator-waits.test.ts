@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { DEFECTS } from "../simulator/defects.ts";
-import { LAWS } from "../simulator/laws.ts";
+import { brokenLaws, checkLaws } from "../simulator/laws.ts";
 import { compileLibrary, type Program } from "../simulator/process.ts";
 import type { Method, Step, Wait } from "../simulator/scenario.ts";
 import { simulate } from "../simulator/simulate.ts";
@@ -25,20 +25,19 @@ it.each([
   ["children-outlive-parent", "orphans", [parent(child("b")), call("cancel", "#0")]],
   ["child-outcome-is-lost", "children", [parent(child("a"))]],
 ])("the defect %s breaks the law %s", async (name, law, steps) => {
-  const brokenLaws = async (code: Program) => {
+  const lawsBrokenBy = async (code: Program) => {
     const scenario = { seed: 1, machines: 1, release: { work: { a: {} } }, steps };
-    const journal = await simulate(code, scenario);
-    return Object.entries(LAWS).flatMap(([own, check]) => ([...check(journal)].length ? own : []));
+    return brokenLaws(await simulate(code, scenario));
   };
-  expect(await brokenLaws(await compileLibrary(DEFECTS[name]))).toEqual([law]);
-  expect(await brokenLaws(program)).toEqual([]);
+  expect(await lawsBrokenBy(await compileLibrary(DEFECTS[name]))).toEqual([law]);
+  expect(await lawsBrokenBy(program)).toEqual([]);
 });
 
 it("the law messages detects a message that is read twice", async () => {
   const steps = [parent(message, message), send, send];
   const release = { work: { a: {} } };
   const journal = await simulate(program, { seed: 1, machines: 1, release, steps });
-  const violations = () => [...(LAWS.messages?.(journal) ?? [])];
+  const violations = () => checkLaws(journal, ["messages"]).violations.map(({ text }) => text);
   expect([journal.attempts.at(-1)?.found, violations()]).toEqual([[1, 2], []]);
   journal.attempts.at(-1)?.found?.fill(1);
   expect(violations()).toEqual([expect.stringContaining("twice")]);

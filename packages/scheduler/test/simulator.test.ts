@@ -1,11 +1,9 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
 import { beforeAll, describe, expect, it } from "vitest";
 import { compareSchedulers } from "../simulator/agreement.ts";
-import { scenarios } from "../simulator/compose.ts";
 import { DEFECTS } from "../simulator/defects.ts";
 import type { Attempt, Journal } from "../simulator/journal.ts";
-import { LAWS } from "../simulator/laws.ts";
+import { brokenLaws } from "../simulator/laws.ts";
 import { compileLibrary, sourceWith } from "../simulator/process.ts";
 import {
   type Action,
@@ -16,6 +14,7 @@ import {
   START,
   type Step,
 } from "../simulator/scenario.ts";
+import { scenarioOf } from "../simulator/seeds.ts";
 import { simulate } from "../simulator/simulate.ts";
 import { createScheduler } from "../src/index.ts";
 import { memoryStore } from "../src/testing.ts";
@@ -27,14 +26,12 @@ const call = (afterMs: number, method: Method, ...args: unknown[]) =>
   step(afterMs, { kind: "call", method, args });
 const enqueue = (fields: object, ...calls: Behaviour[]) =>
   call(10, "enqueue", { work: "a", input: { calls }, ...fields });
-const brokenLaws = (journal: Journal) =>
-  Object.entries(LAWS).flatMap(([name, law]) => ([...law(journal)].length > 0 ? name : []));
 
 describe("the simulator", () => {
   it("generates every method of a scheduler", () => {
-    const actions = fc
-      .sample(scenarios, { seed: 1, numRuns: 1_000 })
-      .flatMap(({ steps }) => steps.map((one) => one.action));
+    const actions = Array.from({ length: 600 }, (_, seed) => scenarioOf(seed)).flatMap(
+      ({ steps }) => steps.map((one) => one.action),
+    );
     const generated = actions.flatMap((one): readonly string[] => {
       if (one.kind === "call") return [one.method];
       if (one.kind !== "deploy") return [];
@@ -44,9 +41,10 @@ describe("the simulator", () => {
     expect(generated).toEqual(expect.arrayContaining(methods));
   });
 
-  it("gives the same journal for the same scenario", async () => {
+  it.each([false, true])("repeats its journal with hasRotation %s", async (hasRotation) => {
     const scenario: Scenario = {
       seed: 7,
+      hasRotation,
       machines: 2,
       release: { work: { a: { concurrency: { global: 2 } } }, concurrency: 1, leaseSeconds: 3 },
       steps: [
@@ -130,9 +128,8 @@ it("an attempt is aborted before another worker can take over its lease", async 
   }
 });
 
-it.each([2, 4, 9])("the test scheduler agrees with a worker on seed %i", async (seed) => {
-  const [scenario] = fc.sample(scenarios, { seed, numRuns: 1, unbiased: true }) as [Scenario];
-  const { journal, difference } = await compareSchedulers(scenario);
+it.each([1, 7, 13])("the test scheduler agrees with a worker on seed %i", async (seed) => {
+  const { journal, difference } = await compareSchedulers(scenarioOf(seed));
   expect([journal.calls.length > 0, difference]).toEqual([true, undefined]);
 });
 

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { backlogs } from "../../simulator/backlogs.ts";
 import { type OpenDatabase, sqlite } from "../../simulator/databases.ts";
-import { LAWS } from "../../simulator/laws.ts";
+import { brokenLaws } from "../../simulator/laws.ts";
 import { compileLibrary } from "../../simulator/process.ts";
 import { LONG_BACKOFF, type Scenario, START, type Step } from "../../simulator/scenario.ts";
 import { simulate } from "../../simulator/simulate.ts";
@@ -48,9 +48,8 @@ const intercepted =
     return { ...database, connect };
   };
 
-async function brokenLaws(scenario: Scenario, open?: OpenDatabase): Promise<readonly string[]> {
-  const journal = await simulate(program, scenario, open);
-  return Object.entries(LAWS).flatMap(([name, law]) => ([...law(journal)].length > 0 ? name : []));
+async function lawsBrokenBy(scenario: Scenario, open?: OpenDatabase): Promise<readonly string[]> {
+  return brokenLaws(await simulate(program, scenario, open));
 }
 
 it.each(["group", "priority"] as const)("a backlog can have hundreds of values of %s", (field) => {
@@ -63,7 +62,7 @@ it.each(["group", "priority"] as const)("a backlog can have hundreds of values o
 
 describe("simulated workers keep the laws", () => {
   it("when they compete for a global limit", async () => {
-    expect(await brokenLaws(contest({ concurrency: { global: 2 } }))).toEqual([]);
+    expect(await lawsBrokenBy(contest({ concurrency: { global: 2 } }))).toEqual([]);
   });
 
   it("while Jobs wait for debounce keys in other groups", async () => {
@@ -75,7 +74,7 @@ describe("simulated workers keep the laws", () => {
       backoff: LONG_BACKOFF,
     });
     const steps = [enqueue(0, 3, debounced("g")), enqueue(2_000, 3, debounced("h"))];
-    expect(await brokenLaws(shared({}, ...steps))).toEqual([]);
+    expect(await lawsBrokenBy(shared({}, ...steps))).toEqual([]);
   });
 
   it("when they reserve short Jobs", async () => {
@@ -85,7 +84,7 @@ describe("simulated workers keep the laws", () => {
       return request;
     });
     const step = enqueue(0, 120, (i) => ({ group: `g${i}`, input: { calls: [{ ms: 0 }] } }));
-    expect(await brokenLaws(shared({}, step), watched)).toEqual([]);
+    expect(await lawsBrokenBy(shared({}, step), watched)).toEqual([]);
     expect(ahead).toBeGreaterThan(0);
   });
 });
@@ -99,12 +98,12 @@ describe("a defective store breaks the law", () => {
 
   it("progress if a worker misses its Job", async () => {
     const step = enqueue(0, 1, () => ({ work: "b" }));
-    expect(await brokenLaws(shared({ ordered: true }, step), blind)).toEqual(["progress"]);
+    expect(await lawsBrokenBy(shared({ ordered: true }, step), blind)).toEqual(["progress"]);
   });
 
   it("overtaking if another worker fills the queue meanwhile", async () => {
     const scenario = contest({ concurrency: { global: 2 } });
-    expect(await brokenLaws(scenario, blind)).toContain("overtaking");
+    expect(await lawsBrokenBy(scenario, blind)).toContain("overtaking");
   });
 
   it("quiet if each claim writes a row", async () => {
@@ -112,6 +111,6 @@ describe("a defective store breaks the law", () => {
       await database?.run("update mesh_handlers set work = work", []);
       return request;
     });
-    expect(await brokenLaws(shared({}), noisy)).toEqual(["quiet"]);
+    expect(await lawsBrokenBy(shared({}), noisy)).toEqual(["quiet"]);
   });
 });

@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import type { Journal } from "../../simulator/journal.ts";
+import { brokenLaws } from "../../simulator/laws.ts";
 import { compileLibrary } from "../../simulator/process.ts";
 import type { Method, Step } from "../../simulator/scenario.ts";
 import { SCHEDULE_LAWS } from "../../simulator/schedule-laws.ts";
@@ -11,8 +12,7 @@ const call = (afterMs: number, method: Method, ...args: unknown[]): Step => ({
   machine: 0,
   action: { kind: "call", method, args },
 });
-const brokenLaws = (journal: Journal) =>
-  Object.entries(SCHEDULE_LAWS).flatMap(([name, law]) => ([...law(journal)].length ? name : []));
+const NAMES = Object.keys(SCHEDULE_LAWS);
 
 describe("a law about schedules detects an altered journal", () => {
   let journal: Journal;
@@ -41,10 +41,10 @@ describe("a law about schedules detects an altered journal", () => {
     ["history-limits", (_, runs) => runs.map((run) => Object.assign(run, { attempts: undefined }))],
     ["calendars", (j) => Object.assign(j.calls[2] ?? {}, { result: { warnings: [] } })],
   ])("%s (%#)", (law, alter) => {
-    expect(brokenLaws(journal)).toEqual([]);
+    expect(brokenLaws(journal, NAMES)).toEqual([]);
     const copy = structuredClone(journal);
     const runs = copy.schedules[0]?.runs as RunView[];
     alter(copy, runs, runs.at(-1) as RunView);
-    expect(brokenLaws(copy)).toContain(law);
+    expect(brokenLaws(copy, NAMES)).toContain(law);
   });
 });

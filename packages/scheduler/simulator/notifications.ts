@@ -1,0 +1,33 @@
+import type { Store } from "../src/index.ts";
+import { emitter, type NewsListener } from "../src/stores/notifications.ts";
+import type { Timeline } from "./timeline.ts";
+
+// What PostgreSQL's LISTEN and NOTIFY give the workers of a rotation. A link adds its own faults.
+
+/** The part that all processes of a scenario share. */
+export interface Channel {
+  /** Every listener gets the messages in one order, also that of their sender. */
+  readonly messages: ReturnType<typeof emitter<[readonly string[]]>>;
+  /** The store's notifications, each with one ticket for all listeners. */
+  newsOf(server: Store): Store["onNews"];
+}
+
+export function newChannel({ random }: Timeline): Channel {
+  const byServer = new Map<Store, Store["onNews"]>();
+  return {
+    messages: emitter(),
+    newsOf(server) {
+      const onNews = byServer.get(server) ?? withTickets(server, random);
+      byServer.set(server, onNews);
+      return onNews;
+    },
+  };
+}
+
+/** PostgreSQL sends its own. There each sender counts from a random number, so any can be next. */
+function withTickets(server: Store, random: () => number): Store["onNews"] {
+  if (server.writers > 1) return server.onNews;
+  const news = emitter<Parameters<NewsListener>>();
+  server.onNews((topic, works) => news.emit(topic, works, Math.floor(random() * 1_000_000)));
+  return news.listen;
+}

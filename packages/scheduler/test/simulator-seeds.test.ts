@@ -1,0 +1,74 @@
+import { readFileSync } from "node:fs";
+import { describe, expect, it } from "vitest";
+import { shortfallsOf } from "../simulator/coverage.ts";
+import { DEFECTS } from "../simulator/defects.ts";
+import { brokenLaws, checkLaws, LAWS } from "../simulator/laws.ts";
+import { compileLibrary } from "../simulator/process.ts";
+import { CYCLE_SEEDS, KINDS, planOf, scenarioOf } from "../simulator/seeds.ts";
+import { simulate } from "../simulator/simulate.ts";
+
+const program = await compileLibrary();
+const cycleFrom = (first: number): readonly number[] =>
+  Array.from({ length: CYCLE_SEEDS }, (_, i) => first + i);
+
+describe("a cycle of seeds", () => {
+  it.each([1, 17, -5, 1_000_003])("from %i has every kind of scenario", (first) => {
+    const kinds = new Set(cycleFrom(first).map((seed) => planOf(seed).kind));
+    expect([...kinds].sort()).toEqual(Object.keys(KINDS).sort());
+  });
+
+  it("is what CI runs", () => {
+    const script = readFileSync(new URL("../../../.ci/run", import.meta.url), "utf8");
+    expect(script).toContain("simulate -w @mesh/scheduler -- --seed 1 --cycles 1\n");
+  });
+
+  it("and the next one run each kind with and without a rotation", () => {
+    const seeds = [...cycleFrom(1), ...cycleFrom(1 + CYCLE_SEEDS)];
+    const plans = seeds.map((seed) => `${planOf(seed).kind} ${scenarioOf(seed).hasRotation}`);
+    expect(new Set(plans).size).toBe(2 * Object.keys(KINDS).length);
+  });
+});
+
+describe("a law has judged too little", () => {
+  it("if no scenario has a case for it", async () => {
+    const scenario = { seed: 1, machines: 1, release: { work: { a: {} } }, steps: [] };
+    const { cases } = checkLaws(await simulate(program, scenario));
+    const lacking = Object.keys(LAWS).filter((law) => shortfallsOf([cases], [law]).length > 0);
+    expect(lacking).toEqual(Object.keys(LAWS));
+  });
+
+  it("until the scenarios together reach its minimum", () => {
+    const cases = new Map([["turns", 25]]);
+    expect(shortfallsOf([cases], ["turns"])).toEqual([
+      'The law "turns" has judged 25 cases, and needs 50.',
+    ]);
+    expect(shortfallsOf([cases, cases], ["turns"])).toEqual([]);
+  });
+});
+
+describe("CI's seeds find a defect", () => {
+  // `npm run simulate -- --seed 1 --cycles 1 --undo NAME` finds a seed again.
+  const findings: readonly [defect: string, seed: number, law: string][] = [
+    ["notifications-are-ignored", 30, "progress"],
+    ["end-gives-no-turn", 25, "progress"],
+    ["no-room-for-others", 23, "overtaking"],
+    ["group-stays-in-front", 26, "turns"],
+    ["priorities-are-reversed", 26, "priorities"],
+    ["retry-starts-late", 29, "progress"],
+    ["parent-wakes-late", 29, "progress"],
+    ["idle-worker-polls-often", 6, "quiet"],
+    ["idle-rotation-polls-often", 5, "quiet"],
+    ["every-member-polls", 27, "quiet"],
+    ["every-member-claims", 27, "quiet"],
+  ];
+
+  it.each(findings)("%s in seed %i, by the law %s", async (name, seed, law) => {
+    expect(seed).toBeLessThanOrEqual(CYCLE_SEEDS);
+    const journal = await simulate(await compileLibrary(DEFECTS[name]), scenarioOf(seed));
+    expect(brokenLaws(journal)).toContain(law);
+  });
+
+  it.each([...new Set(findings.map(([, seed]) => seed))])("and none in seed %i", async (seed) => {
+    expect(checkLaws(await simulate(program, scenarioOf(seed))).violations).toEqual([]);
+  });
+});
