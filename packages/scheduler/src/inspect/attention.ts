@@ -17,7 +17,7 @@ import { summaryOf, whyNotRun } from "./views.ts";
 
 const DAY = 86_400_000;
 
-/** The most schedules whose problems are shown. */
+/** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
 
 /** Unresolved failures, missed occurrences, and schedules that cannot be decided. */
@@ -38,7 +38,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
   for (const group of failed) found.push(await failureOf(group, lastJobs, naming, dependentsOf));
-  const missedBy = groupBy(missed.runs, ({ row }) => row.scheduleUid);
+  const missedBy = new Map([...groupBy(missed.runs, scheduleOf)].slice(0, SHOWN));
   // Nothing of a removed schedule can be run again, so its problems end with it.
   const current = new Set(
     (await partsOf(store).loadSchedules([...missedBy.keys()])).map(({ uid }) => uid),
@@ -99,23 +99,24 @@ async function failureOf(
   };
 }
 
-const MISSED_PAGE = 1_000;
-/** Beyond this many ledger rows, the counts are lower bounds. */
-const MAX_MISSED_ROWS = 100_000;
-/** Precedes every row. A page without a cursor would leave rows of one instant unsorted. */
-const NEWEST = { lastAt: Date.UTC(9999, 0), scheduleUid: "", origin: "" };
+/**
+ * The limits of successive reads; beyond the last, the counts are lower bounds. A cursor would have
+ * to sort the rows of one instant, and in an outage any number of schedules miss the same one.
+ */
+const MISSED_ROWS = [1_000, 10_000, 100_000];
+
+const scheduleOf = ({ row }: ListedRun): string => row.scheduleUid;
 
 /** The ledger rows of occurrences that were missed since an instant, newest first. */
 async function findMissed(
   store: Store,
   since: Instant,
 ): Promise<{ readonly runs: readonly ListedRun[]; readonly isComplete: boolean }> {
-  const runs: ListedRun[] = [];
-  while (runs.length < MAX_MISSED_ROWS) {
-    const after = runs.at(-1)?.row ?? NEWEST;
-    const page = await store.listRuns({ only: ["missed"], since, after, limit: MISSED_PAGE });
-    runs.push(...page);
-    if (page.length < MISSED_PAGE) return { runs, isComplete: true };
+  let runs: readonly ListedRun[] = [];
+  for (const limit of MISSED_ROWS) {
+    runs = await store.listRuns({ only: ["missed"], since, limit });
+    if (runs.length < limit) return { runs, isComplete: true };
+    if (new Set(runs.map(scheduleOf)).size >= SHOWN) break;
   }
   return { runs, isComplete: false };
 }
@@ -129,13 +130,13 @@ async function missedOf(
   const [newest, oldest] = [runs[0], runs.at(-1)];
   if (newest === undefined || oldest === undefined) return undefined;
   const { scheduleUid, lastAt } = newest.row;
-  const span = { since: oldest.row.firstAt, until: lastAt };
+  // Unlike `until`, a cursor lets the store seek past the runs that came afterwards.
+  const after = { lastAt: lastAt + 1, scheduleUid: "", origin: "" };
+  const span = { since: oldest.row.firstAt, until: lastAt, after };
   const later = await store.listRuns({ scheduleUid, outcome: "create", ...span, limit: 10_000 });
   const done = new Set(later.map(({ row }) => row.lastAt));
   const count = runs.reduce((sum, { row }) => sum + row.count, 0);
-  const isIn = (at: Instant): boolean =>
-    runs.some(({ row }) => row.firstAt <= at && at <= row.lastAt);
-  const left = count - [...done].filter(isIn).length;
+  const left = count - countWithin(runs, done);
   const open = runs.filter(({ row }) => row.count > 1 || !done.has(row.lastAt));
   const [last, first] = [open[0], open.at(-1)];
   if (left <= 0 || last === undefined || first === undefined) return undefined;
@@ -150,6 +151,17 @@ async function missedOf(
     countIsExact: isComplete && runs.every(({ row }) => row.countIsExact),
     message: whyNotRun(last),
   };
+}
+
+/** How many of the instants lie within one of the rows. Both are in order, newest first. */
+function countWithin(runs: readonly ListedRun[], instants: Iterable<Instant>): number {
+  let count = 0;
+  let i = 0;
+  for (const at of instants) {
+    while (at < (runs[i]?.row.firstAt ?? -Infinity)) i += 1;
+    if (at <= (runs[i]?.row.lastAt ?? -Infinity)) count += 1;
+  }
+  return count;
 }
 
 /** A schedule with more marks than this has no room to show how long its runs took. */

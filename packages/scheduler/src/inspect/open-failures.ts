@@ -7,13 +7,13 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import { failureGroupOf } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { readDependents } from "./dependents.ts";
+import { type FailurePage, failurePages, PAGE } from "./failure-pages.ts";
 import type { Naming } from "./job-page.ts";
 
-// Finds the failed Jobs whose work has not been done since. They are read in pages, newest first,
-// with a constant number of queries for each page. Later pages leave out the groups of which
-// enough is known, so a group with many failures neither hides another nor is read to its end.
+// Finds the failed Jobs whose work has not been done since. They are read in pages, with a constant
+// number of queries for each page. Later pages leave out the groups of which enough is known, so a
+// group with many failures neither hides another nor is read to its end.
 
-const PAGE = 1_000;
 const MAX_GROUPS = 1_000;
 /** A group is not counted further once it has this many failures, or all groups together do. */
 const MAX_IN_GROUP = 1_000;
@@ -49,20 +49,15 @@ export async function findOpenFailures(
   const groups = new Map<string, FailureGroup>();
   const except = new Set<string>();
   let total = 0;
-  let after: JobRecord | undefined;
-  do {
-    const filter = {
-      only: "failed",
-      since,
-      after,
-      except: [...except],
-      omitsAttempts: true,
-    } as const;
-    const page = pageOf(await store.listJobs({ ...filter, limit: PAGE + 1 }));
-    after = page.after;
-    const failures = page.jobs
-      .filter((job) => !except.has(failureGroupOf(job)))
-      .map((job) => ({ job, at: factsOf(job).scheduledAt ?? job.createdAt }));
+  let hasMore: FailurePage["hasMore"] = () => false;
+  const unfinished = (): readonly FailureGroup[] =>
+    [...groups.values()].filter(({ storeKey }) => !except.has(storeKey) && hasMore(storeKey));
+  for await (const page of failurePages(store, since, except)) {
+    hasMore = page.hasMore;
+    const failures = page.jobs.map((job) => ({
+      job,
+      at: factsOf(job).scheduledAt ?? job.createdAt,
+    }));
     const ofSchedules = await findUnresolvedRuns(store, failures);
     const open = new Set([...ofSchedules.open, ...(await withoutRerun(store, failures))]);
     const resolved = failures.filter((one) => !open.has(one));
@@ -72,17 +67,17 @@ export async function findOpenFailures(
     }
     total += open.size;
     for (const uid of ofSchedules.settled) except.add(uid);
-    const isLast = groups.size >= MAX_GROUPS;
-    const unfinished = after === undefined ? [] : [...groups.values()];
-    for (const group of unfinished.filter(({ storeKey }) => !except.has(storeKey))) {
+    if (groups.size >= MAX_GROUPS) break;
+    for (const group of unfinished()) {
       const isFull = group.isSeparable
         ? group.failures.size >= MAX_IN_GROUP || total >= MAX_IN_ALL
         : total >= MAX_IN_ALL_IF_INSEPARABLE;
-      if (!isFull && !isLast) continue;
+      if (!isFull) continue;
       group.isComplete = false;
       except.add(group.storeKey);
     }
-  } while (after !== undefined && groups.size < MAX_GROUPS);
+  }
+  for (const group of unfinished()) group.isComplete = false;
   for (const failure of await findOldBlockers(store, since)) {
     addFailure(groups, failure, new Map(), labelOf);
   }
@@ -98,16 +93,6 @@ async function findOldBlockers(store: Store, before: Instant): Promise<readonly 
     store,
     failures.filter(({ at }) => at < before),
   );
-}
-
-/** A page, and the cursor of the next if `read` has one Job more than that. */
-function pageOf(read: readonly JobRecord[]) {
-  const next = read[PAGE];
-  if (next === undefined) return { jobs: read, after: undefined };
-  // The cursor has no namespace, so it must not fall between Jobs that differ only in that.
-  const whole = read.filter(({ id, createdAt }) => id !== next.id || createdAt !== next.createdAt);
-  const jobs = whole.length > 0 ? whole : read;
-  return { jobs, after: jobs.at(-1) };
 }
 
 function addFailure(

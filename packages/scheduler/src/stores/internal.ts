@@ -2,13 +2,33 @@
 // the scheduler needs beyond it is declared here, and kept under a key that no entry point exports.
 // `{ ...store }` copies that key. A caller's own store lacks it: see `custom/fallbacks.ts`.
 
-import type { JobKey } from "../model/records.ts";
+import type { Instant } from "@mesh/input";
+import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Store } from "./store.ts";
 
 /** What only the built-in stores provide. */
 export interface InternalStore {
   /** Those of the Jobs that an open transaction has locked. */
   lockedJobs(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
+  /**
+   * The groups with a failed Job that was created since an instant, the most recent first. It
+   * examines `limit` groups at most, those of handlers before those of schedules.
+   */
+  failureGroups(since: Instant, limit: number): Promise<readonly IndexedFailureGroup[]>;
+  /** Up to `limit` failed Jobs before each cursor, newest first and without their attempts. */
+  failuresOfGroups(
+    cursors: readonly (IndexedFailureGroup & Pick<JobRecord, "createdAt" | "id">)[],
+    since: Instant,
+    limit: number,
+  ): Promise<readonly JobRecord[]>;
+}
+
+/** The failed Jobs of a schedule, or the other ones of a handler in one namespace. */
+export interface IndexedFailureGroup {
+  /** The `failureGroupOf` of its Jobs. */
+  readonly storeKey: string;
+  /** Only the store interprets it. */
+  readonly indexKey: string;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
+import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 
@@ -102,7 +103,8 @@ export function jobDataStatements(dialect: SqlDialect) {
         where 'pending' = (
           select status from ${jobs} j where j.namespace = e.namespace and j.id = e.id)
         limit $2`,
-    )} waiting`,
+    )} waiting
+      ${INDEX_ORDER}`,
 
     anyEdge: `select min(namespace) as namespace,
         (select min(token) from ${table("notices")}) as notice

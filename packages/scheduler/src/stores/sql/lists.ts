@@ -11,6 +11,7 @@ const OCCURRENCE: Columns = [
   ["scheduleUid", "schedule_uid", "text"],
   ["namespace", "namespace", "text"],
   ["lastAt", "last_at", "bigint"],
+  ["isEarliest", "is_earliest", "boolean"],
 ];
 
 /** The read-only store calls for schedules and their runs. */
@@ -31,7 +32,13 @@ export function listMethods(database: SqlDatabase) {
       const values = [scheduleUid, Number(outcome === "succeeded"), limit, keep];
       return (await run(sql.listOldRuns, values)).map(jobOf);
     },
-    async listSuccesses(items) {
+    async listSuccesses(occurrences) {
+      const latestFirst = occurrences.toSorted((a, b) => b.lastAt - a.lastAt);
+      const earliest = new Map(latestFirst.map((one) => [one.scheduleUid, one]));
+      const items = occurrences.map((one) => ({
+        ...one,
+        isEarliest: earliest.get(one.scheduleUid) === one,
+      }));
       const rows = await run(sql.listSuccesses, [{ columns: OCCURRENCE, items }]);
       return rows.map((row) => recordOf<LedgerRecord>(LEDGER, row));
     },
@@ -74,8 +81,10 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       limit $3 offset $4
       ${INDEX_ORDER}`,
 
+    /** SQLite runs it for each row, so a flag lets only one row search a schedule's ledger. */
     listSuccesses: `with given as (
-        select i."scheduleUid" as uid, i."namespace" as namespace, i."lastAt" as at
+        select i."scheduleUid" as uid, i."namespace" as namespace, i."lastAt" as at,
+          i."isEarliest" as is_earliest
         from ${rows(OCCURRENCE)} i),
       latest as (
         select o.uid, o.namespace, (
@@ -84,9 +93,10 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
             and l.origin not like 'rerun:%' and l.origin not like 'backfill:%'
           order by l.last_at desc
           limit 1) as at
-        from (select uid, namespace, min(at) as at from given group by uid, namespace) o)
+        from given o
+        where o.is_earliest)
       select ${LEDGER_FIELDS}
-      from (select * from given union select * from latest) o
+      from (select uid, namespace, at from given union select * from latest) o
       cross join ${table("ledger")} l
       where l.schedule_uid = o.uid and l.last_at = o.at and ${hasSucceeded}`,
 
@@ -138,7 +148,9 @@ function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement
 
 function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {
   const { after } = filter;
-  const conditions = where(partialIndexCondition(filter), [
+  // An outage makes the statistics wrong, and a plan that trusts them sorts all that was missed.
+  const isPinned = isRecentlyMissed(filter);
+  const conditions = where(isPinned ? MISSED_AMONG_PASSED : partialIndexCondition(filter), [
     ["l.schedule_uid = ?", filter.scheduleUid],
     ["s.namespace = ?", filter.namespace],
     ["s.name = ?", filter.schedule],
@@ -164,7 +176,8 @@ function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {
     left join ${table("jobs")} j on j.namespace = s.namespace and j.id = l.job_id
     ${conditions.text}
     order by l.last_at desc${tieBreak}
-    limit $${values.length}`;
+    limit $${values.length}
+    ${isPinned ? INDEX_ORDER : ""}`;
   return [text, values];
 }
 
@@ -172,6 +185,15 @@ const TROUBLE: Readonly<Record<Trouble, string>> = {
   failed: "l.final_status = 'failed'",
   missed: "(l.outcome <> 'create' and l.reason in ('missed', 'deadline'))",
 };
+
+/** It does not match `ledger_trouble`, in which every failed run would have to be passed. */
+const MISSED_AMONG_PASSED = "l.outcome <> 'create' and l.reason || '' in ('missed', 'deadline')";
+
+/** Whether the filter asks for the first page of what all schedules have missed since an instant. */
+const isRecentlyMissed = ({ only, since, after, ...of }: RunFilter): boolean =>
+  only?.join() === "missed" &&
+  since !== undefined &&
+  (after ?? of.scheduleUid ?? of.namespace ?? of.schedule) === undefined;
 
 /** `ledger_trouble` and `ledger_passed` are used only by a query that repeats their predicate. */
 function partialIndexCondition({ only, outcome = "create" }: RunFilter): string {

@@ -78,7 +78,8 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : JOB_COLUMNS;
   const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
-        order by created_at desc, id desc limit $${query.values.length + 1}`;
+        order by created_at desc, id desc limit $${query.values.length + 1}
+        ${only === "failed" ? INDEX_ORDER : ""}`;
   return [text, [...query.values, limit]];
 }
 

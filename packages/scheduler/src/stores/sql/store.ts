@@ -1,7 +1,9 @@
+import { INTERNAL } from "../internal.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
+import { failureGroupMethods } from "./failure-groups.ts";
 import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
 import { jobMethods } from "./jobs.ts";
@@ -63,5 +65,6 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     ...listMethods(database),
     ...pauseMethods(database),
     ...clockRecovery(database, clock, jobs),
+    ...{ [INTERNAL]: failureGroupMethods(database) },
   };
 }

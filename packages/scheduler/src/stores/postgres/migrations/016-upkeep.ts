@@ -1,6 +1,6 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Adds what lets background work read only what has changed. It scans no Jobs. */
+/** Adds what lets background work read only what has changed. Indexes of Jobs are deferred. */
 export const upkeep = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "sweeps",
@@ -15,5 +15,11 @@ export const upkeep = (schema: string): PostgresMigration => ({
       primary key (settings, status))`,
     `create index job_counts_merged on ${schema}.job_counts (namespace, work, status)
       where written_at = '-infinity'`,
+    // `jobs_failed` has no id, so a page of it sorts all Jobs that were enqueued together.
+    `create index jobs_failed_newest on ${schema}.jobs (created_at, id, work, namespace)
+      where status = 'failed'`,
+    `create index jobs_failure_groups on ${schema}.jobs
+      ((coalesce(schedule_uid, '~' || namespace || ' ' || work)) collate "C", created_at, id)
+      where status = 'failed'`,
   ],
 });

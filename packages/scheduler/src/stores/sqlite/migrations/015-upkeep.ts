@@ -33,5 +33,8 @@ export const upkeep: CompatibleMigration = {
       started_at int not null,
       through_at int not null,
       primary key (settings, status))`,
+    `create index mesh_jobs_failure_groups on mesh_jobs
+      (coalesce(schedule_uid, '~' || namespace || ' ' || work), created_at, id)
+      where status = 'failed'`,
   ],
 };

@@ -1,0 +1,59 @@
+import type { Columns } from "../database.ts";
+import type { IndexedFailureGroup, InternalStore } from "../internal.ts";
+import { INDEX_ORDER, select } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import { COLUMNS_WITHOUT_ATTEMPTS, jobOf } from "./job-rows.ts";
+
+const CURSOR: Columns = [
+  ["indexKey", "index_key", "text"],
+  ["createdAt", "created_at", "bigint"],
+  ["id", "id", "text"],
+];
+
+/** The reads of the index `jobs_failure_groups`. */
+export function failureGroupMethods(
+  database: SqlDatabase,
+): Pick<InternalStore, "failureGroups" | "failuresOfGroups"> {
+  const { run } = database;
+  const sql = failureGroupStatements(database);
+  return {
+    failureGroups: (since, limit) => select<IndexedFailureGroup>(run, sql.groups, [since, limit]),
+    failuresOfGroups: async (items, since, limit) =>
+      (await run(sql.failures, [{ columns: CURSOR, items }, since, limit])).map(jobOf),
+  };
+}
+
+function failureGroupStatements({ table, indexedBy, forEachRow, address, bytewise }: SqlDialect) {
+  const jobs = table("jobs");
+  const failed = `${jobs} j ${indexedBy("jobs_failure_groups")} where status = 'failed'`;
+  /** Spelled as in the index. The tilde sorts handlers above schedules, which can be very many. */
+  const key = `coalesce(schedule_uid, '~' || namespace || ' ' || work) ${bytewise}`;
+  const newestOfNextGroup = (condition: string): string => `(select ${address} from ${failed}
+        and ${condition}
+      order by ${key} desc, created_at desc, id desc
+      limit 1)`;
+  return {
+    /** Seeks from each group to the next, $2 times at most. $1 is the earliest creation time. */
+    groups: `with recursive walk(n, index_key, newest_at) as (
+        select 1, ${key}, created_at from ${jobs} where ${address} = ${newestOfNextGroup("true")}
+        union all
+        select n + 1, ${key}, created_at from walk cross join ${jobs}
+        where n < $2 and ${jobs}.${address} = ${newestOfNextGroup(`${key} < walk.index_key`)})
+      select index_key as "indexKey", ltrim(index_key, '~') as "storeKey"
+      from walk
+      where newest_at >= $1
+      order by newest_at desc, n
+      ${INDEX_ORDER}`,
+
+    /** $2 is the earliest creation time, and $3 the limit of each group. */
+    failures: `select found.* from ${forEachRow(
+      CURSOR,
+      `select ${COLUMNS_WITHOUT_ATTEMPTS} from ${failed}
+        and ${key} = i."indexKey" and created_at >= $2 and (created_at, id) < (i."createdAt", i."id")
+      order by created_at desc, id desc
+      limit $3`,
+    )} found
+      order by found.created_at desc, found.id desc
+      ${INDEX_ORDER}`,
+  };
+}

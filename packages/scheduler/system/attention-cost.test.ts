@@ -1,0 +1,47 @@
+import { describe, expect } from "vitest";
+import { postgresStore } from "../src/postgres.ts";
+import {
+  attentionByGroupContract,
+  attentionCostContract,
+} from "../test/contracts/attention-cost.ts";
+import { WAIT } from "../test/support/exchange.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+describe.each(["with", "without"])("%s statistics", (statistics) => {
+  attentionCostContract(() => {
+    const { admin, newPool, schema } = postgresFixture();
+    const pool = newPool({ max: 1, idleTimeoutMillis: 0, query_timeout: 120_000 });
+    const numberOf = async (text: string) => Number((await admin.query(text)).rows[0].value);
+
+    /** A connection reports its counts when it ends, and that of the table it opened last is last. */
+    async function pagesSoFar(): Promise<number> {
+      const scans = () =>
+        numberOf(`select pg_stat_get_numscans('${schema}.marker'::regclass) as value`);
+      const before = await scans();
+      const client = await pool.connect();
+      await client.query(`select from ${schema}.marker`).finally(() => client.release(true));
+      await expect.poll(scans, WAIT).toBeGreaterThan(before);
+      return numberOf(`select sum(pg_stat_get_blocks_fetched(oid)) as value
+        from pg_class where relnamespace = '${schema}'::regnamespace`);
+    }
+
+    return {
+      make: (now) => postgresStore(pool, { schema, now }),
+      async costOf(call) {
+        for (const table of ["jobs", "ledger", "schedules", "dependencies"]) {
+          await pool.query(`alter table ${schema}.${table} set (autovacuum_enabled = off)`);
+          if (statistics === "with") await pool.query(`analyze ${schema}.${table}`);
+        }
+        await admin.query(`create table ${schema}.marker ()`);
+        const before = await pagesSoFar();
+        await call();
+        return (await pagesSoFar()) - before;
+      },
+    };
+  });
+});
+
+attentionByGroupContract(() => {
+  const { newPool, schema } = postgresFixture();
+  return (now) => postgresStore(newPool({ query_timeout: 120_000 }), { schema, now });
+});
