@@ -24,9 +24,22 @@ type TakeStatements = Record<"claimByPriority" | "claimInOrder" | "claimUngroupe
 
 /** Returns a function from a transaction to its deprecated methods. */
 export function groupClaims(database: SqlDatabase): JobDriver["groupClaims"] {
-  const nextGroup = nextGroupIn(database);
-  const sql = {
-    ...takeStatements(database, queueSql(database).single),
+  const sql = groupClaimStatements(database);
+  return (send) => ({
+    groups: async (work, after, limit) =>
+      (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
+    claim: (request) => claimGroups(send, sql, request, database.now()),
+    saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
+  });
+}
+
+/** The statements, by the names of their methods. */
+export function groupClaimStatements(
+  dialect: SqlDialect,
+): TakeStatements & Record<"groups" | "saveTurn", string> {
+  const nextGroup = nextGroupIn(dialect);
+  return {
+    ...takeStatements(dialect, queueSql(dialect).single),
 
     /** One seek per group. $1 is the handler, $2 the previous group, $3 the limit. */
     groups: `with recursive g(found, n) as (
@@ -35,15 +48,9 @@ export function groupClaims(database: SqlDatabase): JobDriver["groupClaims"] {
         select (${nextGroup("$1", "> g.found")}), n + 1 from g where found is not null and n < $3)
       select found from g where found is not null`,
 
-    saveTurn: `update ${database.table("handlers")} set last_group = $2
+    saveTurn: `update ${dialect.table("handlers")} set last_group = $2
       where work = $1 and (last_group is null or last_group <> $2)`,
   };
-  return (send) => ({
-    groups: async (work, after, limit) =>
-      (await send(sql.groups, [work, after, limit])).map(({ found }) => found as string),
-    claim: (request) => claimGroups(send, sql, request, database.now()),
-    saveTurn: async ({ work, groupKey }) => void (await send(sql.saveTurn, [work, groupKey])),
-  });
 }
 
 /** One statement for each kind of group. */

@@ -1,6 +1,7 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { groupClaimStatements } from "../../../src/stores/custom/group-claim.ts";
 import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";
 import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
@@ -18,6 +19,7 @@ const statements = {
   ...flowStatements(dialect),
   ...listStatements(dialect),
   ...claimStatements(dialect).single,
+  ...groupClaimStatements(dialect),
   ...CLAIM,
   ...byPriority,
   firstPlainJobs,
@@ -61,6 +63,7 @@ it.each([
   ["predecessors", "debounced ordered"],
   ["findByKey", "unique"],
   ["takeEnded", "awaited"],
+  ["findWork", "awaited"],
   ["blockTurn", "debounced sorted"],
   ["outlook", "debounced queue sorted"],
   ["nextGroups", "sorted"],
