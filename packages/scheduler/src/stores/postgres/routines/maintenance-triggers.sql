@@ -3,6 +3,8 @@
 -- A count of queues() and of the lists is the sum of its rows in job_counts. Writers only append,
 -- so they never wait for each other. Migration 6 has created the four triggers.
 create or replace function mesh.count_jobs() returns trigger language plpgsql as $$
+declare
+  written int;
 begin
   :check_trigger_schema;
   if tg_op = 'INSERT' then
@@ -22,19 +24,46 @@ begin
   else
     delete from mesh.job_counts;
   end if;
-  -- One statement in a thousand merges the rows, so the table stays small without a worker. Under
-  -- a stricter isolation level, that could fail a transaction of the application.
-  if found and random() < 0.001 and current_setting('transaction_isolation') = 'read committed' then
-    with merged as (
-      delete from mesh.job_counts
-      where ctid = any(array(select ctid from mesh.job_counts for update skip locked))
-      returning *)
-    insert into mesh.job_counts
-    select namespace, work, status, sum(count) from merged
-    group by 1, 2, 3
-    having sum(count) <> 0;
+  get diagnostics written = row_count;
+  -- The rows are merged after about every thousand, so the table stays small without a worker. A
+  -- claim holds the lock of its queue, and under a stricter isolation level the merge could fail a
+  -- transaction of the application.
+  if random() * 1000 < written and tg_op <> 'TRUNCATE'
+    and current_setting('mesh.claim_step', true) is distinct from 'lease'
+    and current_setting('transaction_isolation') = 'read committed'
+  then
+    perform mesh.merge_counts(max_rows => written + 5000);
   end if;
   return null;
+end $$;
+
+-- Adds the oldest appended rows to the merged rows of their counts, and reads no other counts. A
+-- merged row has no time of its own. If another merge has locked it, its count gets a second one.
+create or replace function mesh.merge_counts(max_rows int)
+returns void language plpgsql :pinned_plans as $$
+begin
+  with appended as (
+    delete from mesh.job_counts
+    where ctid = any(array(select ctid from mesh.job_counts where written_at > '-infinity'
+      order by written_at, seq limit max_rows for update skip locked))
+    returning namespace, work, status, count),
+  changes as materialized (
+    select namespace, work, status, sum(count) as count from appended
+    group by 1, 2, 3
+    having sum(count) <> 0),
+  merged as (
+    delete from mesh.job_counts
+    where ctid = any(array(select earlier.ctid from changes c, lateral (
+      select ctid from mesh.job_counts
+      where written_at = '-infinity' and namespace = c.namespace and work = c.work
+        and status between c.status and c.status
+      order by status for update skip locked) earlier))
+    returning namespace, work, status, count)
+  insert into mesh.job_counts (namespace, work, status, count, written_at)
+  select namespace, work, status, sum(count), '-infinity'
+  from (table changes union all table merged) parts
+  group by 1, 2, 3
+  having sum(count) <> 0;
 end $$;
 
 -- A reserved Job stays pending, so no count changes.
