@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
 import { groupClaims } from "./stores/custom/group-claim.ts";
+import { sqlLongKeptJobs } from "./stores/custom/sweeps.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
@@ -90,6 +91,7 @@ export function postgresStore(
   };
   return {
     ...(isClockReal ? withDatabaseClock(store, clock) : store),
+    longKeptJobs: sqlLongKeptJobs(clocked),
     jobData,
     guardCall,
     transactions,

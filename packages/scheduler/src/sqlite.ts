@@ -1,6 +1,7 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { typeError } from "./model/errors.ts";
 import { groupClaims } from "./stores/custom/group-claim.ts";
+import { sqlLongKeptJobs } from "./stores/custom/sweeps.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
 import type { JobDriver } from "./stores/sql/dialect.ts";
@@ -77,7 +78,12 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
       return added;
     },
   });
-  return { ...store, bindCall: database.bindCall, transactions: commitMarks };
+  return {
+    ...store,
+    longKeptJobs: sqlLongKeptJobs(database),
+    bindCall: database.bindCall,
+    transactions: commitMarks,
+  };
 }
 
 /**

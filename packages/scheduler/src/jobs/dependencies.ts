@@ -87,7 +87,7 @@ const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
 
 /**
  * Follows the notices, and decides the Jobs of which a dependency has ended.
- * Returns whether more is to do now, later or not at all.
+ * Returns whether more is to do now, may be left behind a lock, or is not left at all.
  */
 export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
   const { store } = runtime;
@@ -106,17 +106,18 @@ export async function resolveDependencies(runtime: Runtime): Promise<"more" | "w
 const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
 /** For this long after a pass has found something, the next step of a tree is expected. */
 const BUSY_MS = 1_000;
-/** A Job can end in a process that runs no such pass. */
-const POLL_MS = 1_000;
+/** The wait for locked Jobs doubles up to this. */
+export const LOCKED_POLL_MS = 1_000;
 
 export interface Resolver extends Loop {
-  /** Follows a change of Jobs that adds no dependency. */
+  /** Follows a change of Jobs that is not known to need a pass, or is another worker's to follow. */
   noteChange(): void;
 }
 
 /**
- * Runs `resolveDependencies` when woken, and after each event in this process. `onProgress` is for
- * a worker that gets no notifications.
+ * Runs `resolveDependencies` when woken. In a rotation, notifications say when a pass is needed,
+ * and other changes wait for this worker's next poll. Without one, each change starts a pass.
+ * `onProgress` is for a worker that gets no notifications.
  */
 export function startResolver(
   runtime: Runtime,
@@ -125,33 +126,35 @@ export function startResolver(
   const { now } = runtime.store;
   let notBefore = 0;
   let busyUntil = 0;
+  let lockedMs = PAUSE_MS.waiting;
   let isWanted = false;
-  /** No Job has a dependency, and a notification will announce the next one. */
-  let isIdle = false;
-  let hasSkipped = false;
+  let wantsPoll = false;
   const loop = rotation.startUpkeep(async () => {
     if (performance.now() < notBefore) return now() + Math.ceil(notBefore - performance.now());
     isWanted = false;
-    hasSkipped = false;
+    wantsPoll = false;
     const state = await resolveDependencies(runtime);
-    isIdle = state === "none" && rotation.isShared;
     if (state === "more") onProgress?.();
     if (state !== "none") busyUntil = performance.now() + BUSY_MS;
-    const isBusy = state === "none" && performance.now() < busyUntil;
+    const isBusy = state === "none" && (rotation.isShared || performance.now() < busyUntil);
     notBefore = performance.now() + PAUSE_MS[isBusy ? "waiting" : state];
-    return state === "none" ? undefined : now() + (state === "more" ? 0 : POLL_MS);
+    if (state === "none") lockedMs = PAUSE_MS.waiting;
+    if (state !== "waiting") return state === "more" ? now() : undefined;
+    lockedMs = Math.min(2 * lockedMs, LOCKED_POLL_MS);
+    if (lockedMs < LOCKED_POLL_MS || !rotation.isShared) return now() + lockedMs;
+    wantsPoll = true;
+    return undefined;
   });
   const wake = (): void => {
     if (!isWanted) loop.wake();
     isWanted = true;
-    isIdle = false;
   };
   const noteChange = (): void => {
-    if (isIdle) hasSkipped = true;
+    if (rotation.isShared) wantsPoll = true;
     else wake();
   };
-  // That notification is lost if its sender exits right after an earlier one.
-  rotation.onPoll(() => hasSkipped && wake());
+  // A notification is lost if its sender exits right after an earlier one, or its receiver dies.
+  rotation.onPoll(() => wantsPoll && wake());
   runtime.watchers.add(noteChange);
   return {
     wake,

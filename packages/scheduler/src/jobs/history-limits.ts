@@ -3,6 +3,7 @@ import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { unlockedOf } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 import { heldKeys } from "./retention.ts";
 
@@ -64,9 +65,12 @@ async function deleteOldRuns(
     for (let page = 0; page < MAX_PAGES; page += 1) {
       const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
       const held = await heldKeys(store, old);
-      const free = old.filter((run) => !held.has(keyText(run)));
+      const free = await unlockedOf(
+        store,
+        old.filter((run) => !held.has(keyText(run))),
+      );
       if (free.length > 0) await store.saveJobs(free.map(removal));
-      keep += held.size;
+      keep += old.length - free.length;
       if (old.length < PAGE) break;
     }
   }

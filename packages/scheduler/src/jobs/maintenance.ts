@@ -53,6 +53,9 @@ const DELETE_PAGE = 5_000;
 const RETENTION_PAUSE_MS = 1_000;
 const MAX_RETENTION_PAUSE_MS = 30_000;
 
+/** When to look again at a locked Job that is past its deadline. It hides the later ones. */
+const LOCKED_DEADLINE_MS = 500;
+
 /** How long an expired Job is left, so that a pending `waitFor` in any process reads it. */
 export const EXPIRY_LAG_MS = 2_000;
 
@@ -63,21 +66,20 @@ const retentionPauseMs = (tookMs: number): number =>
 /** Applies deadlines and deletes expired Jobs. Returns when to run again. */
 export async function passTime(runtime: Runtime, lagMs = 0): Promise<number | undefined> {
   const { store } = runtime;
-  const hasMoreDeadlines = await passDeadlines(runtime);
+  const deadlines = await passDeadlines(runtime);
   const now = store.now();
   // Last, so that its failure delays no deadline.
   const retention = await passRetention(runtime, lagMs);
-  if (hasMoreDeadlines || retention === "more") return now;
+  if (retention === "more") return now;
   const next = await store.nextWakeAt();
   if (retention === "done" && (next === undefined || next > now)) return next;
   // What is still expired is locked by another process.
-  return Math.min((await store.nextWakeAt("deadlines")) ?? Infinity, now + RETENTION_PAUSE_MS);
+  return Math.min((await nextDeadlineAt(runtime, deadlines)) ?? Infinity, now + RETENTION_PAUSE_MS);
 }
 
 /** Applies a page of deadlines. Returns when to run again. */
 export async function applyDeadlines(runtime: Runtime): Promise<Instant | undefined> {
-  const { store } = runtime;
-  return (await passDeadlines(runtime)) ? store.now() : store.nextWakeAt("deadlines");
+  return nextDeadlineAt(runtime, await passDeadlines(runtime));
 }
 
 /** Deletes a page of what has expired. Returns when to run again, which may be a little late. */
@@ -93,11 +95,25 @@ export async function applyRetention(runtime: Runtime, lagMs = 0): Promise<Insta
   return Math.max(next, now + retentionPauseMs(now - beganAt));
 }
 
-/** Returns true if more may be due. */
-async function passDeadlines(runtime: Runtime): Promise<boolean> {
+interface DeadlinePass {
+  readonly beganAt: Instant;
+  readonly count: number;
+}
+
+async function passDeadlines(runtime: Runtime): Promise<DeadlinePass> {
+  const beganAt = runtime.store.now();
   const due = await runtime.store.wakingJobs(PAGE, "deadlines");
   await wakeJobs(runtime, due);
-  return due.length === PAGE;
+  return { beganAt, count: due.length };
+}
+
+async function nextDeadlineAt(
+  { store }: Runtime,
+  { beganAt, count }: DeadlinePass,
+): Promise<Instant | undefined> {
+  const next = count === PAGE ? store.now() : await store.nextWakeAt("deadlines");
+  const isLocked = count === 0 && next !== undefined && next <= beganAt;
+  return isLocked ? store.now() + LOCKED_DEADLINE_MS : next;
 }
 
 async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {

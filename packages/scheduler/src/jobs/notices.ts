@@ -12,6 +12,7 @@ import {
 import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { unlockedOf } from "../stores/internal.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";
@@ -36,8 +37,11 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
   /** The Jobs whose notices are still needed. */
   const open = new Set(wakeUps.map(({ before }) => keyText(before)));
   if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
+  let hasMore = notices.length === PAGE || wakeUps.length > 0;
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
-    if (await cancelChildren(runtime, parent, jobs.get(key))) open.add(key);
+    const progress = await cancelChildren(runtime, parent, jobs.get(key));
+    if (progress !== "done") open.add(key);
+    hasMore ||= progress === "more";
   }
   const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
   const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
@@ -47,7 +51,7 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
     const job = jobs.get(keyText(notice));
     if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
   }
-  return notices.length === PAGE || wakeUps.length + dependents.length + open.size > 0;
+  return hasMore || dependents.length > 0;
 }
 
 function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string): void {
@@ -77,23 +81,25 @@ async function isWaitOver({ store }: Runtime, job: JobRecord, now: number): Prom
   );
 }
 
-/** Cancels a page of the children of a Job that has ended. True if there may be more. */
+/** Cancels a page of the children of a Job that has ended. */
 async function cancelChildren(
   runtime: Runtime,
   parent: JobKey,
   current: JobRecord | undefined,
-): Promise<boolean> {
+): Promise<"more" | "locked" | "done"> {
   const { store } = runtime;
-  const children = await partsOf(store).waits.unfinished(parent, sparedCalls(current), PAGE);
-  if (children.length === 0) return false;
+  const unfinished = await partsOf(store).waits.unfinished(parent, sparedCalls(current), PAGE);
+  if (unfinished.length === 0) return "done";
+  const children = await unlockedOf(store, unfinished);
+  if (children.length === 0) return "locked";
   // A retry may have reopened the parent, and then these children, since it was read.
-  if (sparedCalls((await store.loadJobs([parent]))[0]) !== sparedCalls(current)) return true;
+  if (sparedCalls((await store.loadJobs([parent]))[0]) !== sparedCalls(current)) return "more";
   const message = `its parent ${parent.id} has ended`;
   const event = { type: "cancelRequested", at: store.now(), message } as const;
   const read = await readJobs(runtime, children, (job) => ({ ...job, version: job.version + 1 }));
   const events = read.map((child) => ({ ...child, event }));
   await sendEvents(runtime, events, { skipsConflicts: true });
-  return events.length > 0;
+  return events.length > 0 ? "more" : "done";
 }
 
 /** The prefix of the calls that are still awaited, after a retry or by a new Job with this id. */

@@ -1,27 +1,36 @@
+// A Job's expiry is stored when it ends, so lowering `keepDays` must find the Jobs that have a
+// later one. The sweep examines each Job once it is older than the setting for its status, by when
+// most have been deleted anyway. Its positions are stored, so no other process starts it again.
+
+import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import { readJob } from "../model/job-state.ts";
+import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
-import { expiryOf, keptJobsOf, type Retention } from "../model/writes.ts";
+import { expiryOf, keepSecondsOf, keptJobsOf, type Retention } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { sweepsOf } from "../stores/custom/sweeps.ts";
+import {
+  type SweepPage,
+  type SweepPosition,
+  type SweepStore,
+  unlockedOf,
+} from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 
-const SWEEP_PAGE = 500;
+/** The Jobs that one pass examines, and the records that one statement loads or changes. */
+const EXAMINED_JOBS = 2_000;
+const PAGE = 500;
 const MIN_INTERVAL_MS = 5_000;
 const MAX_INTERVAL_MS = 3_600_000;
-/** Another process may finish an old Job with other settings, so the scan restarts this often. */
-const RESCAN_MS = 24 * 3_600_000;
+/** Another process may finish an old Job with other settings, so the sweep restarts this often. */
+const RESTART_MS = 24 * 3_600_000;
 
 /** Whether pages are left, another process is doing the same work, or nothing is left. */
 export type RetentionProgress = "more" | "busy" | "done";
 
-interface Progress {
-  sweptAt: Instant | undefined;
-  scanStartedAt: Instant;
-  after: JobRecord | undefined;
-}
-
-const progressOf = new WeakMap<Runtime, Progress>();
+const sweepers = new WeakMap<Runtime, { readonly sweeps: SweepStore; sweptAt: Instant }>();
 
 /**
  * Applies the current retention settings to one page of what was stored under longer ones, and to
@@ -30,24 +39,37 @@ const progressOf = new WeakMap<Runtime, Progress>();
 export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;
   const now = store.now();
-  const progress = progressOf.get(runtime) ?? {
-    sweptAt: undefined,
-    scanStartedAt: now,
-    after: undefined,
-  };
-  progressOf.set(runtime, progress);
-  const shortestMs = Math.min(shortestKeepMs(retention), keep.ledgerMs, keep.evidenceMs);
-  const intervalMs = Math.max(MIN_INTERVAL_MS, Math.min(shortestMs / 10, MAX_INTERVAL_MS));
-  if (progress.sweptAt !== undefined && Math.abs(now - progress.sweptAt) < intervalMs)
-    return "done";
-  if (Math.abs(now - progress.scanStartedAt) > RESCAN_MS) {
-    progress.scanStartedAt = now;
-    progress.after = undefined;
+  const sweeper = sweepers.get(runtime) ?? { sweeps: sweepsOf(store), sweptAt: -Infinity };
+  sweepers.set(runtime, sweeper);
+  const periods = [...Object.values(keptJobsOf(retention)), keep.ledgerMs, keep.evidenceMs];
+  const intervalMs = Math.max(
+    MIN_INTERVAL_MS,
+    Math.min(Math.min(...periods) / 10, MAX_INTERVAL_MS),
+  );
+  if (Math.abs(now - sweeper.sweptAt) < intervalMs) return "done";
+
+  const { sweeps } = sweeper;
+  const settings = digestOf([periods, retention.scope?.()]);
+  const stored = await sweeps.positions(settings);
+  const positionOf = (subject: string, maxAgeMs: number): SweepPosition | undefined =>
+    stored.find((one) => one.subject === subject && Math.abs(now - one.startedAt) < maxAgeMs);
+  const save = (position: SweepPosition): Promise<void> =>
+    sweeps.save(settings, position, now - RESTART_MS);
+  for (const status of ["succeeded", "failed", "cancelled"] as const) {
+    const { startedAt = now, throughAt = Number.MIN_SAFE_INTEGER } =
+      positionOf(status, RESTART_MS) ?? {};
+    const keepMs = keepSecondsOf(retention, status) * 1000;
+    const page = await sweeps.examine({ status, keepMs, after: throughAt, limit: EXAMINED_JOBS });
+    if (page === undefined) continue;
+    const progress = await shortenExpiries(runtime, page);
+    if (progress !== "busy") await save({ subject: status, startedAt, throughAt: page.throughAt });
+    if (progress !== "done") return progress;
   }
-  const shortening = await shortenExpiries(runtime, progress);
-  if (shortening !== "done") return shortening;
-  if (await partsOf(store).pruneHistory(keep, SWEEP_PAGE)) return "more";
-  progress.sweptAt = now;
+  if (positionOf("history", intervalMs) === undefined) {
+    if (await partsOf(store).pruneHistory(keep, PAGE)) return "more";
+    await save({ subject: "history", startedAt: now, throughAt: now });
+  }
+  sweeper.sweptAt = now;
   return "done";
 }
 
@@ -59,29 +81,41 @@ export async function heldKeys(
   return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
 }
 
-const shortestKeepMs = (retention: Retention): number =>
-  Math.min(...Object.values(keptJobsOf(retention)));
+const digestOf = (value: unknown): string =>
+  createHash("sha256").update(JSON.stringify(value)).digest("base64url").slice(0, 22);
 
 async function shortenExpiries(
   { store, retention }: Runtime,
-  progress: Progress,
+  { jobs, hasMore }: SweepPage,
 ): Promise<RetentionProgress> {
-  const query = { keepMs: shortestKeepMs(retention), after: progress.after, limit: SWEEP_PAGE };
-  const records = await partsOf(store).longKeptJobs(query);
-  const writes = records.flatMap((before): JobWrite[] => {
-    if (retention.mayShorten?.(before.work) === false) return [];
-    try {
-      const wakeAt = expiryOf(readJob(before), retention);
-      if (wakeAt >= (before.wakeAt ?? 0)) return [];
-      return [{ before, next: { ...before, version: before.version + 1, wakeAt } }];
-    } catch {
-      // A newer release wrote it: its stored expiry stands.
-      return [];
-    }
-  });
-  // After a conflict, another replica is rewriting the same Jobs: let it go ahead.
-  if (writes.length > 0 && (await store.saveJobs(writes)).length < writes.length) return "busy";
-  progress.after = records.at(-1) ?? progress.after;
+  const own = jobs.filter(({ work }) => retention.mayShorten?.(work) !== false);
+  let hasShortened = false;
+  for (let from = 0; from < own.length; from += PAGE) {
+    const records = await store.loadJobs(own.slice(from, from + PAGE));
+    const all = records.filter(isFinished).flatMap((record) => shortened(record, retention));
+    const free = new Set(
+      await unlockedOf(
+        store,
+        all.map(({ before }) => before),
+      ),
+    );
+    const writes = all.filter(({ before }) => free.has(before));
+    if (writes.length === 0) continue;
+    // After a conflict, another replica is rewriting the same Jobs: let it go ahead.
+    if ((await store.saveJobs(writes)).length < writes.length) return "busy";
+    hasShortened = true;
+  }
   // A shortened Job may have expired already.
-  return records.length === SWEEP_PAGE || writes.length > 0 ? "more" : "done";
+  return hasMore || hasShortened ? "more" : "done";
+}
+
+function shortened(before: JobRecord, retention: Retention): readonly JobWrite[] {
+  try {
+    const wakeAt = expiryOf(readJob(before), retention);
+    if (wakeAt >= (before.wakeAt ?? 0)) return [];
+    return [{ before, next: { ...before, version: before.version + 1, wakeAt } }];
+  } catch {
+    // A newer release wrote it: its stored expiry stands.
+    return [];
+  }
 }

@@ -79,7 +79,7 @@ export async function sendEvents(
   return results;
 }
 
-/** The edges of a Job that has ended while blocked would keep the resolver polling. */
+/** A Job that has ended while blocked needs its edges no longer. */
 async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<void> {
   const { jobData } = partsOf(store);
   await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));

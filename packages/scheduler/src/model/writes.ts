@@ -28,6 +28,8 @@ export interface Retention {
   readonly failedSeconds?: number | undefined;
   /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
   readonly mayShorten?: ((work: string) => boolean) | undefined;
+  /** The same in all processes whose `mayShorten` gives the same results. */
+  readonly scope?: (() => string) | undefined;
 }
 
 /** How long a Job with this status is kept, unless it has a TTL of its own. */

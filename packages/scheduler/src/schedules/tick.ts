@@ -12,8 +12,8 @@ import { decideFacts, RECHECK_MS } from "./decide.ts";
 const PAGE = 200;
 const RUNS = 100;
 const PROBLEM_MS = 5 * 60_000;
-/** When to retry schedules that another process has locked. */
-const TAKEN_MS = 20;
+/** When to retry schedules that are locked. The wait doubles, as behind a caller's transaction. */
+const TAKEN_MS = { first: 20, last: 320 };
 
 /** Decides some due schedules. Returns when to run again. */
 export const decideDue = (runtime: Runtime): Promise<Instant | undefined> =>
@@ -26,6 +26,7 @@ export const decideDue = (runtime: Runtime): Promise<Instant | undefined> =>
 export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undefined> {
   const { store, emit, keep } = runtime;
   let limit = PAGE;
+  let takenMs = 0;
   return async () => {
     await Promise.all([store.wakeAhead(), runtime.definitions?.refresh()]);
     let events: SchedulerEvent[] = [];
@@ -50,7 +51,8 @@ export function scheduleDecider(runtime: Runtime): () => Promise<Instant | undef
       await applyLimitsOfDecided(runtime, changes);
     }
     const isTaken = count === 0 && nextAt !== undefined && nextAt <= store.now();
-    return isTaken ? store.now() + TAKEN_MS : nextAt;
+    takenMs = isTaken ? Math.min(2 * takenMs || TAKEN_MS.first, TAKEN_MS.last) : 0;
+    return isTaken ? store.now() + takenMs : nextAt;
   };
 }
 

@@ -73,9 +73,8 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
   let unsubscribe: (() => void) | undefined = store.onNews((topic, works, ticket) => {
     if (topic === "jobs") {
       worker.wake(works, ticket);
-      // An earlier release sends no ticket, and does not say which Jobs have dependencies.
-      const mayHaveNew = ticket === undefined || (works?.includes(HAS_DEPENDENCIES) ?? true);
-      if (mayHaveNew || (works?.includes(HAS_NOTICES) && rotation.hasTurn(ticket))) resolver.wake();
+      const needsPass = works?.some((name) => name === HAS_DEPENDENCIES || name === HAS_NOTICES);
+      if ((needsPass ?? true) && rotation.hasTurn(ticket)) resolver.wake();
       else resolver.noteChange();
     }
     if (topic === "changes") worker.renewSoon();
@@ -88,7 +87,7 @@ export function startBackground(runtime: Runtime, options: WorkerOptions): Backg
     rotation.startUpkeep(scheduleDecider(runtime)),
   );
   const resolver = startResolver(runtime, { rotation });
-  const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime));
+  const deadlines = rotation.startUpkeep(() => applyDeadlines(runtime), { isOnlyInTurn: true });
   const retention = rotation.startUpkeep(() => applyRetention(runtime, EXPIRY_LAG_MS), {
     isOnlyInTurn: true,
   });

@@ -17,15 +17,18 @@ interface Outlook {
   readonly jobsAt: Instant | undefined;
   /** The result of `decideDue`. */
   readonly schedulesAt: Instant | undefined;
+  /** When to look again at waiting Jobs that were locked. */
+  readonly waitsAt?: Instant | undefined;
 }
 
 /** When time alone gives this scheduler work other than retention. Never before now. */
 export async function nextWorkAt(
   { store, definitions }: Runtime,
-  { jobsAt, schedulesAt }: Outlook,
+  { jobsAt, schedulesAt, waitsAt }: Outlook,
 ): Promise<Instant | undefined> {
   const at = earliest([
     jobsAt,
+    waitsAt,
     await withoutRemovedSchedules(store, schedulesAt),
     await store.nextWakeAt("deadlines"),
     // The lease of another handler's Job can hold a slot of a shared queue, or block a dependent.

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { resolveDependencies, startResolver } from "../jobs/dependencies.ts";
+import { LOCKED_POLL_MS, resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitAtMost } from "../runtime/clock.ts";
@@ -65,6 +65,7 @@ export async function runUntilIdle(
   }
   let timedOut = true;
   let schedulesAt: Instant | undefined;
+  let waitsAt: Instant | undefined;
   /** Set only if the call was not cut short. */
   let next: { readonly at: Instant | undefined } | undefined;
   let endings = 0;
@@ -77,8 +78,11 @@ export async function runUntilIdle(
     schedulesAt = await decideDue(runtime);
     if (worker.isStopped()) return false;
     const wakes = [schedulesAt, await passTime(runtime, EXPIRY_LAG_MS)];
-    const hasMore = (await resolveDependencies(runtime)) === "more";
-    return hasMore || wakes.some((at) => at !== undefined && at <= now());
+    let state = await resolveDependencies(runtime);
+    // What a second pass leaves too is locked.
+    if (state === "waiting") state = await resolveDependencies(runtime);
+    waitsAt = state === "waiting" ? now() + LOCKED_POLL_MS : undefined;
+    return state === "more" || wakes.some((at) => at !== undefined && at <= now());
   };
   const work = async (): Promise<void> => {
     while (!worker.isStopped()) {
@@ -90,7 +94,7 @@ export async function runUntilIdle(
       // The end of a run can make its schedule due again.
       if (hasMore || progress() > before) continue;
       const jobsAt = await nextStartAt(runtime.store, worker.reports(), claimedAt);
-      const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
+      const at = await nextWorkAt(runtime, { jobsAt, schedulesAt, waitsAt });
       // The worker may have started a Job during these reads.
       if (progress() > before) continue;
       next = { at };

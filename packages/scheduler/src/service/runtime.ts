@@ -39,6 +39,7 @@ export function runtimeOf(
         handlers.has(name) ||
         handlers.has(ownerOfHook(name)) ||
         (handlers.size === 0 && setsRetention),
+      scope: () => JSON.stringify([setsRetention, ...[...handlers.keys()].sort()]),
     },
     keep: {
       ledgerMs: Math.round(ledger * DAY) * 1000,

@@ -125,6 +125,12 @@ export interface QueueReport {
   readonly cursor?: unknown;
 }
 
+/** The report with a cursor that makes the next claim read its queue from the start. */
+export function withoutBookmark(report: QueueReport): QueueReport {
+  const { bookmark, ...cursor } = (report.cursor ?? {}) as { readonly bookmark?: unknown };
+  return bookmark === undefined ? report : { ...report, cursor };
+}
+
 /** A queue's report, and when its claim began. */
 export interface LastClaim {
   readonly report: QueueReport;

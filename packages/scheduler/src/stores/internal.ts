@@ -1,15 +1,16 @@
 // `Store` is public, so each of its members must be supported for ever, and it gains no more. What
 // the scheduler needs beyond it is declared here, and kept under a key that no entry point exports.
-// `{ ...store }` copies that key. A caller's own store lacks it: see `custom/fallbacks.ts`.
+// `{ ...store }` copies that key. A caller's own store lacks it: see `custom/`.
 
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord } from "../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Store } from "./store.ts";
 
-/** What only the built-in stores provide. */
+/** What only the SQL stores provide. */
 export interface InternalStore {
-  /** Those of the Jobs that an open transaction has locked. */
-  lockedJobs(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
+  /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
+  readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
+  readonly sweeps: SweepStore;
   /**
    * The groups with a failed Job that was created since an instant, the most recent first. It
    * examines `limit` groups at most, those of handlers before those of schedules.
@@ -31,6 +32,41 @@ export interface IndexedFailureGroup {
   readonly indexKey: string;
 }
 
+/** What the retention sweep needs. Processes with the same `settings` share its positions. */
+export interface SweepStore {
+  /** Examines the next Jobs by creation time. Undefined if there are none. */
+  examine(query: SweepQuery): Promise<SweepPage | undefined>;
+  positions(settings: string): Promise<readonly SweepPosition[]>;
+  /** Also deletes the positions of any settings whose sweep began before `keptSince`. */
+  save(settings: string, position: SweepPosition, keptSince: Instant): Promise<void>;
+}
+
+export interface SweepQuery {
+  readonly status: "succeeded" | "failed" | "cancelled";
+  /** The retention of that status. Only older Jobs are examined. */
+  readonly keepMs: number;
+  /** A creation time, exclusive. */
+  readonly after: Instant;
+  /** A page ends with all Jobs of one creation time, so it can exceed this. */
+  readonly limit: number;
+}
+
+export interface SweepPage {
+  /** The Jobs that may be stored with a longer retention. */
+  readonly jobs: readonly Pick<JobRecord, "namespace" | "id" | "work">[];
+  /** The creation time of the last Job that was examined. */
+  readonly throughAt: Instant;
+  readonly hasMore: boolean;
+}
+
+export interface SweepPosition {
+  /** The Jobs of one status, or the history of schedules. */
+  readonly subject: SweepQuery["status"] | "history";
+  readonly startedAt: Instant;
+  /** What was created up to then has been examined. */
+  readonly throughAt: Instant;
+}
+
 /**
  * Each entry point of the CommonJS build has its own copy of this module, so the symbol is global.
  * Raise its number when a released member changes, because a store can come from another version.
@@ -39,3 +75,14 @@ export const INTERNAL: unique symbol = Symbol.for("@mesh/scheduler/internal.1");
 
 export const internalOf = (store: Store): Partial<InternalStore> =>
   Reflect.get(store, INTERNAL) ?? {};
+
+/** Those of the Jobs that background work can write without waiting for a transaction. */
+export async function unlockedOf(
+  store: Store,
+  jobs: readonly JobRecord[],
+): Promise<readonly JobRecord[]> {
+  const { lockedJobs } = internalOf(store);
+  if (lockedJobs === undefined || jobs.length === 0) return jobs;
+  const locked = byKeyText(await lockedJobs(jobs));
+  return jobs.filter((job) => !locked.has(keyText(job)));
+}

@@ -47,7 +47,7 @@ export interface JobDataStore {
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
   /** Up to `limit` edges to each of the Jobs, from Jobs that still wait. */
   dependents?(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
-  /** Finds edges whose dependency succeeded or never will. Undefined without an edge or notice. */
+  /** Finds edges whose dependency succeeded or never will. Undefined without any, or a notice. */
   settle(limit: number): Promise<
     | {
         readonly settled: readonly Edge[];

@@ -13,7 +13,10 @@ export type NewsListener = (news: News, works?: readonly string[], ticket?: numb
 
 /** Among the handlers of a notification, this says that one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
-/** Among the handlers of a notification, this says that there may be a new `Notice`. */
+/**
+ * Among the handlers of a notification, this says that there may be a new `Notice`, or that a Job
+ * with dependents has ended. Only PostgreSQL tells the latter, and only a rotation relies on it.
+ */
 export const HAS_NOTICES = "\t";
 /** Among the handlers of a notification, this says that it is the turn of every worker. */
 export const EVERY_WORKER = "\n";

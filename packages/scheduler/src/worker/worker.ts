@@ -8,7 +8,7 @@ import { startLoop } from "../runtime/loop.ts";
 import { type Rotation, startRotation } from "../runtime/rotation.ts";
 import { turns } from "../runtime/turns.ts";
 import { ownExchange } from "../stores/custom/exchange.ts";
-import type { QueueReport, ServedQueue } from "../stores/exchange.ts";
+import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/exchange.ts";
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
@@ -188,6 +188,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         await Promise.race([allStored(worker), aborted.then(() => stopped)]);
         if (hasUnserved()) await registrations(serveRegistered);
         const before = worker.countStarted;
+        for (const queue of worker.queues.all.values())
+          queue.report &&= withoutBookmark(queue.report);
         for (const work of worker.works) worker.wakeQueue(work);
         await Promise.race([exchanger.quiet(), aborted]);
         if (worker.countStarted > before) offerWaits = 0;

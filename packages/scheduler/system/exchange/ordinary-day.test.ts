@@ -134,6 +134,16 @@ it("a Job costs at most 8 statements on started workers whose other Jobs wait", 
   expect([snoozes(), await notices()]).toEqual([2, 0]);
 });
 
+it("a Job costs at most 8 statements while another waits for its dependency", async () => {
+  const { producer, oneByOne, admin, schema } = await cluster(8);
+  await producer.enqueue({ work: "other", id: "first" });
+  await producer.enqueue({ work: "mail", after: ["first"] });
+  const watched = `select from ${schema}.dependencies where state = 'watched'`;
+  await waitUntil(async () => (await admin.query(watched)).rowCount === 1, "a watched dependency");
+  await oneByOne(16);
+  expect(await oneByOne(160)).toBeLessThanOrEqual(8);
+});
+
 it("a Job costs at most 8 statements behind PgBouncer, with a direct listener", async () => {
   const { url, stop } = await startPgBouncer(serverUrl);
   onTestFinished(stop);

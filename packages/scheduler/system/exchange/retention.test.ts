@@ -92,7 +92,7 @@ it.each(SIZES)("%i expired Jobs cost %i replicas a statement a page", async (cou
   const { measure, ids } = await backlog(count);
   const { statements, read } = await measure(replicas, drain);
   expect(await ids()).toEqual([]);
-  expect(statements).toBeLessThanOrEqual(3 * Math.ceil(count / 5_000) + 10 * replicas);
+  expect(statements).toBeLessThanOrEqual(3 * Math.ceil(count / 5_000) + 15 * replicas);
   // A row is read to lock it, to delete it, and once more as a dead index entry.
   expect(read / count).toBeLessThan(3.5);
 });

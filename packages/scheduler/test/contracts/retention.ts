@@ -118,6 +118,45 @@ export function retentionContract(name: string, make: MakeStore): void {
       expect(await store.listJobs({ only: "failed", limit: 2 })).toHaveLength(1);
     });
 
+    it("a shorter retention reaches Jobs of one creation time, and keeps to its status", async () => {
+      const { store, clock, succeeded, waiting, runtime, ids } = await retentionWorld(make);
+      const job = succeeded("job", 7 * 86_400);
+      const cancel = { type: "cancelRequested", at: clock.now } as const;
+      const before = waiting("cancelled");
+      const { write } = advanceJob(before, readJob(before), cancel, runtime.retention);
+      await store.insertJobs([
+        ...Array.from({ length: 2_100 }, (_, i) => ({ ...job, id: `job-${i}` })),
+        succeeded("own", 7 * 86_400, { ttlSecondsAfterFinished: 7 * 86_400 }),
+        write?.next as JobRecord,
+      ]);
+      clock.now += 1;
+      await store.insertJobs([succeeded("later", 7 * 86_400)]);
+      clock.now += 2 * DAY;
+      await drain(runtimeOf({ store, keepDays: { succeeded: 1 } }));
+      expect(await ids()).toEqual(["cancelled", "own"]);
+      await drain(runtimeOf({ store, keepDays: { jobs: 1 } }));
+      expect(await ids()).toEqual(["own"]);
+    });
+
+    it("a shorter retention reaches a store that has only the released methods", async () => {
+      const { store, clock, succeeded, ids } = await retentionWorld(make);
+      await store.insertJobs([succeeded("job", 7 * 86_400)]);
+      clock.now += 2 * DAY;
+      const released = Object.fromEntries(Object.entries(store)) as unknown as Store;
+      await drain(runtimeOf({ store: released, keepDays: { jobs: 1 } }));
+      expect(await ids()).toEqual([]);
+    });
+
+    it("a service that sweeps first does not keep another from shortening its own Jobs", async () => {
+      const { store, clock, succeeded, ids } = await retentionWorld(make);
+      await store.insertJobs([succeeded("job", 7 * 86_400)]);
+      clock.now += 2 * DAY;
+      await drain(runtimeOf({ store, keepDays: { jobs: 1 }, work: { other() {} } }));
+      expect(await ids()).toEqual(["job"]);
+      await drain(runtimeOf({ store, keepDays: { jobs: 1 }, work: { w() {} } }));
+      expect(await ids()).toEqual([]);
+    });
+
     it("a damaged Job is reported and kept, and one with a deeply nested input is deleted", async () => {
       const { store, clock, runtime, events, succeeded, ids } = await retentionWorld(make);
       const job = succeeded("plain", 1, { ttlSecondsAfterFinished: 1 });

@@ -18,13 +18,7 @@ import { readsOf } from "../usage.ts";
 
 type Part = "flow" | "jobData" | "waits" | "manage" | "monitor";
 type Feature = Part | "editSchedules" | "storesFollowUps" | "sharedQueues";
-type Method =
-  | "editSchedules"
-  | "loadSchedules"
-  | "listOldRuns"
-  | "listSuccesses"
-  | "longKeptJobs"
-  | "pruneHistory";
+type Method = "editSchedules" | "loadSchedules" | "listOldRuns" | "listSuccesses" | "pruneHistory";
 
 export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> } & {
   /** `FlowTransaction.save` as part of an enqueue, in the caller's transaction if there is one. */
@@ -50,7 +44,6 @@ export function partsOf(store: Store): Parts {
     listOldRuns: (filter) => store.listOldRuns?.(filter) ?? searchOldRuns(store, filter),
     listSuccesses: async (of) =>
       of.length === 0 ? [] : (store.listSuccesses?.(of) ?? searchSuccesses(store, of)),
-    longKeptJobs: (query) => store.longKeptJobs?.(query) ?? none(),
     pruneHistory: async (keep, limit) => store.pruneHistory?.(keep, limit) ?? false,
     async saveWithin(writes, transaction) {
       const save = async (tx: FlowTransaction) => tx.save?.(writes);

@@ -46,7 +46,7 @@ export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobD
       const settled = states().filter(({ status }) =>
         /^(succeeded|cancelled|expired)$/.test(status),
       );
-      if (edges.size + notices.size === 0) return undefined;
+      if (settled.length + notices.size === 0) return undefined;
       return { settled: settled.slice(0, limit), hasMore: false, hasNotices: notices.size > 0 };
     },
     async forget(settled) {

@@ -25,11 +25,15 @@ export function batchWrites(
       calls.withSession((session) => call(session, "enqueue", [insertRows(jobs)]), {
         onLock: isOneCall ? "waitOrPoll" : "split",
       }),
-    complete(jobs) {
+    complete(jobs, onAwaited) {
       if (!jobs.every((job) => isUsualSuccess(job, jobs[0]?.worker))) return undefined;
       return calls
         .withSession((session) => call(session, "exchange", successValues(jobs)))
-        .then((rows) => writtenBy(rows).completed.map((i) => jobs[i] as JobRecord));
+        .then(writtenBy)
+        .then(({ completed, hasAwaited }) => {
+          if (hasAwaited) onAwaited();
+          return completed.map((i) => jobs[i] as JobRecord);
+        });
     },
   };
 }
@@ -63,6 +67,8 @@ export interface Written {
   readonly completed: readonly number[];
   readonly updated: readonly JobKey[];
   readonly leased: readonly JobKey[];
+  /** One of the Jobs has dependents. */
+  readonly hasAwaited: boolean;
 }
 
 /** Reads the first row of the function `exchange`. */

@@ -17,6 +17,7 @@ import {
 } from "../exchange.ts";
 import { fairnessOf, isWithin, type LeftFor, withOffers } from "../fairness.ts";
 import type { Scope } from "../flow.ts";
+import { HAS_NOTICES } from "../notifications.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
@@ -106,6 +107,7 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
     const lockMs = writes.length > 0 ? RESULT_LOCK_MS : undefined;
     const rows = await options.call(session, "exchange", values, lockMs);
     const written = writtenBy(rows);
+    if (written.hasAwaited) void database.notify("jobs", undefined, [HAS_NOTICES]);
     const completed = written.completed.map((i) => successes[i] as JobRecord);
     const stored = storedOf(writes, completed, others, written.updated);
     const leased = storedFlags(
@@ -217,15 +219,20 @@ function reportsOf(
   return queues.map(({ name, state, prefetch, limits, next_at, ...found }, i) => {
     // A blocked group has no turn, so the claim does not know whether there is one.
     const mayWait = found.has_debounce || found.per_group !== null;
+    const queue = request.queues[i] as QueueRequest;
+    const used = bookmarkOf(queue, now);
     const report = {
       name,
       state: state === "drained" && mayWait ? "waiting" : state,
       prefetch,
-      nextAt: next_at === null || next_at === FOREVER ? Infinity : next_at,
+      // A bookmark can hide a due Job, such as a woken parent.
+      nextAt: Math.min(
+        next_at === null || next_at === FOREVER ? Infinity : next_at,
+        used === undefined ? Infinity : used.setAt + BOOKMARK_MS,
+      ),
       isLimited: limits !== null || found.has_debounce,
       hasProcessLimit: limits?.concurrency?.perProcess !== undefined,
     };
-    const queue = request.queues[i] as QueueRequest;
     const offered = withOffers(report, {
       queue,
       leftFor: found.left_for,
@@ -234,8 +241,7 @@ function reportsOf(
       now,
     });
     const dueAt = Math.min(found.fifo_at ?? now, now) - BOOKMARK_MARGIN_MS;
-    const bookmark =
-      bookmarkOf(queue, now) ?? (queue_rows_read > MANY_ROWS ? { dueAt, setAt: now } : undefined);
+    const bookmark = used ?? (queue_rows_read > MANY_ROWS ? { dueAt, setAt: now } : undefined);
     return { ...offered, cursor: { ...(offered.cursor as object), bookmark } };
   });
 }

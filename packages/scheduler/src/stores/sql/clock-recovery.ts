@@ -152,8 +152,8 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
   return {
     /** Finds a schedule, a heartbeat or a new Job beyond $1, which here is now plus the skew. */
     findAhead: `select 1 as found
-      where (select true from ${table("schedules")} where wake_at > $1 and base_at > $1
-          order by wake_at limit 1)
+      where (select true from ${table("schedules")} where base_at > $1 and wake_at + 0 > $1
+          order by base_at limit 1)
         or (select true from ${workers} where seen_at > $1 limit 1)
         or (select true from ${jobs}
           where ${isAhead("$1")} and (history is null and ${hasNoStart} or ${isDebounced("$1")})
@@ -170,7 +170,7 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
 
     rewindSchedules: `update ${table("schedules")}
       set wake_at = $1
-      where wake_at > $2 and base_at > $2`,
+      where base_at > $2 and wake_at + 0 > $2`,
 
     /** A start time that the caller chose stays, and a debounced Job keeps its delay. */
     rewindJobs: `update ${jobs}

@@ -34,6 +34,8 @@ export interface SqlDialect extends Dialect {
   readonly lockName?: string;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
+  /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */
+  isUnlocked(namespace: string, id: string): string;
   /** Whether an open transaction has locked the row `c`. Absent where no row is ever locked. */
   readonly isRowLocked?: string;
   /** Absent where an open transaction keeps all others from deleting. */
@@ -143,7 +145,10 @@ export interface JobDriver {
   /** A faster insert for Jobs whose ids cannot exist yet. Undefined if it does not apply. */
   insertNew?(jobs: readonly JobRecord[]): Promise<unknown> | undefined;
   /** A faster update for first-attempt successes. Undefined if it does not apply. */
-  complete?(jobs: readonly JobRecord[]): Promise<readonly JobKey[]> | undefined;
+  complete?(
+    jobs: readonly JobRecord[],
+    onAwaited: () => void,
+  ): Promise<readonly JobKey[]> | undefined;
 }
 
 type DeleteExpired = NonNullable<Store["deleteExpired"]>;

@@ -7,6 +7,9 @@ import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 /** A claim that read the clock before a start expired must still find that start. */
 const KEEP_STARTS_MS = 60_000;
 
+/** Workers prune about every ten seconds, so this keeps up with 5000 groups a second. */
+const PRUNED_ROWS = 50_000;
+
 export const UNIQUE_KEY: Columns = [
   ["work", "work", "text"],
   ["uniqueKey", "unique_key", "text"],
@@ -31,6 +34,11 @@ export function flowStatements(dialect: SqlDialect) {
   const inQueueOf = (name: string): string => `(select ${name} union all
     select h.work from ${table("handlers")} h
     where h.queue = (select o.queue from ${table("handlers")} o where o.work = ${name}))`;
+  const deleteUpTo = (name: string, column: string, time: string): string =>
+    `delete from ${table(name)} where ${dialect.address} ${dialect.among(
+      `select ${dialect.address} from ${table(name)} where ${column} <= ${time}
+        order by ${column} limit ${PRUNED_ROWS}${dialect.skipLocked}`,
+    )}`;
   const findByKey = `select ${JOB_COLUMNS}
     from ${rows(UNIQUE_KEY)} i
     join ${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
@@ -166,9 +174,8 @@ export function flowStatements(dialect: SqlDialect) {
 
     prune: [
       `delete from ${table("workers")} where expires_at <= $1`,
-      `delete from ${table("work_pauses")} where until_at <= $1`,
-      `delete from ${table("rate_starts")}
-        where expires_at <= cast($1 as bigint) - ${KEEP_STARTS_MS}`,
+      deleteUpTo("work_pauses", "until_at", "$1"),
+      deleteUpTo("rate_starts", "expires_at", `cast($1 as bigint) - ${KEEP_STARTS_MS}`),
     ],
   };
 }

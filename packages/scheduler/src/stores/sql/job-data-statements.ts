@@ -39,10 +39,12 @@ export function isHeld(jobs: string, data: string): string {
 }
 
 const EXAMINED_EDGES = 2_000;
+/** The predicate of the index `jobs_awaited`. */
+const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
-  const { table, rows, seq, skipLocked, rowLock, indexedBy, forEachRow } = dialect;
+  const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -77,6 +79,9 @@ export function jobDataStatements(dialect: SqlDialect) {
       where (select ${isHeld(jobs, data)} from ${jobs} j
         where j.namespace = i."namespace" and j.id = i."id")`,
 
+    locked: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
+      where not ${isUnlocked('i."namespace"', 'i."id"')}`,
+
     /** A success is recorded at once, because that Job may expire before this commits. */
     addEdges: `insert into ${edges} (namespace, id, after_id, state)
       select i."namespace", i."id", i."afterId",
@@ -106,13 +111,21 @@ export function jobDataStatements(dialect: SqlDialect) {
     )} waiting
       ${INDEX_ORDER}`,
 
-    anyEdge: `select min(namespace) as namespace,
-        (select min(token) from ${table("notices")}) as notice
-      from ${edges}`,
+    anyEdge: `select min(namespace) as namespace from ${edges}`,
+
+    /** An edge that is only watched needs no work, until its dependency has ended. */
+    findWork: `select (select min(token) from ${table("notices")}) as notice,
+        case when (select min(namespace) from ${edges}) is not null then coalesce(
+          (select 1 from ${edges} where state <> 'watched' order by state limit 1),
+          (select 1 from ${jobs} ${indexedBy("jobs_awaited")} where ${HAS_ENDED} limit 1))
+        end as edge
+      ${INDEX_ORDER}`,
 
     /** The Jobs that new edges name, with null for the status of a missing one. $1 is the limit. */
     newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status
-      from (select * from ${edges} where state <> 'watched' and state = 'new' limit $1) e
+      from (select * from ${edges} d
+        where state <> 'watched' and state = 'new' and ${isUnlocked("d.namespace", "d.after_id")}
+        limit $1) e
       left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
 
     /** From then on, the end of such a Job puts it into the index that `takeEnded` reads. */
@@ -127,9 +140,17 @@ export function jobDataStatements(dialect: SqlDialect) {
     takeEnded: `update ${jobs} set is_awaited = false
       where (namespace, id) in (
         select namespace, id from ${jobs} ${indexedBy("jobs_awaited")}
-        where is_awaited and status in ('succeeded', 'cancelled')
+        where ${HAS_ENDED}
         limit $1${skipLocked})
       returning namespace, id, status`,
+
+    /** Undoes `takeEnded` for the Jobs whose edges were too many for one pass, or were locked. */
+    keepAwaited: `update ${jobs} set is_awaited = true
+      where (namespace, id) in (
+        select i."namespace", i."id" from ${rows(JOB_KEY)} i
+        where (select true from ${edges} ${indexedBy("dependencies_after")}
+          where namespace = i."namespace" and after_id = i."id" and state = 'watched'
+          limit 1))`,
 
     /** Sets the state of the open edges that lead to these Jobs. */
     setState: `update ${edges} as e set state = i."status"
@@ -142,7 +163,7 @@ export function jobDataStatements(dialect: SqlDialect) {
       where (namespace, id, after_id) in (
         select e.namespace, e.id, e.after_id from ${rows(JOB_KEY)} i
         join ${edges} e on e.namespace = i."namespace" and e.after_id = i."id" and e.state = $2
-        limit $3)
+        limit $3 ${rowLock("for update of e skip locked")})
       returning 1 as "changed"`,
 
     /** Deletes at most $1 successes that decide nothing, because their Job waits for more. */
@@ -154,10 +175,11 @@ export function jobDataStatements(dialect: SqlDialect) {
             and (select status <> 'failed' from ${jobs} j
               where j.namespace = o.namespace and j.id = o.after_id)
           order by o.after_id limit 1)
-      limit $1)`,
+      limit $1${skipLocked})`,
 
-    settled: `select namespace, id, after_id as "afterId" from ${edges}
+    settled: `select namespace, id, after_id as "afterId" from ${edges} e
       where state <> 'watched' and state in ('succeeded', 'cancelled', 'expired')
+        and ${isUnlocked("e.namespace", "e.id")}
       limit $1`,
 
     /** A Job that is still blocked may be a later one with the same id, which needs its edges. */

@@ -32,14 +32,18 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     async saveWithin(transaction, change) {
       const own = database.within(transaction);
       await driver.checkOpen(transaction);
+      let mayFreeOthers = mayAddNotice(change);
+      const onAwaited = (): void => {
+        mayFreeOthers = true;
+      };
       const written = await (change.next === undefined
         ? removeWithin({ database, driver, sql: ofJobs, transaction }, [change])
-        : writeAndWake(database, own, ofJobs, [change]));
+        : writeAndWake(database, own, ofJobs, [change], onAwaited));
       if (written.length === 0) return false;
       for (const topic of notificationsOf([change])) {
         await database.notify(topic, own, [change.before.work]);
       }
-      if (mayAddNotice(change)) await database.notify("jobs", own, [HAS_NOTICES]);
+      if (mayFreeOthers) await database.notify("jobs", own, [HAS_NOTICES]);
       return true;
     },
     unfinished: (keys) => byKeys(sql.unfinished, keys),
@@ -47,9 +51,9 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
     dependents: async (jobs, limit) =>
       (await hasEdges()) ? select<Edge>(run, sql.dependents, [keyRows(jobs), limit]) : [],
     async settle(limit) {
-      const [{ namespace, notice } = {}] = await run(sql.anyEdge, []);
+      const [{ edge, notice } = {}] = await run(sql.findWork, []);
       const hasNotices = notice !== null;
-      if (namespace === null)
+      if (edge === null)
         return hasNotices ? { settled: [], hasMore: false, hasNotices } : undefined;
       return database.transact(async (send) => {
         if ((await driver.tryLock?.(send, DEPENDENCY_LOCK)) === false)
@@ -71,14 +75,16 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
           "expired",
         );
         const ended = await send(sql.takeEnded, [limit]);
+        let hasMore = marked.length > 0;
         for (const [status, jobs] of groupBy(ended, (job) => job.status as string)) {
           const changed = await on(sql.advance, jobs, "watched", EDGES, status);
-          if (changed.length >= EDGES) await on(sql.markAwaited, jobs);
+          hasMore ||= changed.length >= EDGES;
         }
+        await on(sql.keepAwaited, ended);
         // Otherwise each success would make the caller read all edges of its Job.
         await send(sql.forgetPartial, [EDGES]);
         const settled = await select<Edge>(send, sql.settled, [limit]);
-        return { settled, hasMore: marked.length > 0 || ended.length === limit, hasNotices };
+        return { settled, hasMore: hasMore || ended.length === limit, hasNotices };
       });
     },
     forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),

@@ -106,7 +106,7 @@ export function jobStatements(dialect: SqlDialect) {
       where ${job}.namespace = i."namespace" and ${job}.id = i."id"
         and ${job}.created_at + 0 = i."createdAt" and ${job}.version = i."version" - 1
         and coalesce(${job}.worker = i."holder", true)
-      returning ${job}.namespace, ${job}.id`,
+      returning ${job}.namespace, ${job}.id, ${job}.is_awaited`,
 
     /** Locks the Jobs that `remove` would delete. */
     lockUnchanged: `select j.namespace, j.id
@@ -118,7 +118,7 @@ export function jobStatements(dialect: SqlDialect) {
     remove: `delete from ${jobs}
       where (namespace, id, version, created_at + 0) in (
         select i."namespace", i."id", i."version", i."createdAt" from ${rows(JOB_UPDATE)} i)
-      returning ${job}.namespace, ${job}.id`,
+      returning ${job}.namespace, ${job}.id, ${job}.is_awaited`,
 
     /** $2 is the end of the lease. Also records an attempt that started under a reservation. */
     renewLeases: lease(skipsLocked ? isUnlocked : "true"),

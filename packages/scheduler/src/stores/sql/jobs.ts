@@ -30,7 +30,7 @@ const BLOCKED_POLL_MS = 250;
 export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const sql = jobStatements(database);
   const { run, now } = database;
-  const announce = (writes: readonly JobWrite[]): void => {
+  const announce = (writes: readonly JobWrite[], hasAwaited = false): void => {
     for (const topic of notificationsOf(writes)) {
       void database.notify(
         topic,
@@ -38,7 +38,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
         worksOf(writes.flatMap(({ before, followUp = [] }) => [before, followUp].flat())),
       );
     }
-    if (writes.some(mayAddNotice)) void database.notify("jobs", undefined, [HAS_NOTICES]);
+    if (hasAwaited || writes.some(mayAddNotice))
+      void database.notify("jobs", undefined, [HAS_NOTICES]);
   };
   const exchange: Exchange = async (request) => {
     const result = await driver.exchange(request);
@@ -57,8 +58,11 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       return this?.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
     },
     async saveJobs(writes) {
-      const written = await saveJobs(database, sql, driver, writes);
-      announce(writes);
+      let hasAwaited = false;
+      const written = await saveJobs(database, sql, driver, writes, () => {
+        hasAwaited = true;
+      });
+      announce(writes, hasAwaited);
       return written;
     },
   } satisfies Partial<Store>;
@@ -122,6 +126,7 @@ async function saveJobs(
   sql: JobStatements,
   driver: JobDriver,
   writes: readonly JobWrite[],
+  onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
   const watched = writes.filter(({ endsRun, before }) => endsRun && before.scheduleUid);
   if (
@@ -129,10 +134,10 @@ async function saveJobs(
     writes.every(({ next, final, followUp }) => next && !final && !followUp)
   ) {
     const jobs = writes.map(({ next }) => next as JobRecord).sort(byKey);
-    const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs);
-    return completed?.map(keyOf) ?? writeJobs(database.run, sql, writes);
+    const completed = jobs.length === 0 ? [] : await driver.complete?.(jobs, onAwaited);
+    return completed?.map(keyOf) ?? writeJobs(database.run, sql, writes, onAwaited);
   }
-  return database.transact((own) => writeAndWake(database, own, sql, writes));
+  return database.transact((own) => writeAndWake(database, own, sql, writes, onAwaited));
 }
 
 /** A schedule may wait for the end of its run, so it is locked before the Job is written. */
@@ -141,30 +146,37 @@ export async function writeAndWake(
   run: Run,
   sql: JobStatements,
   writes: readonly JobWrite[],
+  onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
   const uids = [
     ...new Set(writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || [])),
   ];
-  if (uids.length === 0) return writeJobs(run, sql, writes);
+  if (uids.length === 0) return writeJobs(run, sql, writes, onAwaited);
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
   await run(sql.lockSchedules, [schedules]);
-  const written = await writeJobs(run, sql, writes);
+  const written = await writeJobs(run, sql, writes, onAwaited);
   const woken = await run(sql.wakeSchedules, [schedules, database.now()]).catch(ignoreEnded);
   if (woken?.length) await database.notify("schedules", run);
   return written;
 }
 
-/** Updates and removes Jobs. Returns the keys of those without a version conflict. */
+/**
+ * Updates and removes Jobs. Returns the keys of those without a version conflict, and calls
+ * `onAwaited` if the database reports that one of them has dependents.
+ */
 export async function writeJobs(
   run: Run,
   sql: JobStatements,
   writes: readonly JobWrite[],
+  onAwaited?: () => void,
 ): Promise<readonly JobKey[]> {
   const changed = writes.filter(({ next }) => next !== undefined);
   const removed = writes.flatMap(({ before, next }) => (next === undefined ? before : []));
   const updated = changed.length === 0 ? [] : await run(sql.update, [writeRows(changed)]);
   const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
-  const written = updated.concat(deleted).map(keyOf);
+  const rows = updated.concat(deleted);
+  if (rows.some(({ is_awaited }) => is_awaited)) onAwaited?.();
+  const written = rows.map(keyOf);
   if (writes.some(({ next, final, followUp }) => !next || final || followUp)) {
     const known = new Set(written.map(keyText));
     const stored = writes.filter(({ before }) => known.has(keyText(before)));

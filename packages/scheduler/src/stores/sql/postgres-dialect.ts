@@ -36,6 +36,11 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
     rowLock: (clause) => clause,
+    // Trying a lock is a write, which a row that was never locked does not need.
+    isUnlocked: (namespace, id) => `coalesce((select seen.xmax = '0' or (select true
+        from ${jobs} tried where tried.namespace = seen.namespace and tried.id = seen.id
+        for share skip locked) is not null
+      from ${jobs} seen where seen.namespace = ${namespace} and seen.id = ${id}), true)`,
     isRowLocked: IS_ROW_LOCKED,
     outcomeHold: outcomeHoldOf(jobs),
     indexedBy: () => "",

@@ -1,7 +1,7 @@
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { IS_CLAIMED, IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
 
 /** The size of a page that is left to the caller as a whole. */
 const UNDECIDED = 200;
@@ -28,26 +28,26 @@ export function retentionMethods(
       const undecided = (await run(sql.waking.expiries, [at, limit])).map(jobOf);
       return { isBusy: false, hasMore: undecided.length === limit, undecided };
     },
-    async longKeptJobs({ keepMs, after, limit }) {
-      const { createdAt = Number.MIN_SAFE_INTEGER, namespace = "", id = "" } = after ?? {};
-      const values = [now() - keepMs, keepMs, createdAt, namespace, id, limit];
-      const rows = await run(sql.listJobsPastRetention, values);
-      return rows.map(jobOf);
-    },
     async pruneHistory({ ledgerMs, evidenceMs }, limit) {
       if ((await run(sql.pruneLedger, [now() - ledgerMs, limit])).length === limit) return true;
       if ((await run(sql.pruneEvidence, [now() - evidenceMs, limit])).length === limit) return true;
-      await run(sql.expireRemovedSchedules, [ledgerMs]);
-      return false;
+      return (await run(sql.expireRemovedSchedules, [ledgerMs, limit])).length === limit;
     },
   } satisfies Partial<Store>;
 }
 
-function retentionStatements({ table, skipLocked, indexedBy, outcomeHold }: SqlDialect) {
+function retentionStatements({
+  table,
+  skipLocked,
+  isUnlocked,
+  indexedBy,
+  outcomeHold,
+}: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
   const decisions = table("decisions");
+  const isFree = isUnlocked("j.namespace", "j.id");
   return {
     /** $1 is now, $2 the limit. */
     waking: {
@@ -55,13 +55,14 @@ function retentionStatements({ table, skipLocked, indexedBy, outcomeHold }: SqlD
 
       deadlines: `select ${JOB_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_deadlines")}
-        where wake_at <= $1 and ${IS_UNFINISHED}
+        where wake_at <= $1 and ${IS_UNFINISHED} and ${isFree}
         order by wake_at, created_at
         limit $2 ${INDEX_ORDER}`,
 
       expiries: `select ${JOB_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_wake")}
         where wake_at <= $1 and ${IS_FINISHED} and ${outcomeHold?.allows() ?? "true"}
+          and ${isFree}
         order by wake_at
         limit $2 ${INDEX_ORDER}`,
     },
@@ -77,15 +78,6 @@ function retentionStatements({ table, skipLocked, indexedBy, outcomeHold }: SqlD
         order by wake_at, created_at
         limit 1 ${INDEX_ORDER}`,
     },
-
-    /** $1 is the newest creation time, $2 the retention, $3 to $5 the cursor, $6 the limit. */
-    listJobsPastRetention: `select ${JOB_COLUMNS}
-      from ${jobs} j ${indexedBy("jobs_newest")}
-      where created_at <= $1 and created_at >= $3 and (created_at, namespace, id) > ($3, $4, $5)
-        and not ${IS_CLAIMED} and ${IS_FINISHED}
-        and wake_at > coalesce(ended_at, created_at) + $2
-      order by created_at, namespace, id
-      limit $6 ${INDEX_ORDER}`,
 
     /** $1 is the cutoff, $2 the limit. */
     pruneLedger: `delete from ${ledger}
@@ -110,9 +102,12 @@ function retentionStatements({ table, skipLocked, indexedBy, outcomeHold }: SqlD
         limit $2${skipLocked})
       returning 1`,
 
-    /** $1 is the retention. A removed schedule is deleted when it next wakes. */
+    /** $1 is the retention, $2 the limit. A removed schedule is deleted when it next wakes. */
     expireRemovedSchedules: `update ${schedules}
       set wake_at = deleted_at + $1
-      where wake_at > deleted_at + $1 and not waits_for_run`,
+      where uid in (select uid from ${schedules}
+        where wake_at > deleted_at + $1 and not waits_for_run
+        limit $2${skipLocked})
+      returning 1`,
   };
 }

@@ -46,8 +46,13 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
       const count = await transact(async (send) => {
         const due = await send(sql.lockDueSchedules, [now(), limit]);
         if (due.length === 0) return 0;
-        const facts = await loadFacts(database, send, sql, due);
-        const first = decide(facts);
+        const all = await loadFacts(database, send, sql, due);
+        const ofAll = decide(all);
+        // A schedule that must change a locked run stays due, and delays no other.
+        const blocked = await withLockedRuns(send, sql, ofAll);
+        const facts = all.filter(({ record }) => !blocked.has(record.uid));
+        if (facts.length === 0) return 0;
+        const first = blocked.size === 0 ? ofAll : decide(facts);
         const withConflicts = withNames(facts, await conflictingKeys(send, sql, first));
         const changes = withConflicts === undefined ? first : decide(withConflicts);
         const cleanup = deleteExpiredHistory(sql, changes, now(), keep);
@@ -57,7 +62,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
           cleanup,
           notifications: [],
         });
-        return due.length;
+        return facts.length;
       });
       return { count, nextAt: firstInstant(await run(sql.getNextWake, [])) };
     },
@@ -200,6 +205,18 @@ async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise
   const unfinished = await run(sql.listUnfinishedRuns, [row.uid]);
   const dropped = unfinished.map(({ id }) => id).filter((id) => !listed.has(id));
   return { ...row, runs: JSON.stringify([...dropped, ...listed]) };
+}
+
+/** The uids of the schedules whose changes would wait for the lock of a run. */
+async function withLockedRuns(
+  run: Run,
+  sql: ScheduleStatements,
+  changes: readonly ScheduleChange[],
+): Promise<ReadonlySet<string | undefined>> {
+  const runs = changes.flatMap(({ writes = [] }) => writes.map(({ before }) => before));
+  if (runs.length === 0) return new Set();
+  const locked = byKeyText(await select<JobKey>(run, sql.ofJobs.data.locked, [keyRows(runs)]));
+  return new Set(runs.filter((job) => locked.has(keyText(job))).map((job) => job.scheduleUid));
 }
 
 /** The keys of the new runs whose id an existing Job already has. */

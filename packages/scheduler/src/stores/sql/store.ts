@@ -1,17 +1,22 @@
-import { INTERNAL } from "../internal.ts";
+import type { JobKey } from "../../model/records.ts";
+import { INTERNAL, type InternalStore } from "../internal.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods } from "./assignments.ts";
+import { select } from "./builder.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { failureGroupMethods } from "./failure-groups.ts";
 import { sqlFlow } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
+import { jobDataStatements } from "./job-data-statements.ts";
+import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
 import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
+import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
 
 /** The store over a database that speaks SQL. Several schedulers of one process can share it. */
@@ -33,7 +38,15 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   };
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
-  return {
+  const { locked } = jobDataStatements(database);
+  const internal: InternalStore = {
+    lockedJobs: database.isShared
+      ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
+      : undefined,
+    sweeps: sqlSweeps(database),
+    ...failureGroupMethods(database),
+  };
+  const store: Store = {
     database,
     async open() {
       users += 1;
@@ -65,6 +78,6 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     ...listMethods(database),
     ...pauseMethods(database),
     ...clockRecovery(database, clock, jobs),
-    ...{ [INTERNAL]: failureGroupMethods(database) },
   };
+  return Object.assign(store, { [INTERNAL]: internal });
 }

@@ -118,7 +118,7 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
 }
 
 /** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
-function waitStatements({ table, rows, seq, indexedBy, among }: SqlDialect) {
+function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlDialect) {
   const [jobs, data, notices] = [table("jobs"), table("job_data"), table("notices")];
   const children = `${jobs} j ${indexedBy("jobs_children")}`;
   const anyChild = (status: string): string => `(select 1 from ${children}
@@ -181,8 +181,10 @@ function waitStatements({ table, rows, seq, indexedBy, among }: SqlDialect) {
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,
 
-    /** $1 is the limit. */
-    notices: `select namespace, id, cause, token from ${notices} limit $1`,
+    /** $1 is the limit. The notices of a locked Job stay for a later pass. */
+    notices: `select namespace, id, cause, token from ${notices} n
+      where ${isUnlocked("n.namespace", "n.id")}
+      limit $1`,
 
     dismiss: `delete from ${notices} where token ${among(`select i."token" from ${rows(TOKEN)} i`)}
       returning namespace, id, cause, token, after_id as "afterId"`,

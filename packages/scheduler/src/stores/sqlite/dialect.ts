@@ -86,6 +86,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   skipLocked: "",
   locked: "",
   impatient: "",
+  isUnlocked: () => "true",
   rowLock: () => "",
   indexedBy: (index) => `indexed by mesh_${index}`,
   among: (query) => `in (${query})`,

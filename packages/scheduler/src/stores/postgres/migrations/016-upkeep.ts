@@ -4,15 +4,17 @@ import type { PostgresMigration } from "./script.ts";
 export const upkeep = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "sweeps",
-  locks: ["jobs", "job_counts", "turns"],
+  locks: ["schedules", "jobs", "work_pauses", "job_counts", "turns"],
   tables: ["sweeps"],
   statements: [
     `create table ${schema}.sweeps (
       settings text not null,
-      status text not null,
+      subject text not null,
       started_at bigint not null,
       through_at bigint not null,
-      primary key (settings, status))`,
+      primary key (settings, subject))`,
+    `create index schedules_decided on ${schema}.schedules (base_at)`,
+    `create index work_pauses_expiry on ${schema}.work_pauses (until_at)`,
     `create index job_counts_merged on ${schema}.job_counts (namespace, work, status)
       where written_at = '-infinity'`,
     // `jobs_failed` has no id, so a page of it sorts all Jobs that were enqueued together.

@@ -13,6 +13,9 @@ returns setof mesh.exchange_row language plpgsql as $$
 declare
   max_rounds constant int := 8;
   clock_tolerance_ms constant int := 100;
+  -- The server commits a claim only after it has sent the Jobs. What does not fit into the buffers
+  -- of the socket would keep the claim's locks for as long as the worker does not read.
+  max_response_bytes constant int := 512 * 1024;
   began_at bigint := date_part('epoch', clock_timestamp()) * 1000;
   read_before bigint := :queue_rows_read;
   r mesh.claim_request := jsonb_populate_record(null::mesh.claim_request, request);
@@ -24,7 +27,9 @@ declare
   open_queues int[];
   kind int;
   has_more boolean;
+  budget bigint;
 begin
+  r.response_bytes := max_response_bytes;
   -- By a clock that is ahead, the reservations of live workers would look expired.
   if r.is_clock_real then
     r.expired_by := least(r.expired_by, began_at + clock_tolerance_ms);
@@ -48,7 +53,8 @@ begin
       -- A result that was not stored has freed nothing.
       q.freed := case when stored_writes = r.sent_writes then q.freed end;
       kind := 1 + q.may_reserve::int;
-      q.bytes_left := case when q.may_reserve then r.ahead_bytes end;
+      budget := least(r.response_bytes, case when q.may_reserve then r.ahead_bytes end);
+      q.bytes_left := budget;
       q := mesh.claim_queue(q, r,
         quota => case when q.may_lease then ceil(free[kind]::float8 / open_queues[kind])::int
           else 0 end,
@@ -56,7 +62,8 @@ begin
         may_wait => open_queues[1] + open_queues[2] = 1 and free = array[r.slots, r.ahead]);
       open_queues[kind] := open_queues[kind] - 1;
       free[kind] := free[kind] - cardinality(q.picked);
-      r.ahead_bytes := coalesce(q.bytes_left, r.ahead_bytes);
+      r.response_bytes := r.response_bytes - (budget - q.bytes_left);
+      r.ahead_bytes := r.ahead_bytes - q.may_reserve::int * (budget - q.bytes_left);
       queues[i] := q;
       has_more := has_more or q.is_open;
     end loop;
@@ -65,6 +72,7 @@ begin
   end loop;
 
   if jsonb_path_match(request, '$.queues[*].successors > 0') then
+    r.ahead_bytes := least(r.ahead_bytes, r.response_bytes);
     return query select * from mesh.hold_jobs(mesh.pick_successors(queues, r), r);
   end if;
   return next mesh.report_row(json_build_object(

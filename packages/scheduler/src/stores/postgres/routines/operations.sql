@@ -66,6 +66,8 @@ declare
   completed json;
   updated json;
   leased json;
+  has_awaited boolean;
+  returned int;
 begin
   :check_called_schema;
   perform mesh.begin_operation(lock_ms, statement_ms, call_id);
@@ -91,20 +93,29 @@ begin
       where j.namespace = i.namespace and j.id = i.id
         and j.created_at + 0 = i.created_at and j.version = i.version - 1
         and coalesce(j.worker, succeeded_on) = succeeded_on
-      returning i.n)
-    select json_agg(n - 1) into completed from stored;
+      returning i.n, j.is_awaited)
+    select json_agg(n - 1), bool_or(is_awaited) into completed, has_awaited from stored;
   end if;
   if writes is not null then
-    with stored as (:update_writes) select json_agg(stored) into updated from stored;
+    with stored as (:update_writes)
+    select json_agg(stored), has_awaited or bool_or(is_awaited) into updated, has_awaited
+    from stored;
   end if;
   if started is not null then
     with stored as (:lease_started) select json_agg(stored) into leased from stored;
   end if;
   return next mesh.report_row(json_build_object('completed', coalesce(completed, '[]'),
-    'updated', coalesce(updated, '[]'), 'leased', coalesce(leased, '[]')));
+    'updated', coalesce(updated, '[]'), 'leased', coalesce(leased, '[]'),
+    'hasAwaited', has_awaited is true));
   if request is not null then
     return query select * from mesh.claim(request, stored_writes =>
       coalesce(json_array_length(completed), 0) + coalesce(json_array_length(updated), 0));
+    -- A slow link has small buffers, and one Job can exceed them. If the worker then stops reading,
+    -- neither a cancel nor a statement timeout ends the claim. An idle poll returns one row.
+    get diagnostics returned = row_count;
+    if returned > 1 and version() like '%linux%' then
+      perform set_config('tcp_user_timeout', statement_ms::text, true);
+    end if;
   end if;
 end $$;
 

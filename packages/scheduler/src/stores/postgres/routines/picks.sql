@@ -120,7 +120,7 @@ begin
   if q.is_ordered then
     return query select t.ordinality::int, t.wanted, t.room, job.*
       from unnest(turns) with ordinality t, mesh.ordered_head(q, r, t.group_key) head, lateral (
-        select ctid, work, seq, octet_length(spec) from mesh.jobs
+        select ctid, work, seq, mesh.bytes_of(spec, history) from mesh.jobs
         where ctid = head.address and head.is_startable
           and head.handler = any(q.works || q.other_works)
         for update skip locked) job
@@ -131,13 +131,15 @@ begin
       lateral (select least(t.room, q.room,
         case when name = any(q.works) then t.wanted else q.other_slots end) as count) most,
       lateral (
-        select * from (select ctid, priority, due_at, seq, octet_length(spec) as size from mesh.jobs
+        select * from (select ctid, priority, due_at, seq, mesh.bytes_of(spec, history) as size
+          from mesh.jobs
           where work = name and lane = 'fifo' and t.group_key = ''
             and due_at between q.fifo_at and r.now
             and worker is null and coalesce(reserved_until <= r.expired_by, true)
           order by due_at, seq limit most.count for update skip locked) fifo
         union all
-        select * from (select ctid, priority, due_at, seq, octet_length(spec) from mesh.jobs
+        select * from (select ctid, priority, due_at, seq, mesh.bytes_of(spec, history)
+          from mesh.jobs
           where work = name and lane = 'sorted' and group_key = t.group_key and due_at <= r.now
             and worker is null and coalesce(reserved_until <= r.expired_by, true)
             and (debounce_key is null
@@ -146,6 +148,11 @@ begin
     where coalesce(t.room > 0, true) and (t.group_key = '' or not q.is_ordered)
     order by t.ordinality, job.priority desc, job.due_at, job.seq;
 end $$;
+
+create or replace function mesh.bytes_of(spec text, history text)
+returns int language sql immutable as $$
+  select octet_length(spec) + coalesce(octet_length(history), 0)
+$$;
 
 -- When a Job of these handlers in the group is next due and unreserved, and which of them have a
 -- waiting one. Picked Jobs do not count, nor do those that wait for a debounce key.

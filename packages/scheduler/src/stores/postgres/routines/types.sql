@@ -8,6 +8,8 @@ create type mesh.claim_request as (
   slots int,
   ahead int,
   ahead_bytes bigint,
+  -- The most bytes of input and history to return. The Job that crosses either bound is the last.
+  response_bytes bigint,
   -- The end of new leases and reservations.
   lease_until bigint,
   -- A reservation that ends by this time has expired.

@@ -29,10 +29,13 @@ export const upkeep: CompatibleMigration = {
     ...KEEP_EXPIRED_CHILD,
     `create table mesh_sweeps (
       settings text not null,
-      status text not null,
+      subject text not null,
       started_at int not null,
       through_at int not null,
-      primary key (settings, status))`,
+      primary key (settings, subject))`,
+    "create index mesh_jobs_cancelled on mesh_jobs (created_at) where status = 'cancelled'",
+    "create index mesh_schedules_decided on mesh_schedules (base_at)",
+    "create index mesh_work_pauses_expiry on mesh_work_pauses (until_at)",
     `create index mesh_jobs_failure_groups on mesh_jobs
       (coalesce(schedule_uid, '~' || namespace || ' ' || work), created_at, id)
       where status = 'failed'`,

@@ -1,0 +1,63 @@
+import type { Instant } from "@mesh/input";
+import type { SweepPage, SweepPosition, SweepQuery, SweepStore } from "../internal.ts";
+import { INDEX_ORDER, select } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import { IS_CLAIMED } from "./job-rows.ts";
+
+/** The retention sweep on a SQL database. */
+export function sqlSweeps(database: SqlDatabase): SweepStore {
+  const { run, now } = database;
+  const sweeps = database.table("sweeps");
+  return {
+    async examine({ status, keepMs, after, limit }) {
+      const sql = pageStatements(database, status);
+      const [page] = await run(sql.findEnd, [after, now() - keepMs, limit]);
+      if (!page?.count) return undefined;
+      const throughAt = page.at as Instant;
+      const jobs = await select<SweepPage["jobs"][number]>(run, sql.longKept, [
+        after,
+        throughAt,
+        keepMs,
+      ]);
+      return { jobs, throughAt, hasMore: page.count === limit };
+    },
+    positions: (settings) =>
+      select<SweepPosition>(
+        run,
+        `select subject, started_at as "startedAt", through_at as "throughAt"
+          from ${sweeps} where settings = $1`,
+        [settings],
+      ),
+    async save(settings, { subject, startedAt, throughAt }, keptSince) {
+      const upsert = `insert into ${sweeps} (settings, subject, started_at, through_at)
+        values ($1, $2, $3, $4)
+        on conflict (settings, subject)
+        do update set started_at = excluded.started_at, through_at = excluded.through_at`;
+      await run(upsert, [settings, subject, startedAt, throughAt]);
+      if (subject === "history")
+        await run(`delete from ${sweeps} where started_at < $1`, [keptSince]);
+    },
+  };
+}
+
+/** A page is the Jobs that were created after $1 and up to $2. */
+function pageStatements({ table, indexedBy }: SqlDialect, status: SweepQuery["status"]) {
+  // Successes have no index of their own, so the other Jobs count towards their pages.
+  const [index, predicate] =
+    status === "succeeded" ? ["jobs_newest", "true"] : [`jobs_${status}`, `status = '${status}'`];
+  const page = `${table("jobs")} j ${indexedBy(index)}
+    where ${predicate} and created_at > $1 and created_at <= $2`;
+  return {
+    /** $3 is the limit. */
+    findEnd: `select max(created_at) as at, count(*) as count
+      from (select created_at from ${page} order by created_at limit $3) page
+      ${INDEX_ORDER}`,
+
+    /** $3 is the retention. Only a plain success has its end in a column. */
+    longKept: `select namespace, id, work from ${page}
+        and status = '${status}' and not ${IS_CLAIMED}
+        and wake_at > coalesce(ended_at, created_at) + $3
+      order by created_at
+      ${INDEX_ORDER}`,
+  };
+}
