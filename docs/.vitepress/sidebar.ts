@@ -49,7 +49,7 @@ const sections: readonly Section[] = [
   {
     text: "Internals",
     folders: ["internals"],
-    order: "architecture specification exchange waits tables",
+    order: "architecture specification exchange waits upkeep tables",
   },
   { text: "Design decisions", folders: ["internals/decisions"] },
 ];
