@@ -13,6 +13,7 @@ import {
   releasedBasicContract,
   type TestDatabase,
 } from "../test/contracts/released-store.ts";
+import { releasedWaitsContract } from "../test/contracts/released-waits.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const SCHEMA = `
@@ -72,5 +73,12 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
   "the PostgreSQL dump of 2726143, with shared queues",
   () => {
     releasedSharedQueuesContract(storeIn("2726143"));
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of c91b7496, with children and messages",
+  () => {
+    releasedWaitsContract(storeIn("c91b7496"));
   },
 );

@@ -89,6 +89,19 @@ export function releasedDataContract(
     ]);
   });
 
+  const late = views.tasks.find(({ jobName }) => jobName === "late")?.task.id;
+  if (late !== undefined) {
+    it("waits for the output of a task that has ended, and then has all of it", async () => {
+      const { mesh } = await open();
+      const pending = { items: [], isPending: true, tail: "last\n" };
+      expect(await mesh.outputPage(late, { from: 1 })).toEqual(pending);
+      const piece = { of: late, number: 1, at: recording.now, text: "second\nlast\n" };
+      await mesh.sendOutput({ node: "manual", pieces: [piece] });
+      expect((await mesh.output(late)).map(({ text }) => text)).toEqual(["first\n", piece.text]);
+      expect((await mesh.outputPage(late, { from: 2 })).isPending).toBeFalsy();
+    });
+  }
+
   it("completes a cancellation and a deletion", async () => {
     const { host, jobOf } = await open();
     for (const name of ["stopping", "deleting"])

@@ -8,7 +8,7 @@ import { fixture, recordingOf, unpackServer } from "../fixtures/unpack.ts";
 import { temporaryFolder } from "../support/harness.ts";
 import { releasedDataContract } from "../support/released-data-contract.ts";
 
-describe.each(["938587e", "e67ec33", "9348852", "2726143"] as const)(
+describe.each(["938587e", "e67ec33", "9348852", "2726143", "c91b7496"] as const)(
   "a data folder of release %s",
   (release) => {
     releasedDataContract(recordingOf(release), async (now) => {
@@ -19,12 +19,15 @@ describe.each(["938587e", "e67ec33", "9348852", "2726143"] as const)(
   },
 );
 
-describe.each(["e67ec33", "9348852", "2726143"] as const)("a backup of release %s", (release) => {
-  releasedDataContract(recordingOf(release), async (now) => {
-    const dataDir = temporaryFolder();
-    const backup = `${temporaryFolder()}/backup.db`;
-    writeFileSync(backup, fixture(release, "backup.db"));
-    await restoreState({ dataDir, now }, { backup, catchUp: true });
-    return sqliteStore(openDataFolder(dataDir), { now });
-  });
-});
+describe.each(["e67ec33", "9348852", "2726143", "c91b7496"] as const)(
+  "a backup of release %s",
+  (release) => {
+    releasedDataContract(recordingOf(release), async (now) => {
+      const dataDir = temporaryFolder();
+      const backup = `${temporaryFolder()}/backup.db`;
+      writeFileSync(backup, fixture(release, "backup.db"));
+      await restoreState({ dataDir, now }, { backup, catchUp: true });
+      return sqliteStore(openDataFolder(dataDir), { now });
+    });
+  },
+);

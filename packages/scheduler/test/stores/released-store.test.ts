@@ -15,6 +15,7 @@ import {
   releasedBasicContract,
   type TestDatabase,
 } from "../contracts/released-store.ts";
+import { releasedWaitsContract } from "../contracts/released-waits.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -67,6 +68,10 @@ describe.each(QUEUE_STORES)("the SQLite file of %s, with queue data", (folder) =
 
 describe("the SQLite file of 2726143, with shared queues", () => {
   releasedSharedQueuesContract(storeIn("2726143"));
+});
+
+describe("the SQLite file of c91b7496, with children and messages", () => {
+  releasedWaitsContract(storeIn("c91b7496"));
 });
 
 it("the manual's rollback restores the SQLite schema of 9348852", async () => {
