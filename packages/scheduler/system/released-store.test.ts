@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
+import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
 import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
@@ -16,16 +17,20 @@ import {
 import { releasedWaitsContract } from "../test/contracts/released-waits.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
+/** The functions and types of earlier releases stay, for their processes and for a rollback. */
+const isCurrent = (name: string): string => `${name} !~ '_v(?!${ROUTINES_VERSION}$)[0-9]+$'`;
+
 const SCHEMA = `
   select concat_ws(' ', relname, relkind, relpersistence, reloptions) as definition
-    from pg_class where relnamespace = 'mesh'::regnamespace
+    from pg_class where relnamespace = 'mesh'::regnamespace and ${isCurrent("relname")}
   union all select concat_ws(' ', table_name, ordinal_position, column_name, data_type,
       is_nullable, column_default, collation_name)
     from information_schema.columns where table_schema = 'mesh'
   union all select indexdef from pg_indexes where schemaname = 'mesh'
   union all select concat_ws(' ', conrelid::regclass, pg_get_constraintdef(oid))
     from pg_constraint where connamespace = 'mesh'::regnamespace
-  union all select pg_get_functiondef(oid) from pg_proc where pronamespace = 'mesh'::regnamespace
+  union all select pg_get_functiondef(oid) from pg_proc
+    where pronamespace = 'mesh'::regnamespace and ${isCurrent("proname")}
   union all select pg_get_triggerdef(oid) from pg_trigger where not tgisinternal
   union all select 'migration ' || step from mesh.steps
   order by 1`;

@@ -41,7 +41,7 @@ export const lockOut = (schema: string): PostgresMigration => ({
     // Release c91b7496 knows this step, and earlier releases refuse to start on it.
     `insert into ${schema}.steps
       select generate_series(1, 15) except select step from ${schema}.steps`,
-    // A logical replica, which is migrated later, must not take a new worker for an older one.
+    // New workers do not set these flags, and must not be taken for older ones, as on a replica.
     `alter table ${schema}.workers
       alter column skips_reserved set default true,
       alter column has_own_routines set default true`,
