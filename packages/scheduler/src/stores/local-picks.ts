@@ -20,7 +20,7 @@ export interface PickTransaction {
   /** All handlers of the queue. */
   readonly members: readonly string[];
   /** The groups whose turn it is, except those in which only other handlers can start a Job. */
-  turns(search: Search): Promise<readonly string[]>;
+  turns(search: Search): Promise<TurnPage>;
   /** Gives the Jobs without a group a turn, unless they have one. */
   addUngroupedTurn(): Promise<void>;
   /**
@@ -34,6 +34,12 @@ export interface Search {
   readonly works: readonly string[];
   readonly isOrdered: boolean;
   readonly limit: number;
+}
+
+export interface TurnPage {
+  readonly groups: readonly string[];
+  /** The search has stopped among other workers' groups. The next one continues behind them. */
+  readonly isPartial: boolean;
 }
 
 export interface Candidate extends QueuePosition, Scope {
@@ -69,6 +75,11 @@ export interface Room {
   readonly leftFor: Map<string, number>;
 }
 
+interface Contenders extends TurnPage {
+  /** Those of the groups that have no Job for this worker. */
+  readonly ofOthers: ReadonlySet<string>;
+}
+
 interface Picks {
   /** The Jobs of each group. */
   readonly picked: readonly (readonly Candidate[])[];
@@ -85,11 +96,13 @@ interface Turn {
   readonly end?: TurnEnd;
 }
 
+const SKIPPED: Turn = { jobs: [], hasMore: false };
+
 /** Deals `quota` to the groups whose turn it is. */
 export async function pickInTurns(queue: Inspected, room: Room, quota: number): Promise<Picks> {
   const pageSize = quota + room.otherSlots + SPARE_TURNS;
-  const groups = await readTurns(queue, room, pageSize);
-  if (groups.length === 0) {
+  const { groups, ofOthers, isPartial } = await readTurns(queue, room, pageSize);
+  if (groups.length === 0 && !isPartial) {
     if (!queue.state.hasUngroupedJobs) return { picked: [], ends: [], hasBacklog: false };
     const { jobs, hasMore } = await pickJobs(queue, room, NO_GROUP, { wanted: quota });
     return { picked: [jobs], ends: [], hasBacklog: hasMore && jobs.length > 0 };
@@ -99,8 +112,10 @@ export async function pickInTurns(queue: Inspected, room: Room, quota: number): 
   let left = quota;
   for (const [i, groupKey] of groups.entries()) {
     if (Math.min(left, room.count, room.bytes) <= 0) break;
-    const part = Math.max(1, Math.ceil((quota - i) / groups.length));
-    const turn = await takeTurn(queue, room, groupKey, part);
+    // A group gets a second Job only if no unread group waits for its first.
+    const part = isPartial ? 1 : Math.max(1, Math.ceil((quota - i) / groups.length));
+    const isSkipped = room.otherSlots <= 0 && ofOthers.has(groupKey);
+    const turn = isSkipped ? SKIPPED : await takeTurn(queue, room, groupKey, part);
     turns.push(turn);
     left -= turn.jobs.length;
   }
@@ -110,15 +125,16 @@ export async function pickInTurns(queue: Inspected, room: Room, quota: number): 
     .flatMap(({ end }) => end ?? []);
   const hasUnread = turns.length < groups.length || groups.length >= pageSize;
   const hasProgress = ends.length > 0 || left < quota;
-  const hasBacklog = hasProgress && (hasUnread || turns.some(({ hasMore }) => hasMore));
+  const hasBacklog =
+    isPartial || (hasProgress && (hasUnread || turns.some(({ hasMore }) => hasMore)));
   return { picked: turns.map(({ jobs }) => jobs), ends, hasBacklog };
 }
 
-/** Whether a pick would find a turn or a Job. */
+/** Whether a pick may find a turn or a Job. */
 export async function hasDueJobs(queue: Inspected): Promise<boolean> {
   const { tx, works, isOrdered } = queue;
-  const groups = await tx.turns({ works, isOrdered, limit: 2 });
-  return groups.some((key) => key !== NO_GROUP) || hasJob(queue, NO_GROUP, works);
+  const { groups, isPartial } = await tx.turns({ works, isOrdered, limit: 2 });
+  return isPartial || groups.some((key) => key !== NO_GROUP) || hasJob(queue, NO_GROUP, works);
 }
 
 /** Whether a group could start a Job now, if its queue has room. */
@@ -128,19 +144,25 @@ export async function deservesTurn(queue: Inspected, groupKey: string): Promise<
 }
 
 /** This worker's groups, and those for which a limit of the whole queue must leave room. */
-async function readTurns(queue: Inspected, room: Room, limit: number): Promise<readonly string[]> {
+async function readTurns(queue: Inspected, room: Room, limit: number): Promise<Contenders> {
   const { tx, works, isOrdered, state } = queue;
   const leavesRoom = room.otherSlots > 0 && room.count < Infinity;
   const contenders = leavesRoom ? [...works, ...room.otherWorks] : works;
-  const front = leavesRoom ? await tx.turns({ works: contenders, isOrdered, limit }) : [];
-  const groups = new Set([...front, ...(await tx.turns({ works, isOrdered, limit }))]);
+  const front = leavesRoom ? await tx.turns({ works: contenders, isOrdered, limit }) : undefined;
+  // Own groups beyond a partial page could overtake those of the other workers.
+  const own = front?.isPartial ? front : await tx.turns({ works, isOrdered, limit });
+  const { isPartial } = own;
+  const groups = new Set([...(front?.groups ?? []), ...own.groups]);
   // No trigger gives a turn to the Jobs without a group.
-  const lacksTurn = state.hasUngroupedJobs && groups.size > 0 && !groups.has(NO_GROUP);
+  const lacksTurn =
+    state.hasUngroupedJobs && (groups.size > 0 || isPartial) && !groups.has(NO_GROUP);
   if (lacksTurn && (await hasJob(queue, NO_GROUP, contenders))) {
     await tx.addUngroupedTurn();
     groups.add(NO_GROUP);
   }
-  return [...groups];
+  const ofOthers = new Set(front?.groups);
+  for (const groupKey of own.groups) ofOthers.delete(groupKey);
+  return { groups: [...groups], ofOthers, isPartial };
 }
 
 /** Picks the Jobs of one group within its limits, and decides when it has its next turn. */

@@ -33,21 +33,23 @@ export function fairnessContract(name: string, storeAt: StoreAt): void {
 }
 
 /** The handlers a, b and c in the queue q, on a clock that only the test moves. */
-async function worldOf(storeAt: StoreAt, limits: FlowLimits = {}) {
+export async function worldOf(storeAt: StoreAt, limits: FlowLimits = {}) {
   const clock = { now: START };
   const store = storeAt(() => clock.now);
   await store.open();
   const producer = createScheduler({ store, onEvent() {} });
   onTestFinished(() => producer.stop());
-  const member = { queue: "q", handler() {} };
-  await definitionsOf(store, { a: member, b: member, c: member }, [], { q: limits }).declare(
-    () => {},
-  );
+  const declare = (q: FlowLimits, works: readonly string[] = ["a", "b", "c"]) => {
+    const members = works.map((work) => [work, { queue: "q", handler() {} }]);
+    return definitionsOf(store, Object.fromEntries(members), [], { q }).declare(() => {});
+  };
+  await declare(limits);
   let workers = 0;
   return {
     clock,
     store,
     producer,
+    declare,
     /** The first letter of each id is its handler. */
     enqueue: (ids: string, fields: Partial<NewJob> = {}) =>
       producer.enqueueMany(ids.split(" ").map((id) => ({ id, work: id.charAt(0), ...fields }))),

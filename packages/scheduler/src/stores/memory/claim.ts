@@ -72,8 +72,10 @@ export function pickOperations(
       if (due.has(NO_GROUP)) turns.add(NO_GROUP);
     },
     addUngroupedTurn: async () => void turns.add(NO_GROUP),
-    turns: async (search) =>
-      [...turns].filter((key) => !blocked.has(key) && startable(key, search).length > 0),
+    turns: async (search) => ({
+      groups: [...turns].filter((key) => !blocked.has(key) && startable(key, search).length > 0),
+      isPartial: false,
+    }),
     firstJobs: async (groupKey, search) =>
       startable(groupKey, search).map(candidateOf).sort(compareQueued).slice(0, search.limit),
     async hold(picked, { worker, at, until }) {

@@ -8,6 +8,10 @@ import { SQLITE_DIALECT } from "./dialect.ts";
 //
 // A group with due Jobs has one row in `mesh_turns`: ready (0, in the order of the rowid), or
 // blocked until a time or for ever. Triggers make it ready when it may have become able to start.
+//
+// In a shared queue, `only_for` lists the handlers that have a Job in the group, once a worker has
+// passed it that had none. Until then it is empty, and the triggers empty it again. In a queue that
+// is not shared it is null, which keeps the row out of `mesh_turns_by_handlers`.
 
 const WORKS = '(select value from json_each(i."works"))';
 const MEMBERS = '(select value from json_each(i."members"))';
@@ -30,16 +34,43 @@ const orderedHead: Offered = (works, groupKey) => `from mesh_jobs c
 const inLane = (lane: string): string => `from mesh_jobs c indexed by mesh_jobs_queue
   where c.work in ${WORKS} and lane = '${lane}' and ${WAITING}`;
 
+const READY_TURNS = `from mesh_turns t indexed by mesh_turns_by_handlers
+  where work = i."queue" and ready_at = 0 and only_for is not null`;
+
+/**
+ * The empty list, which sorts last, and those that have one of `works`. It costs one seek for each
+ * distinct list.
+ */
+const OWN_LISTS = `(with recursive lists(list) as (
+    select '[]'
+    union all
+    select (select only_for ${READY_TURNS} and only_for < list order by only_for desc limit 1)
+    from lists where list is not null)
+  select list from lists
+  where list = '[]' or exists (select 1 from json_each(list) where value in ${WORKS}))`;
+
+const isForOthers = (offered: Offered): string => `(group_key <> ''
+  and not exists (select 1 ${offered(WORKS, "t.group_key")} and ${IS_STARTABLE})
+  and exists (select 1 ${offered(MEMBERS, "t.group_key")} and ${IS_STARTABLE}))`;
+
 /** `octet_length`, from SQLite 3.43 on, measures a large input without reading it. */
 export function pickStatements(hasOctetLength: boolean) {
   const candidate = `work, group_key as "groupKey", priority, due_at as "dueAt", rowid as seq,
     ${hasOctetLength ? "octet_length(spec)" : "length(cast(spec as blob))"} as bytes`;
   const ofGroups = (offered: Offered) => ({
-    turns: `select group_key from mesh_turns t
-      where work = i."queue" and ready_at = 0 and (i."works" = i."members" or group_key = ''
-        or exists (select 1 ${offered(WORKS, "t.group_key")} and ${IS_STARTABLE})
-        or not exists (select 1 ${offered(MEMBERS, "t.group_key")} and ${IS_STARTABLE}))
-      order by rowid limit i."limit"`,
+    /** For a worker that lacks some handlers. It returns turns for others only if unmarked. */
+    ownTurns: `select group_key as "groupKey", ${isForOthers(offered)} as "isForOthers"
+      from mesh_turns t where rowid in (select rowid ${READY_TURNS} and only_for in ${OWN_LISTS}
+          and (only_for = '[]' or not ${isForOthers(offered)})
+        order by rowid limit i."limit")
+      order by rowid`,
+
+    /** A reserved Job counts, because no trigger fires when its reservation expires. */
+    markTurns: `update mesh_turns as t set only_for = (select json_group_array(value) from (
+        select value from json_each(i."members") member
+        where exists (select 1 ${offered("(member.value)", "t.group_key")} and ${IS_FIRST_OF_KEY})
+        order by value))
+      where work = i."queue" and group_key in (select value from json_each(i."groups"))`,
 
     firstJobs: `select ${candidate} ${offered(WORKS, 'i."groupKey"')} and ${IS_STARTABLE}
       order by priority desc, due_at, rowid limit i."limit"`,
@@ -85,16 +116,20 @@ export const CLAIM = {
   leases: `select work, worker from mesh_jobs indexed by mesh_jobs_leases
     where lease_expires_at is not null`,
 
-  promoteTurns: `insert or replace into mesh_turns (work, group_key, ready_at)
-    select work, group_key, 0 from mesh_turns
+  turns: `select group_key as "groupKey" from mesh_turns
+    where work = i."queue" and ready_at = 0
+    order by rowid limit i."limit"`,
+
+  promoteTurns: `insert or replace into mesh_turns (work, group_key, ready_at, only_for)
+    select work, group_key, 0, i."unmarked" from mesh_turns
     where work = i."queue" and ready_at between 1 and i."now"
     order by ready_at limit i."limit"`,
 
   addUngroupedTurn: `insert or ignore into mesh_turns (work, group_key, ready_at)
     values (i."queue", '', 0)`,
 
-  moveTurn: `insert or replace into mesh_turns (work, group_key, ready_at)
-    values (i."queue", i."groupKey", 0)`,
+  moveTurn: `insert or replace into mesh_turns (work, group_key, ready_at, only_for)
+    values (i."queue", i."groupKey", 0, i."unmarked")`,
 
   removeTurn: `delete from mesh_turns where work = i."queue" and group_key = i."groupKey"`,
 
@@ -122,6 +157,8 @@ export const CLAIM = {
     select j.work, j.group_key as "groupKey", h.queue,
       j.group_key <> '' and not exists (select 1 from mesh_turns
         where work = coalesce(h.queue, j.work) and group_key = j.group_key and +ready_at <= $4
+          and (h.queue is null or only_for = '[]'
+            or j.work in (select value from json_each(only_for)))
       ) as "lacksTurn"
     from found
     join mesh_jobs j on j.rowid = address

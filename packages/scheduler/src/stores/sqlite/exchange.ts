@@ -6,7 +6,13 @@ import type { Rows, Run } from "../database.ts";
 import { type Exchange, type ServedQueue, storedFlags } from "../exchange.ts";
 import type { Scope, WorkerRecord } from "../flow.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
-import { type Candidate, deservesTurn, type Search, type TurnEnd } from "../local-picks.ts";
+import {
+  type Candidate,
+  deservesTurn,
+  type Search,
+  type TurnEnd,
+  type TurnPage,
+} from "../local-picks.ts";
 import { firstInstant, select } from "../sql/builder.ts";
 import { claimOperations } from "../sql/claim-operations.ts";
 import { claimStatements } from "../sql/claim-statements.ts";
@@ -15,6 +21,9 @@ import { takenJob } from "../sql/job-rows.ts";
 import { readUsage } from "../usage.ts";
 import { resultWriter } from "./batch-writes.ts";
 import { CLAIM, pickStatements } from "./claim-statements.ts";
+
+/** A search for turns stops when it has marked this many for other workers. */
+const MAX_MARKED = 250;
 
 /** Stores the results and claims in one transaction. The database is in this process. */
 export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
@@ -72,6 +81,14 @@ interface Context {
 }
 
 type PickStatements = ReturnType<typeof pickStatements>;
+type Named = Search & TurnEnd & { readonly groups: readonly string[] };
+
+interface TurnRow {
+  readonly groupKey: string;
+  readonly isForOthers?: number;
+}
+
+const keysOf = (rows: readonly TurnRow[]): readonly string[] => rows.map((row) => row.groupKey);
 
 function queueTransactions(
   database: SqlDatabase,
@@ -89,7 +106,7 @@ function queueTransactions(
       : [name];
     return {
       ...claimOperations(send, works ? shared : single, () => now, lastLimits),
-      ...pickOperations(context, picks, name, members),
+      ...pickOperations(context, picks, { name, works }, members),
     };
   };
 }
@@ -97,12 +114,14 @@ function queueTransactions(
 function pickOperations(
   { send, now, expiredBy }: Context,
   picks: PickStatements,
-  queue: string,
+  served: ServedQueue,
   handlers: readonly string[],
 ) {
+  const queue = served.name;
   const members = JSON.stringify(handlers);
+  const unmarked = served.works ? "[]" : null;
   /** The named parameters of a statement. */
-  const named = ({ works, groupKey, limit, readyAt }: Partial<Search & TurnEnd>): [Rows] => {
+  const named = ({ works, groups, groupKey, limit, readyAt }: Partial<Named>): [Rows] => {
     const item = {
       queue,
       members,
@@ -111,11 +130,27 @@ function pickOperations(
       groupKey,
       limit,
       readyAt,
+      unmarked,
       works: JSON.stringify(works),
+      groups: JSON.stringify(groups),
     };
     return [{ columns: [], items: [item] }];
   };
   const ofGroups = (isOrdered: boolean) => (isOrdered ? picks.inOrder : picks.byPriority);
+  /** Marks the turns that are for other workers, and reads a larger page in their place. */
+  async function ownTurns({ works, isOrdered, limit }: Search): Promise<TurnPage> {
+    const statements = ofGroups(isOrdered);
+    for (let marked = 0; ; ) {
+      const size = limit + marked;
+      const page = await select<TurnRow>(send, statements.ownTurns, named({ works, limit: size }));
+      const groups = keysOf(page.filter(({ isForOthers }) => !isForOthers)).slice(0, limit);
+      const passed = keysOf(page.filter(({ isForOthers }) => isForOthers));
+      if (passed.length > 0) await send(statements.markTurns, named({ groups: passed }));
+      marked += passed.length;
+      const isPartial = groups.length < limit && page.length === size;
+      if (!isPartial || marked >= MAX_MARKED) return { groups, isPartial };
+    }
+  }
   return {
     members: handlers,
     canReserve: true,
@@ -127,8 +162,9 @@ function pickOperations(
     promoteTurns: async (limit) => void (await send(CLAIM.promoteTurns, named({ limit }))),
     addUngroupedTurn: async () => void (await send(CLAIM.addUngroupedTurn, named({}))),
     async turns(search) {
-      const rows = await send(ofGroups(search.isOrdered).turns, named(search));
-      return rows.map((row) => row.group_key as string);
+      if (!handlers.every((work) => search.works.includes(work))) return ownTurns(search);
+      const rows = await select<TurnRow>(send, CLAIM.turns, named(search));
+      return { groups: keysOf(rows), isPartial: false };
     },
     async firstJobs(groupKey, { works, isOrdered, limit }) {
       const values = named({ works, groupKey, limit });

@@ -24,7 +24,8 @@ const statements = {
   ...byPriority,
   firstPlainJobs,
   orderedHead: inOrder.firstJobs,
-  orderedTurns: inOrder.turns,
+  orderedTurns: inOrder.ownTurns,
+  markOrderedTurns: inOrder.markTurns,
   blockOrderedTurn: inOrder.blockTurn,
 };
 const shared = { ...statements, ...claimStatements(dialect).shared };
@@ -48,7 +49,9 @@ it.each([
   ["firstJobs", "debounced sorted"],
   ["firstPlainJobs", "queue"],
   ["orderedHead", "debounced ordered"],
-  ["turns", "debounced sorted"],
+  ["ownTurns", "debounced sorted"],
+  ["markTurns", "debounced sorted"],
+  ["markOrderedTurns", "debounced ordered"],
   ["orderedTurns", "debounced ordered"],
   ["members", "queue"],
   ["groups", "sorted"],

@@ -1,5 +1,11 @@
 import type { PostgresMigration } from "./script.ts";
 
+/**
+ * A number for the list of handlers in `turns.only_for`: 0 without one, and otherwise a positive
+ * hash. The list itself can be too long for an index.
+ */
+export const TURN_LIST = "coalesce(hash_array_extended(only_for, 0) & 9223372036854775807 | 1, 0)";
+
 /** Adds what lets background work read only what has changed. Indexes of Jobs are deferred. */
 export const upkeep = (schema: string): PostgresMigration => ({
   isCompatible: true,
@@ -23,5 +29,10 @@ export const upkeep = (schema: string): PostgresMigration => ({
     `create index jobs_failure_groups on ${schema}.jobs
       ((coalesce(schedule_uid, '~' || namespace || ' ' || work)) collate "C", created_at, id)
       where status = 'failed'`,
+    // False keeps the turns of other queues out of the index. The previous release leaves it true.
+    `alter table ${schema}.turns add column may_be_shared boolean not null default true`,
+    // With `seq + 0`, no statement fits both this index and `turns_in_order`.
+    `create index turns_by_handlers on ${schema}.turns (work, (${TURN_LIST}), (seq + 0))
+      where ready_at = 0 and may_be_shared`,
   ],
 });

@@ -6,6 +6,7 @@
 import { jobStatements } from "../../sql/job-statements.ts";
 import { GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
+import { TURN_LIST } from "./016-upkeep.ts";
 import {
   namesOwnSchema,
   recount,
@@ -87,6 +88,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
       .map(([name, value]) => `set ${name} = ${value}`)
       .join(" "),
     queue_rows_read: `pg_stat_get_xact_tuples_returned(to_regclass('${schema}.jobs_queue'))`,
+    turn_list: TURN_LIST,
     insert_batch: named(statements.insert, "batch"),
     update_writes: named(statements.update, "writes"),
     lease_started: named(statements.leaseStarted, "started", "lease_end"),

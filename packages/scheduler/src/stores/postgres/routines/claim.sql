@@ -132,10 +132,8 @@ begin
               and due_at is not null and worker is null
             order by priority desc limit 1) waiting
           limit 1)) as has_turns
-      from (select group_key, seq from mesh.turns
-        where work = asked.name and ready_at = 0 and group_key <> ''
-          and coalesce(only_for && asked.works, true)
-        order by seq limit few_turns) ready) turns
+      from mesh.ready_turns(asked.name, queue.members, asked.works, few_turns,
+        with_ungrouped => false) ready) turns
     where asked.is_open
   loop
     q := queues[facts.position];

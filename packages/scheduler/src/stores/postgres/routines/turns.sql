@@ -33,16 +33,13 @@ begin
   select coalesce(array_agg(group_key order by seq), '{}'), sum(row_count) >= page_size
   into groups, is_page_full
   from (select group_key, min(seq) as seq, count(*) as row_count
-    from ((select group_key, seq from mesh.turns
-        where work = q.name and ready_at = 0 and seq >= coalesce(q.turn_seq, 0)
-          and coalesce(only_for && q.works, true)
-        order by seq limit page_size)
+    from (select * from mesh.ready_turns(q.name, q.members, q.works, page_size,
+        from_seq => coalesce(q.turn_seq, 0))
       union all
       -- The groups of other workers for which a limit of the whole queue must leave room.
-      (select group_key, seq from mesh.turns
-        where work = q.name and ready_at = 0 and only_for && q.other_works
-          and q.room > 0 and q.other_slots > 0
-        order by seq limit least(q.room, q.other_slots))) page
+      select * from mesh.ready_turns(q.name, q.members, q.other_works,
+        least(q.room, q.other_slots), with_unmarked => false)
+      where q.room > 0 and q.other_slots > 0) page
     group by group_key) merged;
   -- A group gets a second Job only if no group beyond this page waits for its first.
   if not is_page_full and quota > cardinality(groups) then
@@ -68,6 +65,43 @@ begin
   -- Another round is of use if this one has made progress, and groups are still ready.
   q.has_turns := q.has_turns or is_page_full is true or visited < cardinality(groups);
   q.is_open := (q.is_open or q.picked <> '{}') and (q.has_turns or q.timer_at <= r.now) is true;
+end $$;
+
+-- The first max_rows ready turns of a queue, except those that are marked for none of the handlers.
+-- Each other list in only_for costs one seek, however many turns have it.
+create or replace function mesh.ready_turns(
+  queue_name text, members text[], handlers text[], max_rows int,
+  from_seq bigint default 0, with_ungrouped boolean default true, with_unmarked boolean default true)
+returns table (group_key text, seq bigint) language plpgsql stable as $$
+declare
+  list record;
+  lists bigint[] := case when with_unmarked then array[0] end;
+  up_to bigint := 9223372036854775807;
+begin
+  if handlers @> members then
+    return query select t.group_key, t.seq from mesh.turns t
+      where work = queue_name and ready_at = 0 and t.seq >= from_seq
+        and (with_ungrouped or t.group_key <> '')
+      order by t.seq limit max_rows;
+    return;
+  end if;
+  -- It seeks backwards, because the dead rows of a list are at its front.
+  loop
+    select only_for, :turn_list as hash into list from mesh.turns t
+    where work = queue_name and ready_at = 0 and may_be_shared and :turn_list between 1 and up_to
+    order by :turn_list desc, t.seq + 0 desc limit 1;
+    exit when not found;
+    if list.only_for && handlers then
+      lists := lists || list.hash;
+    end if;
+    up_to := list.hash - 1;
+  end loop;
+  return query select first.* from unnest(lists) hash, lateral (
+      select t.group_key, t.seq from mesh.turns t
+      where work = queue_name and ready_at = 0 and may_be_shared and :turn_list = hash
+        and t.seq + 0 >= from_seq and (with_ungrouped or t.group_key <> '')
+      order by t.seq + 0 limit max_rows) first
+    order by first.seq limit max_rows;
 end $$;
 
 -- Decides when each group has its next turn: at the back of the ready ones, at a time, or only when
@@ -103,7 +137,9 @@ begin
       -- A group that could have started a Job keeps its place, unless such groups fill the page.
       if taken = 0 and upcoming.free_at <= r.now then
         if turn.group_key <> '' and not upcoming.waiting_works && q.works then
-          q.is_open := mesh.keep_turn(turn.addresses, upcoming.waiting_works) or q.is_open;
+          -- Sorted, so that equal sets of handlers are one list for ready_turns.
+          q.is_open := mesh.keep_turn(turn.addresses,
+            array(select unnest(upcoming.waiting_works) order by 1)) or q.is_open;
           continue;
         end if;
         q.has_turns := q.has_turns or upcoming.waiting_works && q.works;
@@ -122,8 +158,10 @@ begin
   end loop;
 
   with deleted as (delete from mesh.turns where ctid = any(ended))
-  insert into mesh.turns (work, group_key, ready_at)
-  select q.name, t.group_key, next_turns[t.ordinality] from unnest(turns) with ordinality t
+  insert into mesh.turns (work, group_key, ready_at, may_be_shared)
+  -- If the queue becomes shared, wake_for_limits gives a new turn to every group but ''.
+  select q.name, t.group_key, next_turns[t.ordinality], q.is_shared or t.group_key = ''
+  from unnest(turns) with ordinality t
   where next_turns[t.ordinality] is not null;
 end $$;
 
@@ -133,7 +171,7 @@ create or replace function mesh.keep_turn(addresses tid[], handlers text[])
 returns boolean language plpgsql as $$
 begin
   delete from mesh.turns where ctid = any(addresses[2:]);
-  update mesh.turns set only_for = handlers, ready_at = 0, xid = default
+  update mesh.turns set only_for = handlers, may_be_shared = true, ready_at = 0, xid = default
   where ctid = addresses[1] and (cardinality(addresses) = 1 and only_for = handlers) is not true;
   return found;
 end $$;
@@ -171,7 +209,7 @@ begin
     end if;
     continue when (select true from mesh.turns
       where work = q.name and group_key = next_group and ready_at + 0 <= at
-        and coalesce(only_for && q.works, true)
+        and coalesce(only_for && q.works, true) and (may_be_shared or not q.is_shared)
       order by seq limit 1);
     continue when (mesh.count_group_room(q, r, array[next_group], array[1]))[1].room <= 0;
     upcoming := mesh.next_start(q, r, next_group, q.works);

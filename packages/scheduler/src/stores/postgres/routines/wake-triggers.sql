@@ -14,12 +14,13 @@ begin
     :renumber_after_restart;
   end if;
   if lowest is not null then
-    insert into mesh.turns (work, group_key)
-    select coalesce((select queue from mesh.handlers where work = j.work), j.work), group_key
-    from new_jobs j
-    where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
-    group by j.work, group_key
-    order by min(seq);
+    insert into mesh.turns (work, group_key, may_be_shared)
+    select coalesce(queue, work), group_key, queue is not null
+    from (select work, group_key, (select queue from mesh.handlers where work = j.work)
+      from new_jobs j
+      where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
+      group by work, group_key
+      order by min(seq)) woken;
   end if;
   return null;
 end $$;
@@ -41,12 +42,13 @@ begin
   into changed
   from (select *, lease_expires_at is null and reserved_until is null as is_free from new_jobs) j;
   if changed.has_groups then
-    insert into mesh.turns (work, group_key)
-    select coalesce((select queue from mesh.handlers where work = j.work), j.work), group_key
-    from new_jobs j
-    where group_key <> '' and lease_expires_at is null and reserved_until is null
-    group by j.work, group_key
-    order by min(seq);
+    insert into mesh.turns (work, group_key, may_be_shared)
+    select coalesce(queue, work), group_key, queue is not null
+    from (select work, group_key, (select queue from mesh.handlers where work = j.work)
+      from new_jobs j
+      where group_key <> '' and lease_expires_at is null and reserved_until is null
+      group by work, group_key
+      order by min(seq)) woken;
   end if;
   -- A debounced Job can also leave its group, where it may have held others back.
   if changed.has_keys then

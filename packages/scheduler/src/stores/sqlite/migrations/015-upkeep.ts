@@ -22,6 +22,72 @@ const KEEP_EXPIRED_CHILD: readonly string[] = [
     end`,
 ];
 
+/** The shared queue of the row `of`, whose `work` is a handler or a queue; otherwise null. */
+const sharedQueueOf = (of: string): string =>
+  `(select queue from mesh_handlers where work = ${of}.work)`;
+const queueOf = (of: string): string => `coalesce(${sharedQueueOf(of)}, ${of}.work)`;
+
+/** Gives the group of the row `of` a turn. One that it is waiting for only loses its mark. */
+const wake = (of: string): string => `delete from mesh_turns
+    where work = ${queueOf(of)} and group_key = ${of}.group_key and ready_at > 0;
+  insert into mesh_turns (work, group_key, ready_at, only_for)
+    select ${queueOf(of)}, ${of}.group_key, 0, case when ${sharedQueueOf(of)} is not null then '[]' end
+    where ${of}.group_key <> ''
+    on conflict (work, group_key) do update set only_for = excluded.only_for
+      where only_for is not excluded.only_for;`;
+
+const WAKE_ALL = "update mesh_turns set ready_at = 0, only_for = '[]'";
+const NEW_QUEUE = "coalesce(new.queue, new.work)";
+
+/** A handler brings its groups to its new queue. */
+const WAKE_MOVED_GROUPS = `insert into mesh_turns (work, group_key, ready_at)
+    select ${NEW_QUEUE}, group_key, 0 from mesh_jobs j
+    where work = new.work and due_at is not null and worker is null and lane = 'sorted'
+      and group_key <> '' and not exists (
+        select 1 from mesh_turns where work = ${NEW_QUEUE} and group_key = j.group_key)
+    group by group_key
+    order by min(rowid);
+  ${WAKE_ALL} where work = ${NEW_QUEUE};`;
+
+/** Wakes the other groups that wait for the debounce key of a Job. */
+const WAKE_BEHIND_KEY = `${WAKE_ALL}
+  where work = ${queueOf("old")}
+    and (ready_at <> 0 or only_for <> '[]') and group_key in (select group_key from mesh_jobs
+      where work = old.work and debounce_key = old.debounce_key and group_key <> old.group_key
+        and coalesce(due_at, lease_expires_at) is not null);`;
+
+/** They replace the triggers of the same names, and also empty `only_for`. */
+const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
+  insert: `after insert on mesh_jobs
+    when new.group_key <> '' and new.lane = 'sorted'
+    begin ${wake("new")} end`,
+  // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+  update: `after update of due_at, lane, reserved_until on mesh_jobs
+    when (old.group_key <> '' or new.group_key <> '')
+      and new.lease_expires_at is null and coalesce(new.reserved_until, 0) = 0
+      and coalesce(old.due_at, old.lease_expires_at, new.due_at) is not null
+    begin ${wake("old")} ${wake("new")} end`,
+  delete: `after delete on mesh_jobs
+    when old.group_key <> '' and coalesce(old.due_at, old.lease_expires_at) is not null
+    begin ${wake("old")} end`,
+  new_limits: `after update of limits, override on mesh_handlers
+    when old.limits is not new.limits or old.override is not new.override
+    begin ${WAKE_ALL} where work = old.work; end`,
+  // Its Jobs may have blocked a group in the queue that it leaves.
+  new_queue: `after update of queue on mesh_handlers
+    when old.queue is not new.queue
+    begin ${WAKE_MOVED_GROUPS} ${WAKE_ALL} where work = old.queue; end`,
+  first_queue: `after insert on mesh_handlers
+    when new.queue is not null
+    begin ${WAKE_MOVED_GROUPS} end`,
+  key_update: `after update of due_at on mesh_jobs
+    when old.debounce_key is not null and new.lease_expires_at is null
+    begin ${WAKE_BEHIND_KEY} end`,
+  key_delete: `after delete on mesh_jobs
+    when old.debounce_key is not null and coalesce(old.due_at, old.lease_expires_at) is not null
+    begin ${WAKE_BEHIND_KEY} end`,
+};
+
 /** Adds what lets background work read only what has changed. */
 export const upkeep: CompatibleMigration = {
   marker: "mesh_sweeps",
@@ -39,5 +105,12 @@ export const upkeep: CompatibleMigration = {
     `create index mesh_jobs_failure_groups on mesh_jobs
       (coalesce(schedule_uid, '~' || namespace || ' ' || work), created_at, id)
       where status = 'failed'`,
+    "alter table mesh_turns add column only_for text default '[]'",
+    `create index mesh_turns_by_handlers on mesh_turns (work, only_for)
+      where ready_at = 0 and only_for is not null`,
+    ...Object.entries(WAKE_TRIGGERS).flatMap(([name, definition]) => [
+      `drop trigger if exists mesh_wake_on_${name}`,
+      `create trigger mesh_wake_on_${name} ${definition}`,
+    ]),
   ],
 };
