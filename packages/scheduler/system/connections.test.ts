@@ -90,15 +90,28 @@ it("a slow statement is ended by the server before the client gives up", async (
   await expect(run("select pg_sleep(9)", [])).rejects.toMatchObject({ cause: { code: "57014" } });
 });
 
-it("a statement and its timeouts take one round trip", async () => {
+it("a statement and its timeouts take three ordinary queries", async () => {
   const pool = postgresFixture().newPool({ max: 1 });
   const client = await pool.connect();
   const query = vi.spyOn(client, "query");
   client.release();
   expect(await databaseOf(pool).run("select $1::bigint as n", [7])).toEqual([{ n: 7 }]);
-  expect(query).toHaveBeenCalledTimes(1);
+  expect(query).toHaveBeenCalledTimes(3);
+  expect(query.mock.calls[1]?.[0]).not.toHaveProperty("submit");
   // With a timeout, pg would keep the rows until a full garbage collection.
-  expect(query.mock.calls[0]?.[0]).not.toHaveProperty("query_timeout");
+  expect(query.mock.calls[1]?.[0]).not.toHaveProperty("query_timeout");
+});
+
+it("copies of the module share the prepared statements of a client", async () => {
+  const pool = postgresFixture().newPool({ max: 1 });
+  vi.resetModules();
+  const copy = await import("../src/postgres.ts");
+  const text = "select $1::int as n";
+  for (const { database } of [postgresStore(pool), copy.postgresStore(pool), postgresStore(pool)]) {
+    expect(await database?.run(text, [7])).toEqual([{ n: 7 }]);
+  }
+  const prepared = await pool.query("select statement from pg_prepared_statements");
+  expect(prepared.rows).toEqual([{ statement: text }]);
 });
 
 it("an exhausted pool is named, and no request stays in its queue", async () => {

@@ -11,6 +11,8 @@ const KINDS = [
   {},
 ];
 const PATHS = ["queue/overview", "queue/retries", "queue/failures", "attention"];
+/** The begin with its settings, the statement, and the commit. */
+const REQUESTS_PER_CALL = 3;
 
 /** The requests to PostgreSQL for each path, if every handler has failed and retrying Jobs. */
 async function requestsWith(handlers: number): Promise<Record<string, number>> {
@@ -52,8 +54,8 @@ async function requestsWith(handlers: number): Promise<Record<string, number>> {
 it("the requests of a view do not grow with the number of handlers", async () => {
   const [few, many] = [await requestsWith(4), await requestsWith(100)];
   for (const path of PATHS) {
-    expect(few[path], path).toBeLessThan(15);
+    expect(few[path], path).toBeLessThan(15 * REQUESTS_PER_CALL);
     // The failures of 100 handlers fill a first page.
-    expect([0, 1], path).toContain(Number(many[path]) - Number(few[path]));
+    expect([0, REQUESTS_PER_CALL], path).toContain(Number(many[path]) - Number(few[path]));
   }
 });

@@ -102,6 +102,16 @@ it.each([
   },
 );
 
+it("a step goes on although its first write stays open on the server", async () => {
+  let runs = 0;
+  const handler = ({ step }: HandlerContext) => step("one", () => `marker ${++runs}`);
+  const { proxy, worker, producer, outcomes } = await setUp({ handler });
+  await producer.enqueue({ work: "handler" });
+  proxy.silenceAfter("marker");
+  await worker.start();
+  expect([await outcomes(), runs]).toEqual([succeeded(1), 1]);
+});
+
 it.each(["cut", "silenceNew"] as const)(
   "a Job whose lease ends during an outage runs again, and keeps its steps: %s",
   async (fault) => {

@@ -13,9 +13,9 @@ import { withTimeout } from "./waiting.ts";
 
 /** Transactions on one client, one at a time. No setting outlives its call. */
 export interface Session {
-  /** Commits one statement. */
+  /** Commits one statement, in three round trips. */
   readonly run: Run;
-  /** The same without a transaction block or settings, for a statement that needs neither. */
+  /** The same in one round trip, for a statement that needs no transaction block or settings. */
   readonly runBare: Run;
   readonly timeouts: Timeouts;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
@@ -49,8 +49,11 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const limits = {
     lock_timeout: timeouts.lockMs,
     statement_timeout: timeouts.statementMs,
+    ...IDLE_TIMEOUT,
     ...WARNINGS,
   };
+  const begin = (plan?: typeof PINNED_PLAN): string =>
+    `${BEGIN}; ${setLocal({ ...limits, ...plan }, MARK)}`;
   let isBroken = false;
   const send = (pipeline: Pipeline, timeoutMs = timeouts.responseMs): Promise<Result> =>
     withConfirmedCommit(client, () =>
@@ -79,7 +82,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     throw error;
   };
   const run: Run = (text, values) => {
-    const before = [BEGIN, setLocal({ ...limits, ...planOf(text) })];
+    const before = [begin(planOf(text))];
     return withAsciiFallback((encode) =>
       sendBetween(before, [text, values], ["commit"], encode).catch(rollBack),
     );
@@ -90,7 +93,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       throw error;
     });
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
-    await send(pipelineOf(setLocal({ ...limits, ...IDLE_TIMEOUT }, MARK), [BEGIN]));
+    await send(pipelineOf(begin()));
     const result = await work((text, values) => {
       const plan = planOf(text);
       return sendBetween(plan ? [setLocal(plan)] : [], [text, values], [], encode);

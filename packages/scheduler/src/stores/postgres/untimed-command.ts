@@ -4,9 +4,19 @@
 
 import { StoreError } from "../../model/errors.ts";
 import { sqlStateOf } from "./errors.ts";
-import { pipelineOf, sendPipeline, takesCustomQueries, type Wire } from "./pipeline.ts";
+import { pipelineOf, sendPipeline } from "./pipeline.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
 import { clearTimer, setTimer, UNLIMITED_MS } from "./waiting.ts";
+
+/** The protocol messages that `pg` offers to a custom query, such as a cursor. */
+interface Wire {
+  readonly stream: { destroy(): void };
+  parse(message: { text: string }): void;
+  bind(message: object): void;
+  execute(message: object): void;
+  flush(): void;
+  sync(): void;
+}
 
 /** `transaction_timeout` exists from PostgreSQL 17 on. */
 const TIMEOUTS = `pg_settings
@@ -42,6 +52,12 @@ export async function runUntimed(client: PostgresClient, text: string): Promise<
   else if (takesCustomQueries(client)) await sendWithDeferredSync(client, text);
   else await send(text).catch(explainWrapper);
   restoreMode();
+}
+
+/** False in pipeline mode, and for a wrapper that hides the client's `connection`. */
+function takesCustomQueries(client: PostgresClient): boolean {
+  const driver = client as { readonly connection?: Partial<Wire>; readonly pipeline?: boolean };
+  return driver.connection?.parse !== undefined && !driver.pipeline;
 }
 
 /**
