@@ -6,6 +6,8 @@ export interface Defect {
   readonly file: string;
   /** Text that occurs exactly once in the file, and what replaces it. */
   readonly edit: readonly [fixed: string, broken: string];
+  /** The part of the fix that is in another file. */
+  readonly also?: Defect;
 }
 
 const inScheduler = (file: string, fixed: string, broken = ""): Defect => ({
@@ -118,6 +120,14 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "rotation.isShared ? Infinity :",
     "rotation.isShared ? 100 :",
   ),
+  "dependent-wakes-every-worker": {
+    ...inScheduler(
+      "jobs/dependencies",
+      "if (rotation.isShared) wantsPoll",
+      "if (rotation.isShared && lockedMs === PAUSE_MS.waiting) wantsPoll",
+    ),
+    also: inScheduler("stores/sql/job-data", "edge === null", "!(await hasEdges())"),
+  },
   "every-member-polls": inScheduler("runtime/rotation", "if (hasTurn(slot())) polls", "polls"),
   "every-member-claims": inScheduler(
     "worker/queues",

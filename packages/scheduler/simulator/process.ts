@@ -41,7 +41,7 @@ export async function compileLibrary(defect?: Defect): Promise<Program> {
       resolveDir: import.meta.dirname,
     },
     bundle: true,
-    plugins: defect === undefined ? [] : [withDefect(defect)],
+    plugins: partsOf(defect).map(withEdit),
     write: false,
     platform: "node",
     format: "cjs",
@@ -58,7 +58,11 @@ export async function compileLibrary(defect?: Defect): Promise<Program> {
   return compileFunction(outputFiles[0]?.text ?? "", ["module", "require", "simulated"]);
 }
 
-/** The path and the text of the file that has this defect. */
+/** A defect's edits, each of one file. */
+export const partsOf = (defect?: Defect): readonly Defect[] =>
+  defect === undefined ? [] : [defect, ...partsOf(defect.also)];
+
+/** The path and the text of the file that has this part of a defect. */
 export function sourceWith({ file, edit: [fixed, broken] }: Defect) {
   const path = join(import.meta.dirname, "../..", file);
   const parts = readFileSync(path, "utf8").split(fixed);
@@ -66,7 +70,7 @@ export function sourceWith({ file, edit: [fixed, broken] }: Defect) {
   throw new Error(`${file} has "${fixed}" ${parts.length - 1} times: update simulator/defects.ts`);
 }
 
-function withDefect(defect: Defect): Plugin {
+function withEdit(defect: Defect): Plugin {
   const { path, contents } = sourceWith(defect);
   return {
     name: "defect",

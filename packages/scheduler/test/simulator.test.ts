@@ -4,7 +4,7 @@ import { compareSchedulers } from "../simulator/agreement.ts";
 import { DEFECTS } from "../simulator/defects.ts";
 import type { Attempt, Journal } from "../simulator/journal.ts";
 import { brokenLaws } from "../simulator/laws.ts";
-import { compileLibrary, sourceWith } from "../simulator/process.ts";
+import { compileLibrary, partsOf, sourceWith } from "../simulator/process.ts";
 import {
   type Action,
   type Behaviour,
@@ -67,7 +67,9 @@ describe("the simulator", () => {
 
 describe("the fixes that --undo reverts", () => {
   it.each(Object.entries(DEFECTS))("%s is in the source", (_, defect) => {
-    expect(sourceWith(defect).contents).not.toBe(readFileSync(sourceWith(defect).path, "utf8"));
+    for (const { path, contents } of partsOf(defect).map(sourceWith)) {
+      expect(contents).not.toBe(readFileSync(path, "utf8"));
+    }
   });
 
   const later = { startAt: START + 20_000 };
