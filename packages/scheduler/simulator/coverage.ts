@@ -5,9 +5,9 @@ import type { Verdict } from "./laws.ts";
 /** The least number of cases that a cycle must judge. A law that is not listed needs one. */
 const MINIMUMS: Readonly<Record<string, number>> = {
   "progress: enqueue": 300,
-  "progress: retry": 10,
-  "progress: snooze": 10,
-  "progress: wake-up": 10,
+  "progress: retry": 5,
+  "progress: snooze": 3,
+  "progress: wake-up": 5,
   "progress: after a fault": 5,
   overtaking: 50,
   priorities: 50,

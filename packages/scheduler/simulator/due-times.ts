@@ -2,7 +2,7 @@ import type { EnqueuedJob } from "../src/index.ts";
 import { groupBy, sumOf } from "../src/model/collections.ts";
 import { ENDS, originOf, sentTo, startOf, valuesOf } from "./facts.ts";
 import { type Attempt, type Journal, type Request, runIdOf } from "./journal.ts";
-import { type Input, RETRY_AFTER_SECONDS, SNOOZE_SECONDS, START } from "./scenario.ts";
+import { type Input, type Method, RETRY_AFTER_SECONDS, SNOOZE_SECONDS, START } from "./scenario.ts";
 
 // By when each attempt was certainly due, from what its caller and its earlier attempts observed.
 
@@ -12,14 +12,18 @@ export interface Due {
   readonly at: number;
 }
 
+/** An attempt after one of these may belong to a Job that had ended, and so was not due. */
+const REVIVALS: readonly Method[] = ["retry", "retryMany", "rerun"];
+
 /** Leaves out an attempt that follows one that was aborted or lost, which can delay it further. */
 export function* dueTimes(journal: Journal): Iterable<Due> {
   const endOf = endFinder(journal);
+  const revivedAt = journal.calls.find(({ method }) => REVIVALS.includes(method))?.from ?? Infinity;
   for (const own of groupBy(journal.attempts, ({ job, tag }) => `${job} ${tag}`).values()) {
     for (const [i, attempt] of own.entries()) {
       const earlier = own.slice(0, i);
       const { job } = originOf(journal, attempt.tag) ?? {};
-      if (job === undefined || earlier.some(isInterrupted)) break;
+      if (job === undefined || attempt.from > revivedAt || earlier.some(isInterrupted)) break;
       const failures = earlier.filter(({ outcome }) => outcome === "threw").length;
       // A claim whose reply was lost is an attempt that no handler has seen.
       if (attempt.number !== failures + 1) break;

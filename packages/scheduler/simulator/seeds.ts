@@ -3,6 +3,7 @@ import { backlogs, contests, limitedGroups, scarceSlots } from "./backlogs.ts";
 import { failing, lifeOf, mixed, repetitive } from "./compose.ts";
 import { recoveries, streams } from "./ordinary.ts";
 import type { Scenario } from "./scenario.ts";
+import { tours } from "./tour.ts";
 import { trees } from "./trees.ts";
 
 // A seed decides the kind of its scenario and whether workers rotate, and chance does the rest.
@@ -13,7 +14,8 @@ export const KINDS = {
   mixed: [4, mixed],
   repetitive: [6, repetitive],
   trees: [4, trees],
-  failing: [2, failing],
+  failing: [1, failing],
+  tour: [1, tours],
   "frequent schedule": [2, lifeOf("frequent")],
   "monthly schedule": [1, lifeOf("monthly")],
   "long schedule": [1, lifeOf("long")],

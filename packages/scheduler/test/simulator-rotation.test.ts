@@ -51,6 +51,16 @@ describe("simulated workers in a rotation", () => {
 });
 
 describe("the law progress", () => {
+  it.each(["retry", "rerun"] as const)(
+    "does not count the wait for a call of %s",
+    async (method) => {
+      const action: Action = { kind: "call", method, args: ["#0", {}] };
+      const failing = enqueue(0, { input: { calls: [{ end: "throw" }] } });
+      const journal = await run({ steps: [failing, { afterMs: 10_000, machine: 0, action }] });
+      expect([journal.attempts.length, brokenLaws(journal)]).toEqual([2, []]);
+    },
+  );
+
   it.each<Action>([
     { kind: "crash", ms: 0 },
     { kind: "deploy" },

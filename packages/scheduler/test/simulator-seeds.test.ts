@@ -1,11 +1,14 @@
 import { readFileSync } from "node:fs";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { shortfallsOf } from "../simulator/coverage.ts";
 import { DEFECTS } from "../simulator/defects.ts";
 import { brokenLaws, checkLaws, LAWS } from "../simulator/laws.ts";
 import { compileLibrary } from "../simulator/process.ts";
+import type { Scenario } from "../simulator/scenario.ts";
 import { CYCLE_SEEDS, KINDS, planOf, scenarioOf } from "../simulator/seeds.ts";
 import { simulate } from "../simulator/simulate.ts";
+import { tours } from "../simulator/tour.ts";
 
 const program = await compileLibrary();
 const cycleFrom = (first: number): readonly number[] =>
@@ -35,6 +38,14 @@ describe("a law has judged too little", () => {
     const { cases } = checkLaws(await simulate(program, scenario));
     const lacking = Object.keys(LAWS).filter((law) => shortfallsOf([cases], [law]).length > 0);
     expect(lacking).toEqual(Object.keys(LAWS));
+  });
+
+  it("in a tour only if it needs a stream or a backlog", async () => {
+    const [scenario] = fc.sample(tours, { seed: 1, numRuns: 1 }) as [Scenario];
+    const { cases, violations } = checkLaws(await simulate(program, scenario));
+    const judged = [...cases.keys()].map((key) => key.split(":")[0]);
+    const lacking = Object.keys(LAWS).filter((law) => !judged.includes(law));
+    expect([lacking, violations]).toEqual([["starts", "overtaking", "priorities", "turns"], []]);
   });
 
   it("until the scenarios together reach its minimum", () => {
