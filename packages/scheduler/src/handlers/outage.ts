@@ -21,7 +21,7 @@ export async function duringOutage<T>(handle: AttemptHandle, call: () => Promise
   return repeatWhile(isOutage, handle, () => inNeutralContext(call));
 }
 
-/** The same for a call whose other errors are the handler's to catch. It keeps the async context. */
+/** The same for a call whose other errors the handler must catch. It keeps the async context. */
 export function duringFailover<T>(handle: AttemptHandle, call: () => Promise<T>): Promise<T> {
   return repeatWhile(({ code }) => code === "unreachable" || code === "notWritable", handle, call);
 }

@@ -110,7 +110,7 @@ const BUSY_MS = 1_000;
 export const LOCKED_POLL_MS = 1_000;
 
 export interface Resolver extends Loop {
-  /** Follows a change of Jobs that is not known to need a pass, or is another worker's to follow. */
+  /** Follows a change that is not known to need a pass, or that another worker follows. */
   noteChange(): void;
 }
 

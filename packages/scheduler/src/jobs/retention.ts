@@ -7,7 +7,13 @@ import type { Instant } from "@mesh/input";
 import { readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
-import { expiryOf, keepSecondsOf, keptJobsOf, type Retention } from "../model/writes.ts";
+import {
+  expiryOf,
+  keepSecondsOf,
+  keptJobsOf,
+  type Retention,
+  type ScopedRetention,
+} from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { sweepsOf } from "../stores/custom/sweeps.ts";
@@ -49,7 +55,7 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
   if (Math.abs(now - sweeper.sweptAt) < intervalMs) return "done";
 
   const { sweeps } = sweeper;
-  const settings = digestOf([periods, retention.scope?.()]);
+  const settings = digestOf([periods, (retention as ScopedRetention).scope?.()]);
   const stored = await sweeps.positions(settings);
   const positionOf = (subject: string, maxAgeMs: number): SweepPosition | undefined =>
     stored.find((one) => one.subject === subject && Math.abs(now - one.startedAt) < maxAgeMs);

@@ -28,6 +28,10 @@ export interface Retention {
   readonly failedSeconds?: number | undefined;
   /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
   readonly mayShorten?: ((work: string) => boolean) | undefined;
+}
+
+/** The part that the released `Retention` lacks. */
+export interface ScopedRetention extends Retention {
   /** The same in all processes whose `mayShorten` gives the same results. */
   readonly scope?: (() => string) | undefined;
 }

@@ -2,6 +2,7 @@ import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import type { ScopedRetention } from "../model/writes.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
@@ -26,21 +27,22 @@ export function runtimeOf(
   const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<(event: SchedulerEvent) => void>();
   const listener = onEvent && eventListener(onEvent);
+  const retention: ScopedRetention = {
+    jobSeconds: Math.round(jobs * DAY),
+    succeededSeconds: Math.round(succeeded * DAY),
+    failedSeconds: Math.round(failed * DAY),
+    // One service must not delete what another one on the same store is set to keep.
+    mayShorten: (name) =>
+      handlers.has(name) ||
+      handlers.has(ownerOfHook(name)) ||
+      (handlers.size === 0 && setsRetention),
+    scope: () => JSON.stringify([setsRetention, ...[...handlers.keys()].sort()]),
+  };
   return {
     store,
     zones,
     definitions,
-    retention: {
-      jobSeconds: Math.round(jobs * DAY),
-      succeededSeconds: Math.round(succeeded * DAY),
-      failedSeconds: Math.round(failed * DAY),
-      // One service must not delete what another one on the same store is set to keep.
-      mayShorten: (name) =>
-        handlers.has(name) ||
-        handlers.has(ownerOfHook(name)) ||
-        (handlers.size === 0 && setsRetention),
-      scope: () => JSON.stringify([setsRetention, ...[...handlers.keys()].sort()]),
-    },
+    retention,
     keep: {
       ledgerMs: Math.round(ledger * DAY) * 1000,
       evidenceMs: Math.round(evidence * DAY) * 1000,

@@ -49,7 +49,8 @@ function failureGroupStatements({ table, indexedBy, forEachRow, address, bytewis
     failures: `select found.* from ${forEachRow(
       CURSOR,
       `select ${COLUMNS_WITHOUT_ATTEMPTS} from ${failed}
-        and ${key} = i."indexKey" and created_at >= $2 and (created_at, id) < (i."createdAt", i."id")
+        and ${key} = i."indexKey" and created_at >= $2
+          and (created_at, id) < (i."createdAt", i."id")
       order by created_at desc, id desc
       limit $3`,
     )} found

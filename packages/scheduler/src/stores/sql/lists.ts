@@ -189,7 +189,7 @@ const TROUBLE: Readonly<Record<Trouble, string>> = {
 /** It does not match `ledger_trouble`, in which every failed run would have to be passed. */
 const MISSED_AMONG_PASSED = "l.outcome <> 'create' and l.reason || '' in ('missed', 'deadline')";
 
-/** Whether the filter asks for the first page of what all schedules have missed since an instant. */
+/** Whether the filter asks for the first page of the missed runs of all schedules. */
 const isRecentlyMissed = ({ only, since, after, ...of }: RunFilter): boolean =>
   only?.join() === "missed" &&
   since !== undefined &&

@@ -1,12 +1,7 @@
 import { migrationError, StoreError } from "../../model/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
-import {
-  type CompatibleMigration,
-  hasTable,
-  pendingStatements,
-  triggersOf,
-} from "./compatible-migrations.ts";
+import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
@@ -27,6 +22,7 @@ import {
 } from "./migrations/013-counts-and-requeued.ts";
 import { waits } from "./migrations/014-waits.ts";
 import { upkeep } from "./migrations/015-upkeep.ts";
+import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 import { hasTables } from "./transaction.ts";
 

@@ -1,4 +1,4 @@
-import type { CompatibleMigration } from "../compatible-migrations.ts";
+import type { CompatibleMigration } from "./compatible.ts";
 
 const NOW = "((julianday('now') - 2440587.5) * 86400000)";
 
@@ -31,7 +31,8 @@ const queueOf = (of: string): string => `coalesce(${sharedQueueOf(of)}, ${of}.wo
 const wake = (of: string): string => `delete from mesh_turns
     where work = ${queueOf(of)} and group_key = ${of}.group_key and ready_at > 0;
   insert into mesh_turns (work, group_key, ready_at, only_for)
-    select ${queueOf(of)}, ${of}.group_key, 0, case when ${sharedQueueOf(of)} is not null then '[]' end
+    select ${queueOf(of)}, ${of}.group_key, 0,
+      case when ${sharedQueueOf(of)} is not null then '[]' end
     where ${of}.group_key <> ''
     on conflict (work, group_key) do update set only_for = excluded.only_for
       where only_for is not excluded.only_for;`;
