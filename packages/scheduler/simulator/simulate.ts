@@ -6,7 +6,7 @@ import { type Call, type Fault, type Journal, newJournal } from "./journal.ts";
 import { type Conditions, connect, type Link } from "./link.ts";
 import { type Channel, newChannel } from "./notifications.ts";
 import { type Process, type Program, startProcess } from "./process.ts";
-import { type Action, type Release, type Scenario, START } from "./scenario.ts";
+import { type Action, type Release, type Scenario, START, type Step } from "./scenario.ts";
 import { newTimeline, type Timeline } from "./timeline.ts";
 
 // Runs a scenario: real schedulers on virtual time, each with its own link to one database.
@@ -15,6 +15,8 @@ import { newTimeline, type Timeline } from "./timeline.ts";
 const REST_MS = 45_000;
 /** No generated instant is later. */
 const LAST_INSTANT_MS = 120_000;
+/** No generated delay is longer, except those that outlast the scenario. */
+const LONGEST_DELAY_MS = 20_000;
 /** Longer than the time between two heartbeats or repairs. */
 const IDLE_MS = 15_000;
 const MAX_RESTS = 30;
@@ -90,7 +92,7 @@ async function play(world: World, scenario: Scenario): Promise<void> {
     act(world, machines[machine % machines.length] as Machine, action);
   }
   await Promise.all(machines.map(({ restarted }) => restarted));
-  await timeline.sleep(Math.max(0, LAST_INSTANT_MS - timeline.now()));
+  await timeline.sleep(Math.max(0, lastEffectAt(scenario, timeline.now()) - timeline.now()));
   for (const machine of machines) {
     endDelay(world, machine);
     Object.assign(machine.conditions, NO_FAULTS);
@@ -103,6 +105,18 @@ async function play(world: World, scenario: Scenario): Promise<void> {
   await observeEnd(world, machines);
   await Promise.all(machines.map((machine) => stop(world, machine, 0)));
   await Promise.all(world.checks);
+}
+
+/** Schedules and faults get all the time there is. A Job needs it only until it is due. */
+function lastEffectAt({ steps }: Scenario, lastStepAt: number): number {
+  const isLasting = ({ action }: Step): boolean =>
+    action.kind !== "call" || action.method === "apply" || action.method === "sync";
+  if (steps.some(isLasting)) return LAST_INSTANT_MS;
+  const instants = Array.from(
+    JSON.stringify(steps).matchAll(/\d{13}/g),
+    (at) => Number(at) - START,
+  );
+  return Math.min(LAST_INSTANT_MS, Math.max(lastStepAt + LONGEST_DELAY_MS, ...instants));
 }
 
 function releaseOf({ release, handlers }: Scenario, machine: number): Release {

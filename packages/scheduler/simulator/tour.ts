@@ -50,6 +50,7 @@ const JOBS: readonly Action[] = [
   enqueue({ debounce }),
   call("pauseWork", "b", { group: "h" }),
   enqueue({ work: "b", group: "h" }),
+  call("resumeWork", "b", { group: "h" }),
 ];
 
 /** These come last, because the laws about waits stop at a schedule. */
