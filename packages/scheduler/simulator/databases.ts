@@ -3,6 +3,7 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import pg from "pg";
 import type { Store } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import { waitAtMost } from "../src/runtime/clock.ts";
 import type { Row } from "../src/stores/database.ts";
 import { type Program, startProcess } from "./process.ts";
 import type { Timeline } from "./timeline.ts";
@@ -69,6 +70,7 @@ export const postgres =
     callers.on("connect", (client) => client.on("error", () => undefined));
     const pools = [callers];
     const stores: Store[] = [];
+    const deliveries = awaitDeliveries(track);
     return {
       track,
       async connect() {
@@ -77,6 +79,7 @@ export const postgres =
         pools.push(pool);
         stores.push(store);
         await track(store.open());
+        deliveries.watch(store);
         return store;
       },
       async begin() {
@@ -103,6 +106,7 @@ export const postgres =
         return byTable(await run(`select name, count(*) from ${schema}.written group by name`));
       },
       async close() {
+        deliveries.stop();
         for (const client of transactions) (client as pg.PoolClient).release(true);
         await Promise.all(stores.map((store) => store.close()));
         await callers.query(`drop schema if exists ${schema} cascade`);
@@ -112,6 +116,36 @@ export const postgres =
   };
 
 const MAX_TRANSACTIONS = 30;
+/** A store misses a notification while it is still beginning to listen. */
+const DELIVERY_MS = 1_000;
+
+/** Keeps the time from jumping until a notification about Jobs has reached every store. */
+function awaitDeliveries(track: Timeline["track"]) {
+  const ends: (() => void)[] = [];
+  const byTicket = new Map<number, { readonly reached: Set<Store>; readonly end: () => void }>();
+  function begin(ticket: number) {
+    const delivery = { reached: new Set<Store>(), end: (): void => undefined };
+    const delivered = new Promise<void>((resolve) => {
+      delivery.end = resolve;
+    });
+    void track(waitAtMost(delivered, DELIVERY_MS));
+    byTicket.set(ticket, delivery);
+    return delivery;
+  }
+  return {
+    watch(store: Store): void {
+      const end = store.onNews((topic, _, ticket) => {
+        if (topic !== "jobs" || ticket === undefined) return;
+        const delivery = byTicket.get(ticket) ?? begin(ticket);
+        if (delivery.reached.add(store).size === ends.length) delivery.end();
+      });
+      ends.push(end);
+    },
+    stop(): void {
+      for (const end of ends) end();
+    },
+  };
+}
 
 const byTable = (rows: readonly Row[]): Record<string, number> =>
   Object.fromEntries(rows.map(({ name, count }) => [name, Number(count)]));
