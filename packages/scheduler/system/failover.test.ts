@@ -88,6 +88,10 @@ describe.each(Object.entries(OUTAGES))("when %s", (_, outage) => {
 it.each([
   ["enqueue", ({ enqueue }, input) => enqueue({ work: "part", input })],
   ["enqueueMany", ({ enqueueMany }, input) => enqueueMany([{ work: "part", input }])],
+  [
+    "a debounced enqueue",
+    ({ enqueue }, input) => enqueue({ work: "part", input, debounce: { key: "part", seconds: 3 } }),
+  ],
   // Its transaction stays open on the server, and locks the parent.
   ["children", ({ children }, input) => children("parts", [{ work: "part", input }])],
 ] satisfies [string, (context: HandlerContext, input: string) => unknown][])(
@@ -146,6 +150,18 @@ it("a step fails if its handler holds the last client", async () => {
   await producer.enqueue({ work: "handler" });
   await worker.start();
   expect(await outcomes()).toEqual([expect.stringMatching(/exhausted.*outside your own/s)]);
+});
+
+it("an enqueue fails if its handler holds the last client of a pool with a timeout", async () => {
+  const handler = async ({ enqueue }: HandlerContext) => {
+    const client = await pool.connect();
+    await enqueue({ work: "part" }).finally(() => client.release());
+  };
+  const config = { max: 2, connectionTimeoutMillis: 500 };
+  const { pool, worker, producer, outcomes } = await setUp({ handler }, config);
+  await producer.enqueue({ work: "handler" });
+  await worker.start();
+  expect(await outcomes()).toEqual([expect.stringMatching(/exhausted/)]);
 });
 
 it("a queued request that becomes a silent connection attempt frees its place", async () => {

@@ -327,7 +327,8 @@ function keepingId(
   create: (job: EnqueuedJob) => JobRecord,
 ): JobRecord {
   const ids = (options as Repeatable | undefined)?.[EARLIER_IDS];
-  const id = ids?.[index];
+  // A debounced request takes no id, and its key already merges it with an earlier try.
+  const id = job?.debounce === undefined ? ids?.[index] : undefined;
   const record = create(id === undefined ? job : { ...job, id });
   if (ids !== undefined) ids[index] = record.id;
   return record;

@@ -23,7 +23,11 @@ export async function duringOutage<T>(handle: AttemptHandle, call: () => Promise
 
 /** The same for a call whose other errors the handler must catch. It keeps the async context. */
 export function duringFailover<T>(handle: AttemptHandle, call: () => Promise<T>): Promise<T> {
-  return repeatWhile(({ code }) => code === "unreachable" || code === "notWritable", handle, call);
+  const isOutage = ({ code, cause }: StoreError): boolean =>
+    // A pool with a timeout of its own reports its exhaustion as `unreachable`.
+    (code === "unreachable" || code === "notWritable") &&
+    !(isStoreError(cause) && cause.code === "poolExhausted");
+  return repeatWhile(isOutage, handle, call);
 }
 
 async function repeatWhile<T>(

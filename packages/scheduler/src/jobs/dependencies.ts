@@ -87,7 +87,7 @@ const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
 
 /**
  * Follows the notices, and decides the Jobs of which a dependency has ended.
- * Returns whether more is to do now, may be left behind a lock, or is not left at all.
+ * Returns `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
 export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
   const { store } = runtime;

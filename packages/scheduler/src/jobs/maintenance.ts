@@ -53,7 +53,7 @@ const DELETE_PAGE = 5_000;
 const RETENTION_PAUSE_MS = 1_000;
 const MAX_RETENTION_PAUSE_MS = 30_000;
 
-/** When to look again at a locked Job that is past its deadline. It hides the later ones. */
+/** The poll interval while a locked Job is past its deadline, which hides when the next one is. */
 const LOCKED_DEADLINE_MS = 500;
 
 /** How long an expired Job is left, so that a pending `waitFor` in any process reads it. */

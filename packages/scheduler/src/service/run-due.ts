@@ -79,7 +79,7 @@ export async function runUntilIdle(
     if (worker.isStopped()) return false;
     const wakes = [schedulesAt, await passTime(runtime, EXPIRY_LAG_MS)];
     let state = await resolveDependencies(runtime);
-    // What a second pass leaves too is locked.
+    // Only locked Jobs are still left after a second pass.
     if (state === "waiting") state = await resolveDependencies(runtime);
     waitsAt = state === "waiting" ? now() + LOCKED_POLL_MS : undefined;
     return state === "more" || wakes.some((at) => at !== undefined && at <= now());

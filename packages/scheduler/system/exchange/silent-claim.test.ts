@@ -42,7 +42,7 @@ it.each(QUEUES)(
   },
 );
 
-it("the server gives up on a worker that does not read its claim", async () => {
+it("a claim that returns Jobs has a tcp_user_timeout, until its commit", async () => {
   const { newPool, schema, admin } = postgresFixture();
   const pool = newPool({ query_timeout: 9_000, max: 1 });
   const driver = await driverOf(postgresStore(pool, { schema }), { a: {} });

@@ -100,9 +100,13 @@ export function unconfirmedCommit(why: string, cause?: unknown): StoreError {
   return new StoreError("unreachable", reason, help, cause);
 }
 
-export function poolExhausted(waitMs: number, code: StoreErrorCode = "poolExhausted"): StoreError {
+export function poolExhausted(waitMs: number): StoreError {
   const reason = `the PostgreSQL pool is exhausted: no client became free within ${waitMs} ms`;
-  return new StoreError(code, reason, "raise the pool's max, or release its clients sooner");
+  return new StoreError(
+    "poolExhausted",
+    reason,
+    "raise the pool's max, or release its clients sooner",
+  );
 }
 
 /** The key of a shared advisory lock that tells the store's own transactions from a service's. */

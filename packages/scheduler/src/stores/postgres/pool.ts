@@ -165,8 +165,9 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
     isAbandoned = true;
     if (isQueued && !configuredMs) limitAttempts(pool, waitMs);
     if (!isQueued || !isHeldByService(pool, startedAt)) return noResponse(waitMs, cause);
+    const error = poolExhausted(waitMs);
     // Callers know the expiry of the pool's own timeout by the code `unreachable`.
-    return poolExhausted(waitMs, configuredMs ? "unreachable" : "poolExhausted");
+    return configuredMs ? new StoreError("unreachable", error.reason, error.help, error) : error;
   };
   const queued = queuedOn(pool);
   const connected = new Promise<PostgresClient>((resolve, reject) => {

@@ -4,8 +4,8 @@ import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { noResponse, OWN_TRANSACTION, READ_ONLY, sqlStateOf } from "./errors.ts";
-import { type Pipeline, pipelineOf, type Result, sendPipeline } from "./pipeline.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
+import { type Result, sendCommands, sendStatement } from "./query.ts";
 import { WARNINGS, withConfirmedCommit } from "./replication.ts";
 import { asParameter } from "./transaction.ts";
 import { runUntimed } from "./untimed-command.ts";
@@ -55,51 +55,53 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const begin = (plan?: typeof PINNED_PLAN): string =>
     `${BEGIN}; ${setLocal({ ...limits, ...plan }, MARK)}`;
   let isBroken = false;
-  const send = (pipeline: Pipeline, timeoutMs = timeouts.responseMs): Promise<Result> =>
+  /** Each round trip has its own timeout, because a blocked event loop delays those after it. */
+  const timed = <T>(send: () => Promise<T>, timeoutMs = timeouts.responseMs): Promise<T> =>
     withConfirmedCommit(client, () =>
-      withTimeout(sendPipeline(client, pipeline), timeoutMs, () => {
+      withTimeout(send(), timeoutMs, () => {
         isBroken = true;
         return noResponse(timeoutMs);
       }),
     );
-  const sendBetween = async (
-    before: readonly string[],
-    [text, values]: Statement,
-    after: readonly string[],
-    encode: Encode,
-  ): Promise<readonly Row[]> => {
-    const statement = [text, values.map((value) => asParameter(encode(value)))] as const;
-    return (await send({ before, statement, after, isPrepared })).rows;
+  const command = (text: string, timeoutMs?: number): Promise<Result> =>
+    timed(() => sendCommands(client, text), timeoutMs);
+  const send = ([text, values]: Statement, encode: Encode): Promise<readonly Row[]> => {
+    const encoded = values.map((value) => asParameter(encode(value)));
+    return timed(() => sendStatement(client, [text, encoded], isPrepared));
   };
   const rollBack = async (error: unknown): Promise<never> => {
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
     if (!isBroken) {
-      await send(pipelineOf("rollback"), ROLLBACK_MS).catch(() => {
+      await command("rollback", ROLLBACK_MS).catch(() => {
         isBroken = true;
       });
     }
     throw error;
   };
-  const run: Run = (text, values) => {
-    const before = [begin(planOf(text))];
-    return withAsciiFallback((encode) =>
-      sendBetween(before, [text, values], ["commit"], encode).catch(rollBack),
-    );
+  const commitOne = async (statement: Statement, encode: Encode): Promise<readonly Row[]> => {
+    // A statement waits for table locks while it is parsed, so its timeouts are set before it.
+    await command(begin(planOf(statement[0])));
+    const rows = await send(statement, encode);
+    await command("commit");
+    return rows;
   };
+  const run: Run = (...statement) =>
+    withAsciiFallback((encode) => commitOne(statement, encode).catch(rollBack));
   const runBare: Run = (...statement) =>
-    withAsciiFallback((encode) => sendBetween([], statement, [], encode)).catch((error) => {
+    withAsciiFallback(async (encode) => send(statement, encode)).catch((error) => {
       isBroken ||= sqlStateOf(error) === READ_ONLY || !KEEPS_CONNECTION.test(sqlStateOf(error));
       throw error;
     });
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
-    await send(pipelineOf(begin()));
-    const result = await work((text, values) => {
+    await command(begin());
+    const result = await work(async (text, values) => {
       const plan = planOf(text);
-      return sendBetween(plan ? [setLocal(plan)] : [], [text, values], [], encode);
+      if (plan) await command(setLocal(plan));
+      return send([text, values], encode);
     });
     // This is the response to a commit after `work` has swallowed an error.
-    if ((await send(pipelineOf("commit"))).command === "ROLLBACK") {
+    if ((await command("commit")).command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
       throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
     }

@@ -4,8 +4,8 @@
 
 import { StoreError } from "../../model/errors.ts";
 import { sqlStateOf } from "./errors.ts";
-import { pipelineOf, sendPipeline } from "./pipeline.ts";
 import { leavePipelineMode, type PostgresClient } from "./pool.ts";
+import { sendCommands } from "./query.ts";
 import { clearTimer, setTimer, UNLIMITED_MS } from "./waiting.ts";
 
 /** The protocol messages that `pg` offers to a custom query, such as a cursor. */
@@ -45,7 +45,7 @@ const FLUSH_MS = 15_000;
 export async function runUntimed(client: PostgresClient, text: string): Promise<void> {
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.
   const restoreMode = leavePipelineMode(client);
-  const send = (sql: string) => sendPipeline(client, pipelineOf(sql));
+  const send = (sql: string) => sendCommands(client, sql);
   const hasTimeouts = (await send(LIST_ACTIVE)).rows.length > 0;
   // An ordinary round trip works with every pooler, so it is used wherever it is enough.
   if (!hasTimeouts) await send(text);

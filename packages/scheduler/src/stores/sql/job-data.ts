@@ -66,7 +66,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
           jobs.length === 0 ? [] : send(text, [{ columns: JOB_KEY, items: jobs }, ...values]);
         const awaited = await send(sql.newlyAwaited, [limit]);
         const marked = await on(sql.markAwaited, awaited);
-        await on(sql.advance, marked, "new", EDGES, "watched");
+        const watched = await on(sql.advance, marked, "new", EDGES, "watched");
         await on(
           sql.advance,
           awaited.filter(({ status }) => status === null),
@@ -75,7 +75,7 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
           "expired",
         );
         const ended = await send(sql.takeEnded, [limit]);
-        let hasMore = marked.length > 0;
+        let hasMore = watched.length > 0;
         for (const [status, jobs] of groupBy(ended, (job) => job.status as string)) {
           const changed = await on(sql.advance, jobs, "watched", EDGES, status);
           hasMore ||= changed.length >= EDGES;

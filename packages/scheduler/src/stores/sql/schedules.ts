@@ -48,7 +48,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         if (due.length === 0) return 0;
         const all = await loadFacts(database, send, sql, due);
         const ofAll = decide(all);
-        // A schedule that must change a locked run stays due, and delays no other.
+        // A schedule that must change a locked run stays due, and the others are decided.
         const blocked = await withLockedRuns(send, sql, ofAll);
         const facts = all.filter(({ record }) => !blocked.has(record.uid));
         if (facts.length === 0) return 0;

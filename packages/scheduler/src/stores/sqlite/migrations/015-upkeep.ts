@@ -3,9 +3,9 @@ import type { CompatibleMigration } from "./compatible.ts";
 const NOW = "((julianday('now') - 2440587.5) * 86400000)";
 
 /**
- * No step refuses release 2726143 but not c91b7496, and its retention ignores parents. So this
- * skips the deletion of an awaited child, but only of an expired one while a worker is listed,
- * which leaves an operator's `delete` alone. Release c91b7496 creates its own under a free name.
+ * Release 2726143 accepts the same steps as c91b7496, so it cannot be refused, and its retention
+ * ignores parents. This keeps an awaited child from it. An operator's `delete` is affected only if
+ * the child has expired and a worker is listed. With another name, c91b7496 would add its own.
  */
 const KEEP_EXPIRED_CHILD: readonly string[] = [
   "drop trigger if exists mesh_keep_child",

@@ -3,17 +3,9 @@ import type { Row, Statement } from "../database.ts";
 import type { PostgresClient } from "./pool.ts";
 import { UNLIMITED_MS } from "./waiting.ts";
 
-/** A statement, between commands that take no parameters and return no rows. */
-export interface Pipeline {
-  readonly before: readonly string[];
-  readonly statement: Statement;
-  readonly after: readonly string[];
-  readonly isPrepared: boolean;
-}
-
 export interface Result {
   readonly rows: readonly Row[];
-  /** The command tag of the statement. */
+  /** The command tag. Both fields are absent after several commands. */
   readonly command?: string | undefined;
 }
 
@@ -22,33 +14,31 @@ interface Driver {
   readonly connectionParameters?: { readonly query_timeout?: number | false };
 }
 
-/**
- * Sends a pipeline without the pool's `query_timeout`, in a round trip for each part that it has. A
- * timeout must be set by an earlier command, because a statement already waits for table locks
- * while it is parsed.
- */
-export async function sendPipeline(client: PostgresClient, pipeline: Pipeline): Promise<Result> {
-  const { before, after, isPrepared } = pipeline;
-  const [text, values] = pipeline.statement;
-  const untimed = mayTimeOut(client as Driver) ? { query_timeout: UNLIMITED_MS } : undefined;
-  if (before.length > 0) await client.query({ text: before.join("; "), ...untimed });
-  const name = isPrepared ? nameOf(text) : undefined;
-  const { rows, command } = await client.query({ name, text, values, types: TYPES, ...untimed });
-  if (after.length > 0) await client.query({ text: after.join("; "), ...untimed });
-  return { rows: rows as readonly Row[], command };
+/** Sends commands without parameters in one round trip, without the pool's `query_timeout`. */
+export async function sendCommands(client: PostgresClient, text: string): Promise<Result> {
+  return (await client.query({ text, ...untimed(client) })) as Result;
 }
 
-/** One statement without parameters. */
-export function pipelineOf(text: string): Pipeline {
-  return { before: [], statement: [text, []], after: [], isPrepared: false };
+/** The same for one statement, whose values are decoded the same way in every pool. */
+export async function sendStatement(
+  client: PostgresClient,
+  [text, values]: Statement,
+  isPrepared: boolean,
+): Promise<readonly Row[]> {
+  const name = isPrepared ? nameOf(text) : undefined;
+  const { rows } = await client.query({ name, text, values, types: TYPES, ...untimed(client) });
+  return rows as readonly Row[];
 }
 
 /**
  * A timeout is overridden only where there may be one. For a query that has any, pg creates a
  * function that V8 puts in the old generation, which keeps the rows until a full collection.
  */
-const mayTimeOut = ({ connectionParameters }: Driver): boolean =>
-  connectionParameters === undefined || Boolean(connectionParameters.query_timeout);
+function untimed(client: PostgresClient): { readonly query_timeout: number } | undefined {
+  const { connectionParameters } = client as Driver;
+  const mayTimeOut = connectionParameters === undefined || connectionParameters.query_timeout;
+  return mayTimeOut ? { query_timeout: UNLIMITED_MS } : undefined;
+}
 
 const OID = { boolean: 16, bigint: 20, int: 23 };
 
