@@ -5,6 +5,8 @@ import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext, type SchedulerEvent } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { START } from "../test/support/exchange.ts";
+import { gate, started } from "../test/support/started.ts";
+import { waitUntil } from "../test/support/time.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const DAY = 86_400_000;
@@ -218,4 +220,34 @@ it("a locked run beyond a history limit delays no result", async () => {
     await run();
   }
   expect((await scheduler.counts()).mail).toMatchObject({ succeeded: 2 });
+});
+
+it.each([
+  ["succeed", () => undefined],
+  ["fail", () => Promise.reject(new Error("broken"))],
+])("running Jobs that are locked when they %s delay no other result", async (_, end) => {
+  const { schema, newPool } = postgresFixture();
+  const ended = gate();
+  let starts = 0;
+  const handler = () => {
+    starts += 1;
+    return ended.opened.then(end);
+  };
+  // A result that waited for the lock would not be stored during this test.
+  const store = postgresStore(newPool({ query_timeout: 600_000 }), { schema });
+  const { scheduler } = await started({ task: handler }, { store });
+  onTestFinished(ended.open);
+  const [held, others] = [named("held", 5), named("other", 5)];
+  await scheduler.enqueueMany([...held, ...others].map((id) => ({ work: "task", id })));
+  await waitUntil(async () => (await scheduler.counts()).task?.running === 10, "all attempts");
+  const transaction = await newPool().connect();
+  onTestFinished(() => transaction.release(true));
+  await transaction.query("begin");
+  for (const id of held) await scheduler.cancel(id, { transaction });
+
+  ended.open();
+  await waitUntil(async () => (await scheduler.counts()).task?.running === 5, "the other results");
+  await transaction.query("rollback");
+  await waitUntil(async () => (await scheduler.counts()).task?.running === 0, "all results");
+  expect(starts).toBe(10);
 });

@@ -165,9 +165,8 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
     await waitUntil(() => listenerOf(pool).isListening?.(`replication_${serial}_news`));
     expect(await store.keepJobs(jobs, 60_000)).toHaveLength(1);
     await loseStandby();
-    // Its second try, through the pool, skips a row that the first one still locks.
     const renewed = await store.keepJobs(jobs, 90_000).catch((error) => error.code);
-    expect(renewed).toEqual(ending.cancels ? "unreachable" : []);
+    expect(renewed).toBe("unreachable");
   });
 
   it("a result is not announced", async () => {
@@ -228,6 +227,19 @@ it("a repeated call that finds its unreplicated write resolves only with the sta
   await fixture.restoreStandby();
   expect(await writeAll()).toEqual(each(REPEATABLE, "resolved"));
   expect((await admin.query(`select from ${fixture.schema}.key_locks`)).rows).toEqual([]);
+});
+
+it("a lost standby does not use up the connections of the primary", async () => {
+  const { open, loseStandby, restoreStandby } = await setUp({ config: { query_timeout: 1_000 } });
+  const { scheduler } = await open();
+  await loseStandby();
+  const errors = [];
+  for (let i = 0; i < 8; i += 1) errors.push(await scheduler.enqueue(mail).catch((error) => error));
+  expect(errors.map(({ code }) => code)).toEqual(Array(8).fill("unreachable"));
+  expect(errors.at(-1).reason).toMatch(/waits for a synchronous standby/);
+  expect(await waitingCommits()).toBe(1);
+  await restoreStandby();
+  expect(await outcomeOf(scheduler.enqueue(mail))).toBe("resolved");
 });
 
 it("a call that commits after its cancellation was sent has an unknown outcome", async () => {

@@ -1,23 +1,56 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
 import { NOT_COMMITTED } from "../handlers/context.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
-import { endOf, isSameJob, isStartedAnew, prepareEvent } from "../jobs/transitions.ts";
-import { isStoreError } from "../model/errors.ts";
+import {
+  endOf,
+  isSameJob,
+  isStartedAnew,
+  type PendingEvent,
+  prepareEvent,
+  sendEvents,
+} from "../jobs/transitions.ts";
+import { isStoreError, StoreError } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { headlineOf, messageOf } from "../model/thrown.ts";
 import { withoutClaim } from "../model/writes.ts";
+import { batched } from "../runtime/batcher.ts";
 import { sleep } from "../runtime/clock.ts";
-import type { AttemptResult } from "../runtime/context.ts";
+import type { AttemptResult, Runtime } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
+import { unlockedOf } from "../stores/internal.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Running, WorkerState } from "./state.ts";
 
 /** How long a result is kept for a database that is down or locked. */
 const OUTAGE_MS = 3_600_000;
+
+/** How long a result waits for the lock of its Job before that is reported. */
+const LOCKED_MS = 10_000;
+
+/**
+ * Returns the worker's `send`. An event whose Job is locked rejects at once with `locked`, because
+ * its batch would otherwise wait for that transaction, and lose the leases of its other Jobs.
+ */
+export function eventSender(runtime: Runtime): WorkerState["send"] {
+  const send = batched(async (events: readonly PendingEvent[]) => {
+    const records = events.map(({ record }) => record);
+    const unlocked = new Set(await unlockedOf(runtime.store, records));
+    const free = events.filter(({ record }) => unlocked.has(record));
+    const sent = await sendEvents(runtime, free);
+    const results = new Map(free.map((event, i) => [event, { sent: sent[i] }]));
+    return events.map((event) => results.get(event));
+  });
+  return async (event) => {
+    const result = await send(event);
+    if (result !== undefined) return result.sent;
+    const help = "wait for the transaction that has changed it, or end it; see pg_stat_activity";
+    throw new StoreError("locked", `the Job ${event.record.id} is locked`, help);
+  };
+}
 
 /** Stores how an attempt ended with the next exchange. False if it needs `report` instead. */
 export function reportInExchange(
@@ -65,8 +98,10 @@ export async function report(
       if (sent?.wasIgnored) await reportLate(worker, attempt, ending);
       return noteSuccess(runtime, attempt);
     } catch (error) {
-      noteFailure(runtime, attempt, error);
-      if (runtime.store.now() - since > (isStoreError(error) ? OUTAGE_MS : worker.leaseMs)) {
+      const waitedMs = runtime.store.now() - since;
+      const isLocked = isStoreError(error) && error.code === "locked";
+      if (!isLocked || waitedMs >= LOCKED_MS) noteFailure(runtime, attempt, error);
+      if (waitedMs > (isStoreError(error) ? OUTAGE_MS : worker.leaseMs)) {
         emitProblem(
           worker,
           attempt,

@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { sendEvents } from "../jobs/transitions.ts";
 import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
@@ -25,6 +24,7 @@ import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
 import { findQueue, hasLockedJobs, newQueues, notify, poll } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
+import { eventSender } from "./report.ts";
 import { siblingsOf } from "./siblings.ts";
 import { stallWatcher } from "./stalls.ts";
 import type { WorkerOptions, WorkerState } from "./state.ts";
@@ -81,7 +81,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     running: transientSet(),
     successHooks: new Set(),
     queues: newQueues(servedQueues(options.works), clock, rotation),
-    send: batched((events) => sendEvents(runtime, events)),
+    send: eventSender(runtime),
     write: (pending) => exchanger.add(pending),
     wakeQueue(name) {
       const queue = findQueue(worker.queues, name);

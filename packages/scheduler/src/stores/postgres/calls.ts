@@ -21,6 +21,7 @@ import {
   sizeOf,
   timeoutsOf,
 } from "./pool.ts";
+import { checkStandby } from "./replication.ts";
 import { type Session, sessionOn } from "./session.ts";
 import { type Limiter, limiter, sleep } from "./waiting.ts";
 
@@ -53,6 +54,8 @@ interface Usage {
   canPrepare: boolean;
   /** The last lock timeout, which explains the timeout of calls that were queued behind it. */
   lastLock?: { readonly error: unknown; readonly at: number };
+  /** When no commit was last found to wait for a lost standby. */
+  standbyCheckedAt?: number;
   /** Until then, new connections are expected to be read-only as well. */
   readOnlyUntil: number;
 }
@@ -92,6 +95,12 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     const session = sessionOn(client, timeouts, usage.canPrepare);
     checkouts.inCalls += 1;
     try {
+      const startedAt = performance.now();
+      // A client is discarded after each timeout.
+      if (checkouts.discardedAt >= (usage.standbyCheckedAt ?? 0)) {
+        await checkStandby(session, defaults.responseMs / 2);
+        usage.standbyCheckedAt = startedAt;
+      }
       return await work(session);
     } catch (error) {
       if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;

@@ -3,6 +3,7 @@
 // with a warning, and others see rows that a failover would lose.
 
 import { randomInt } from "node:crypto";
+import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import { unconfirmedCommit } from "./errors.ts";
 import type { PostgresClient } from "./pool.ts";
@@ -50,4 +51,19 @@ export async function awaitStandby({ runBare, transact }: Sender, prefix: string
     await run(`insert into ${prefix}.key_locks (hash) values ($1)`, [hash]);
     await run(`delete from ${prefix}.key_locks where hash = $1`, [hash]);
   });
+}
+
+/** $1 is a duration in milliseconds. A role sees only the waits of its own sessions. */
+const STALLED_COMMIT = `select from pg_stat_activity
+  where wait_event = 'SyncRep' and state_change < clock_timestamp() - $1::float8 * interval '1 ms'
+  limit 1`;
+
+/**
+ * Rejects while a commit has waited for a standby for `stalledMs`. Its backend outlives a call that
+ * times out, so each further write would use up one of the server's connections.
+ */
+export async function checkStandby({ runBare }: Sender, stalledMs: number): Promise<void> {
+  if ((await runBare(STALLED_COMMIT, [stalledMs])).length === 0) return;
+  const reason = "PostgreSQL cannot commit: an earlier call still waits for a synchronous standby";
+  throw new StoreError("unreachable", reason, "check the standbys in pg_stat_replication");
 }
