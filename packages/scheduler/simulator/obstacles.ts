@@ -97,7 +97,7 @@ interface Queue extends Pick<Wait, "attempts" | "isOrdered" | "queueFull" | "wor
   readonly groupsFull: ReadonlyMap<string, readonly Span[]>;
 }
 
-/** When a handler's queue, each of its groups and each worker had no room under any of its limits. */
+/** When a handler's queue, each of its groups and each worker had no room under a limit. */
 function queueOf(journal: Journal, work: string): Queue {
   const works = ["a", "b"].filter((other) => shareQueue(journal, work, other, "ever"));
   const attempts = journal.attempts.filter((one) => works.includes(one.work));

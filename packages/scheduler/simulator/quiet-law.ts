@@ -21,7 +21,7 @@ const JOB_CALLS = { own: 3, perTeam: 2 };
 /** In a shorter stream of Jobs, one pass of the upkeep would stand out. */
 const MIN_STREAM_JOBS = 20;
 
-/** Idle workers write almost nothing, and a second or a plain Job costs a bounded number of calls. */
+/** Idle workers write almost nothing, and the calls for a second or a plain Job are bounded. */
 export function* quiet(journal: Journal, judged: Tally): Iterable<string> {
   const { end, hasRotation } = journal;
   if (end === undefined) return;

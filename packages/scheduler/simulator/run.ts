@@ -17,7 +17,7 @@ const USAGE = `Usage: npm run simulate -w @mesh/scheduler -- [flags]
 
   --seed N         the first seed (random by default)
   --runs N         how many seeds to run (100)
-  --cycles N       run this many cycles of ${CYCLE_SEEDS} seeds instead, each with every kind of scenario
+  --cycles N       or this many cycles of ${CYCLE_SEEDS} seeds, each with every kind of scenario
   --minutes N      run seeds for this long instead
   --on TARGET      sqlite (the default), postgres at MESH_TEST_POSTGRES_URL, or test-scheduler
   --laws A,B       check only these: ${Object.keys(LAWS).join(", ")}
