@@ -133,8 +133,7 @@ export function migrationSql(options: { readonly schema?: string | undefined } =
  */
 export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("finishUpgradeSql", options, ["schema"]);
-  checkSchema(options.schema);
-  return "do $$ begin end $$;\n";
+  return `do $$ begin /* ${checkSchema(options.schema)} needs no finishing step */ end $$;\n`;
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */
