@@ -54,16 +54,16 @@ export async function awaitStandby({ runBare, transact }: Sender, prefix: string
 }
 
 /** $1 is a duration in milliseconds. A role sees only the waits of its own sessions. */
-const STALLED_COMMIT = `select from pg_stat_activity
+const STALLED_COMMIT = `select exists (select from pg_stat_activity
   where wait_event = 'SyncRep' and state_change < clock_timestamp() - $1::float8 * interval '1 ms'
-  limit 1`;
+  ) as is_stalled`;
 
 /**
  * Rejects while a commit has waited for a standby for `stalledMs`. Its backend outlives a call that
  * times out, so each further write would use up one of the server's connections.
  */
 export async function checkStandby({ runBare }: Sender, stalledMs: number): Promise<void> {
-  if ((await runBare(STALLED_COMMIT, [stalledMs])).length === 0) return;
+  if (!(await runBare(STALLED_COMMIT, [stalledMs]))[0]?.is_stalled) return;
   const reason = "PostgreSQL cannot commit: an earlier call still waits for a synchronous standby";
   throw new StoreError("unreachable", reason, "check the standbys in pg_stat_replication");
 }
