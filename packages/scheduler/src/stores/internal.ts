@@ -4,10 +4,13 @@
 
 import type { Instant } from "@mesh/input";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import type { ChildSummaries } from "./child-summaries.ts";
 import type { Store } from "./store.ts";
+import type { UnreadMessage, WaitStore } from "./waits.ts";
 
-/** What only the SQL stores provide. */
+/** What only the built-in stores provide. The memory store has `waits` alone. */
 export interface InternalStore {
+  readonly waits: InternalWaits;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
   readonly sweeps: SweepStore;
@@ -22,6 +25,19 @@ export interface InternalStore {
     since: Instant,
     limit: number,
   ): Promise<readonly JobRecord[]>;
+}
+
+export interface WaitParts {
+  readonly waits: WaitStore;
+  readonly internal: InternalWaits;
+}
+
+/** What `WaitStore` lacks. Call it through `custom/`. */
+export interface InternalWaits {
+  /** Oldest first. */
+  unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
+  /** `WaitStore.children` without the attempts. Absent where those are in memory anyway. */
+  readonly children?: (parent: JobKey, call: string, maxBytes: number) => Promise<ChildSummaries>;
 }
 
 /** The failed Jobs of a schedule, or the other ones of a handler in one namespace. */

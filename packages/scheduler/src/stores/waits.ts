@@ -1,3 +1,4 @@
+import type { Instant } from "@mesh/input";
 import type { ChildrenFacts } from "@mesh/jobs";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { JobDataEntry } from "./job-data.ts";
@@ -24,6 +25,10 @@ export interface Message {
   readonly key: string;
   /** The JSON of an `Outcome`. */
   readonly value: string;
+}
+
+export interface UnreadMessage extends Omit<Message, "value"> {
+  readonly sentAt: Instant;
 }
 
 export const MAX_UNREAD = 1_000;
@@ -85,3 +90,15 @@ export const entryNameOf = ({ name, key }: Omit<Message, "value">): string => `$
 
 export const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
   name.slice(0, name.indexOf("\n"));
+
+/** What the entry of a message says apart from its value. */
+export function unreadMessageOf(entry: Pick<JobDataEntry, "name" | "at">): UnreadMessage {
+  const name = messageNameOf(entry);
+  return { name, key: entry.name.slice(name.length + 1), sentAt: entry.at };
+}
+
+/**
+ * The name of an entry of the kind `outcome`, whose `at` is the instant from which its Job no
+ * longer waits for messages with this name.
+ */
+export const deadlineNameOf = (name: string): string => `deadline\n${name}`;

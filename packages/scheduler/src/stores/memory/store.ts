@@ -18,6 +18,7 @@ import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claim-methods.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
+import { INTERNAL } from "../internal.ts";
 import { emitter, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
@@ -42,7 +43,8 @@ export function memoryStore(now: () => Instant): Store {
   };
   const { emit: notify, listen } = emitter<[Topic]>();
   const ofJobs = jobMethods(tables, now, notify);
-  return {
+  const { waits, internal } = memoryWaits(tables, now, () => notify("jobs"));
+  const store: Store = {
     open: async () => {},
     openWithin: async () => {},
     close: async () => {},
@@ -53,13 +55,14 @@ export function memoryStore(now: () => Instant): Store {
     onNews: listen,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
-    waits: memoryWaits(tables, () => notify("jobs")),
+    waits,
     ...assignmentMethods(tables, now, notify),
     ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
     ...listMethods(tables),
     ...retentionMethods(tables, now),
   };
+  return Object.assign(store, { [INTERNAL]: { waits: internal } });
 }
 
 function jobMethods(

@@ -1,10 +1,19 @@
+import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import type { InternalWaits, WaitParts } from "../internal.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
-import { entryNameOf, MAX_UNREAD, messageNameOf, type Notice, type WaitStore } from "../waits.ts";
+import {
+  entryNameOf,
+  MAX_UNREAD,
+  messageNameOf,
+  type Notice,
+  unreadMessageOf,
+  type WaitStore,
+} from "../waits.ts";
 import { edgeKey, writeEntry } from "./job-data.ts";
 import type { Tables } from "./tables.ts";
 
@@ -12,7 +21,7 @@ const hasEnded = (job: JobRecord | undefined): boolean =>
   job === undefined || isTerminalJob(job.status as JobStatus);
 
 /** Children, messages and notices in memory. */
-export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
+export function memoryWaits(tables: Tables, now: () => Instant, notify: () => void): WaitParts {
   const { jobs, data, watched, notices } = tables;
   const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
     data.get(keyText(job))?.get(`${kind} ${name}`);
@@ -25,7 +34,7 @@ export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
       const parent = parentOf(job);
       return job.namespace === namespace && parent?.id === id && has(parent.call);
     });
-  return {
+  const waits: WaitStore = {
     held: async (keys) => keys.filter((key) => isHeld(tables, key)),
     watch: async (job) => void watched.add(keyText(job)),
     async addChildren(parent, step, children) {
@@ -61,7 +70,7 @@ export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
       if (entryOf(job, "message", name)) return "repeated";
       if (hasEnded(job)) return "finished";
       if (unreadOf(job).length >= MAX_UNREAD) return "full";
-      writeEntry(tables, job, { kind: "message", name, value: message.value, at: job.createdAt });
+      writeEntry(tables, job, { kind: "message", name, value: message.value, at: now() });
       addNotice(tables, job, "changed");
       notify();
       return "sent";
@@ -83,6 +92,10 @@ export function memoryWaits(tables: Tables, notify: () => void): WaitStore {
     notices: async (limit) => [...notices].slice(0, limit),
     dismiss: async (found) => found.filter((notice) => notices.delete(notice)),
   };
+  const internal: InternalWaits = {
+    unread: async (job) => unreadOf(job).map(unreadMessageOf),
+  };
+  return { waits, internal };
 }
 
 function firstTaken(

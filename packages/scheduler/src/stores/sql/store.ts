@@ -39,7 +39,9 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
   const { locked } = jobDataStatements(database);
+  const { waits, internal: internalWaits } = sqlWaits(database);
   const internal: InternalStore = {
+    waits: internalWaits,
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,
@@ -67,7 +69,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     writers: database.writers,
     ...jobs,
     flow,
-    waits: sqlWaits(database),
+    waits,
     jobData: sqlJobData(database, driver),
     ...assignmentMethods(database),
     ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),

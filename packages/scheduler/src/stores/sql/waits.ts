@@ -2,6 +2,7 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { factsOf } from "../../model/job-state.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import { type Columns, ignoreEnded, type Run } from "../database.ts";
+import type { InternalWaits, WaitParts } from "../internal.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES, worksOf } from "../notifications.ts";
 import {
@@ -10,6 +11,7 @@ import {
   MAX_UNREAD,
   messageNameOf,
   type Notice,
+  unreadMessageOf,
   type WaitStore,
 } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
@@ -25,7 +27,7 @@ const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
 
 /** Children, messages and notices on a SQL database. Triggers add the notices. */
-export function sqlWaits(database: SqlDatabase): WaitStore {
+export function sqlWaits(database: SqlDatabase): WaitParts {
   const { run } = database;
   const sql = waitStatements(database);
   const ofJobs = jobStatements(database);
@@ -37,7 +39,7 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
   ];
   const writeStep = async (send: Run, job: JobRecord, step: JobDataEntry): Promise<boolean> =>
     (await send(ofJobs.data.writeStep, entryValues(job, step))).length > 0;
-  return {
+  const waits: WaitStore = {
     held: (jobs) => select<JobKey>(run, ofJobs.data.held, [keyRows(jobs)]),
     watch: async (job) => void (await run(sql.watch, identity(job))),
     async addChildren(parent, step, children) {
@@ -115,6 +117,11 @@ export function sqlWaits(database: SqlDatabase): WaitStore {
     notices: (limit) => select<Notice>(run, sql.notices, [limit]),
     dismiss: (items) => select<Notice>(run, sql.dismiss, [{ columns: TOKEN, items }]),
   };
+  const internal: InternalWaits = {
+    unread: async (job) =>
+      (await select<JobDataEntry>(run, sql.unread, identity(job))).map(unreadMessageOf),
+  };
+  return { waits, internal };
 }
 
 /** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
@@ -176,7 +183,7 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       where ${entries} and kind = 'message' and substr(name, 1, length($4)) = $4 and value <> ''
       order by ${seq} limit 1`,
 
-    unread: `select name from ${data}
+    unread: `select name, at from ${data}
       where ${entries} and kind = 'message' and value <> '' order by ${seq}`,
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,

@@ -1,0 +1,61 @@
+// What a parent reads of its children. The size of a summary does not depend on a child's attempts.
+
+import type { Instant } from "@mesh/input";
+import { explainJobReason, type JobReason } from "@mesh/jobs";
+import { factsOf, storedState } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { ChildRow } from "./waits.ts";
+
+export interface ChildSummary {
+  /** Its position in the list of its call. */
+  readonly index: number;
+  readonly id: string;
+  readonly status: string;
+  /** Undefined while it is unfinished, or if a caller's own store does not return it. */
+  readonly endedAt: Instant | undefined;
+  /** The JSON of an `Outcome`. */
+  readonly result: string | undefined;
+  /** Why it failed or was cancelled, without stack frames. Undefined for any other status. */
+  readonly error: string | undefined;
+}
+
+export interface ChildSummaries {
+  readonly rows: readonly ChildSummary[];
+  /** The size of all results, also if they were left out. */
+  readonly bytes: number;
+}
+
+const MAX_ERROR_LENGTH = 1_000;
+
+export const hasFailed = ({ status }: Pick<ChildSummary, "status">): boolean =>
+  status === "failed" || status === "cancelled";
+
+/** Summarizes the result of `WaitStore.children`. */
+export function summarizeChildren(
+  found: {
+    readonly rows: readonly (ChildRow & Pick<JobRecord, "endedAt">)[];
+    readonly bytes: number;
+  },
+  maxBytes: number,
+): ChildSummaries {
+  const { bytes } = found;
+  const rows = found.rows.map((child): ChildSummary => {
+    const { job, tasks } = storedState(child);
+    return {
+      index: factsOf(child).parent?.index as number,
+      id: child.id,
+      status: child.status,
+      endedAt: child.endedAt ?? job?.completedAt,
+      result: bytes <= maxBytes ? child.result : undefined,
+      error: hasFailed(child) ? childErrorOf(job?.reason, tasks?.at(-1)?.message) : undefined,
+    };
+  });
+  return { rows, bytes };
+}
+
+/** The `error` of a child, from the reason of its end and the message of its last attempt. */
+export function childErrorOf(reason: JobReason | undefined, message: string | undefined): string {
+  const text = message ?? (reason ? explainJobReason(reason) : "it was cancelled");
+  // A slice would keep the whole message in memory.
+  return structuredClone(text.replace(/\n +at .*/g, "").slice(0, MAX_ERROR_LENGTH));
+}
