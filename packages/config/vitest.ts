@@ -68,6 +68,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/sharing",
     "stores/sqlite/transactions",
     "monitor/outcomes",
+    "jobs/handler-law.prop",
     "jobs/job-options",
     "stores/stores",
     "flow/stores",

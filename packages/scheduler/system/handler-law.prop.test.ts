@@ -1,0 +1,11 @@
+import { postgresStore } from "../src/postgres.ts";
+import { onStore } from "../test/contracts/handler-law/execute.ts";
+import { handlerLaw } from "../test/contracts/handler-law/law.ts";
+import { postgresFixture } from "./postgres-fixture.ts";
+
+const onPostgres = () => {
+  const { newPool, schema } = postgresFixture();
+  return onStore((now) => postgresStore(newPool(), { schema, now }));
+};
+
+handlerLaw("PostgreSQL", onPostgres, 12);

@@ -1,0 +1,72 @@
+import fc from "fast-check";
+import { describe, it } from "vitest";
+import { type Deploy, execute } from "./execute.ts";
+import { type AllowedHistory, allowedHistories, type History, type Run } from "./oracle.ts";
+import { messagesOf, type Program, programs, programsWithOutage, STARTS_AT } from "./programs.ts";
+import { sourceOf } from "./source.ts";
+
+/**
+ * A handler that keeps its side effects in steps runs the same steps, at the same times, with the
+ * same result, as if it had stayed in memory. `FC_RUNS` overrides the number of handlers.
+ */
+export function handlerLaw(name: string, newDeploy: () => Deploy, defaultRuns: number): void {
+  const numRuns = Number(process.env.FC_RUNS ?? defaultRuns);
+  const timeout = 120_000 + numRuns * 1_000;
+  const check = async (arbitrary: fc.Arbitrary<Program>, runs: number): Promise<void> => {
+    const deploy = newDeploy();
+    const property = fc.asyncProperty(arbitrary.map(printable), async ({ program }) => {
+      const allowed = allowedHistories(program);
+      fc.pre(allowed !== undefined);
+      const actual = await execute(program, deploy);
+      if (!allowed.some((history) => matches(actual, history))) {
+        throw new Error(explain(actual, allowed));
+      }
+    });
+    await fc.assert(property, { numRuns: runs, includeErrorInReport: true });
+  };
+  describe(`a generated handler on ${name}`, { timeout }, () => {
+    it("behaves as if it had stayed in memory", () => check(programs, numRuns));
+    it("follows when things were sent or due, although no worker ran", () =>
+      check(programsWithOutage, Math.ceil(numRuns / 3)));
+  });
+}
+
+function matches(actual: History, { runs, optional, end }: AllowedHistory): boolean {
+  const rest = [...actual.runs];
+  for (const { label, at } of optional) {
+    const index = rest.findIndex((run) => run.label === label && run.at === at);
+    if (index >= 0) rest.splice(index, 1);
+  }
+  return actual.end === end && linesOf(rest).join("\n") === linesOf(runs).join("\n");
+}
+
+function linesOf(runs: readonly Run[]): string[] {
+  return [...runs]
+    .sort((a, b) => a.at - b.at || a.label.localeCompare(b.label))
+    .map(({ label, at, seen }) => `  ${at}: ${label}${seen && ` after ${seen}`}`);
+}
+
+function explain(actual: History, allowed: readonly AllowedHistory[]): string {
+  const expected = allowed
+    .slice(0, 3)
+    .flatMap(({ runs, optional, end }, index) => [
+      `expected (${index + 1} of ${allowed.length} allowed):`,
+      ...linesOf(runs),
+      ...linesOf(optional).map((line) => `${line} (optional)`),
+      `  ${end}`,
+    ]);
+  return [...expected, "actual:", ...linesOf(actual.runs), `  ${actual.end}`].join("\n");
+}
+
+/** Makes fast-check print a counterexample as JavaScript. */
+function printable(program: Program) {
+  const { outage } = program;
+  const text = (): string =>
+    [
+      `\n// The Job starts at ${STARTS_AT} seconds.`,
+      ...(outage ? [`// No worker runs from ${outage.from} to ${outage.to}.`] : []),
+      ...messagesOf(program).map(({ name, value, at }) => `// ${at}: send("${name}", "${value}")`),
+      `${sourceOf(program)}\n`,
+    ].join("\n");
+  return { program, [fc.toStringMethod]: text };
+}

@@ -1,0 +1,336 @@
+import {
+  type Block,
+  type Call,
+  type Children,
+  type Combinator,
+  type Expression,
+  type Message,
+  mailboxOf,
+  messagesOf,
+  nodesOf,
+  type Program,
+  type Receive,
+  STARTS_AT,
+  type Statement,
+  type Step,
+} from "./programs.ts";
+
+// A discrete-event evaluation of a program that stays in memory. Plain steps and plain awaits take
+// no virtual time, so they run at once. Where real timing decides what happens first within an
+// instant, the evaluation makes a choice, and it is repeated for every sequence of choices.
+
+/** One run of a step or a child. */
+export interface Run {
+  readonly label: string;
+  readonly at: number;
+  /** What its branch had awaited before the call. */
+  readonly seen: string;
+}
+
+export interface History {
+  readonly runs: readonly Run[];
+  /** What the handler returned or threw, and when. */
+  readonly end: string;
+}
+
+export interface AllowedHistory extends History {
+  /** These fall on the instant at which the handler ends, and may run once or not at all. */
+  readonly optional: readonly Run[];
+}
+
+const MAX_EVALUATIONS = 500;
+
+/** The histories that the law allows, or `undefined` if it leaves this program open. */
+export function allowedHistories(program: Program): AllowedHistory[] | undefined {
+  const histories = new Map<string, AllowedHistory>();
+  const prefixes: number[][] = [[]];
+  for (const prefix of prefixes) {
+    const made: number[] = [];
+    const history = evaluate(program, (count) => {
+      const choice = prefix[made.length];
+      for (let other = 1; choice === undefined && other < count; other++) {
+        prefixes.push([...made, other]);
+      }
+      made.push(choice ?? 0);
+      return choice ?? 0;
+    });
+    if (history === undefined || prefixes.length > MAX_EVALUATIONS) return undefined;
+    histories.set(JSON.stringify(history), history);
+  }
+  return [...histories.values()];
+}
+
+/** A value as text, or an error with the classes that it is an instance of. */
+interface Outcome {
+  readonly text: string;
+  readonly classes?: readonly string[];
+}
+
+type Settle = (outcome: Outcome) => void;
+
+interface Group {
+  readonly kind: Combinator["kind"];
+  /** The member that has won the race, or made `Promise.all` reject. */
+  decidedBy?: number;
+}
+
+interface Scope {
+  /** The counters of the enclosing loops. */
+  readonly key: string;
+  readonly seen: string[];
+  /** The combinators that can drop a call. An async function hides its calls from them. */
+  readonly groups: readonly Group[];
+  /** Whether nothing awaits this code any longer. */
+  readonly isAbandoned: () => boolean;
+  readonly isInLostBranch: () => boolean;
+}
+
+interface Wait {
+  readonly groups: readonly Group[];
+  readonly mailbox?: string;
+  /** When its message was sent, its time was due, or its children ended. */
+  eventAt(): number;
+  proceed(): void;
+}
+
+interface World {
+  now: number;
+  /** Whether the law leaves the program open. */
+  isOpen: boolean;
+  readonly outage: Program["outage"];
+  readonly unread: Message[];
+  /** The times of all events so far, to detect ties. */
+  readonly times: Set<number>;
+  readonly runs: (Run & { readonly mayBeCut: () => boolean; readonly isOpen?: () => boolean })[];
+  readonly waits: Set<Wait>;
+  /** Outcomes that may decide a combinator, and reach it after an unknown real time. */
+  readonly arrivals: Set<() => void>;
+  choose<T>(among: readonly T[]): T;
+}
+
+function evaluate(program: Program, choose: (count: number) => number): AllowedHistory | undefined {
+  const { outage } = program;
+  const world: World = {
+    now: STARTS_AT,
+    isOpen: false,
+    outage,
+    unread: messagesOf(program),
+    times: new Set(),
+    runs: [],
+    waits: new Set(),
+    arrivals: new Set(),
+    choose: (among) => among[choose(among.length)] as (typeof among)[number],
+  };
+  for (const { at } of world.unread) noteEvent(world, at);
+  for (const at of Object.values(outage ?? {})) noteEvent(world, at);
+  let outcome: Outcome | undefined;
+  const never = (): boolean => false;
+  const scope = { key: "", seen: [], groups: [], isAbandoned: never, isInLostBranch: never };
+  runFunction(world, program.body, scope, (result) => {
+    outcome = result;
+  });
+  for (runInstant(world); outcome === undefined; runInstant(world)) {
+    world.now = workerAt(world, Math.min(...liveWaits(world).map((wait) => wait.eventAt())));
+  }
+  const last = world.runs.filter(({ at }) => at === world.now);
+  if (world.isOpen || last.some((run) => run.isOpen?.())) return undefined;
+  const optional = last.filter((run) => run.mayBeCut());
+  return {
+    runs: world.runs.filter((run) => run.at <= world.now && !optional.includes(run)),
+    optional,
+    end: `${world.now}: ${outcome.classes ? "throws" : "returns"} ${outcome.text}`,
+  };
+}
+
+/** Lets everything happen that can at this instant. */
+function runInstant(world: World): void {
+  for (;;) {
+    const ready = liveWaits(world).filter((wait) => wait.eventAt() <= world.now);
+    const first = ready.filter((wait) => !ready.some((other) => precedes(other, wait)));
+    if (first.length + world.arrivals.size === 0) return;
+    const next = world.choose([...world.arrivals, ...first]);
+    if (typeof next === "function") {
+      world.arrivals.delete(next);
+      next();
+    } else {
+      world.waits.delete(next);
+      next.proceed();
+    }
+  }
+}
+
+/** Among the waits of one race, the earlier event comes first. */
+function precedes(a: Wait, b: Wait): boolean {
+  const races = a.groups.filter(({ kind }) => kind === "race" || kind === "any");
+  return a.eventAt() < b.eventAt() && races.some((race) => b.groups.includes(race));
+}
+
+/** The waits that no combinator has dropped. */
+const liveWaits = ({ waits }: World): Wait[] =>
+  [...waits].filter(({ groups }) => groups.every(({ decidedBy }) => decidedBy === undefined));
+
+/** The first instant from `at` on at which a worker runs. */
+const workerAt = ({ outage }: World, at: number): number =>
+  outage && at >= outage.from && at < outage.to ? outage.to : at;
+
+function noteEvent(world: World, at: number): number {
+  world.isOpen ||= world.times.has(at);
+  world.times.add(at);
+  return at;
+}
+
+const list = (texts: readonly string[]): string => `[${texts.join(", ")}]`;
+
+function runFunction(world: World, body: Block, outer: Scope, settle: Settle): void {
+  const scope = { ...outer, seen: [], groups: [] };
+  runBlock(world, body, scope, (error) => settle(error ?? { text: list(scope.seen) }));
+}
+
+/** Is called when statements have ended, with the error if they threw. */
+type Next = (error?: Outcome) => void;
+
+function runBlock(world: World, [first, ...rest]: Block, scope: Scope, next: Next): void {
+  const proceed: Next = (error) => (error ? next(error) : runBlock(world, rest, scope, next));
+  if (first === undefined) next();
+  else runStatement(world, first, scope, proceed);
+}
+
+function runStatement(world: World, node: Statement, scope: Scope, next: Next): void {
+  const push: Settle = (outcome) => {
+    if (!outcome.classes) scope.seen.push(outcome.text);
+    next(outcome.classes && outcome);
+  };
+  if (node.kind === "await") runExpression(world, node.value, scope, push);
+  if (node.kind === "pause") next();
+  if (node.kind === "loop") {
+    const round = (index: number, after: Next): void =>
+      runBlock(world, node.body, { ...scope, key: `${scope.key}.${index}` }, after);
+    round(0, (error) => (error ? next(error) : round(1, next)));
+  }
+  if (node.kind === "try") {
+    runBlock(world, node.body, scope, (error) => {
+      if (!error?.classes?.includes(node.type)) return next(error);
+      scope.seen.push(error.text);
+      runBlock(world, node.fallback, scope, next);
+    });
+  }
+  if (node.kind === "start") {
+    let settled: Outcome | undefined;
+    let body: "running" | "ended" | "threw" = "running";
+    const isAbandoned = (): boolean => body === "threw" || scope.isAbandoned();
+    runCall(world, node.call, { ...scope, isAbandoned }, (outcome) => {
+      settled = outcome;
+      if (body === "ended") push(outcome);
+    });
+    runBlock(world, node.body, scope, (error) => {
+      body = error ? "threw" : "ended";
+      if (error) next(error);
+      else if (settled) push(settled);
+    });
+  }
+}
+
+function runExpression(world: World, node: Expression, scope: Scope, settle: Settle): void {
+  if ("members" in node) runCombinator(world, node, scope, settle);
+  else if (node.kind === "branch") runFunction(world, node.body, scope, settle);
+  else if (node.kind !== "then") runCall(world, node, scope, settle);
+  else {
+    runCall(world, node.call, scope, (outcome) =>
+      settle(outcome.classes ? outcome : { text: list(["then", outcome.text]) }),
+    );
+  }
+}
+
+function runCombinator(world: World, node: Combinator, scope: Scope, settle: Settle): void {
+  const { kind, members } = node;
+  const group: Group = { kind };
+  const texts: string[] = [];
+  let left = members.length;
+  const hasBranch = members.some((member) => member.kind === "branch");
+  for (const [index, member] of members.entries()) {
+    const hasLost = (): boolean => (group.decidedBy ?? index) !== index;
+    const inner: Scope = {
+      ...scope,
+      groups: [...scope.groups, group],
+      isAbandoned: () => hasLost() || scope.isAbandoned(),
+      isInLostBranch: () => (member.kind === "branch" && hasLost()) || scope.isInLostBranch(),
+    };
+    const isTimed = hasBranch || nodesOf(member).some((n) => n.kind === "step" && !n.delay);
+    runExpression(world, member, inner, (outcome) => {
+      const { text, classes } = outcome;
+      const decide = (): void => {
+        if (group.decidedBy !== undefined) return;
+        group.decidedBy = index;
+        settle(outcome);
+      };
+      if (group.decidedBy !== undefined) return;
+      if (kind === "race" || kind === (classes ? "all" : "any")) {
+        return isTimed ? void world.arrivals.add(decide) : decide();
+      }
+      texts[index] = text;
+      if (--left > 0) return;
+      if (kind === "any") settle({ text: `AggregateError${list(texts)}`, classes: ["Error"] });
+      else settle({ text: list(texts) });
+    });
+  }
+}
+
+function runCall(world: World, call: Call, scope: Scope, settle: Settle): void {
+  if (call.kind === "step") runStep(world, call, scope, settle);
+  if (call.kind === "receive") runReceive(world, call, scope, settle);
+  if (call.kind === "children") runChildren(world, call, scope, settle);
+}
+
+function runStep(world: World, { name, delay, throws }: Step, scope: Scope, settle: Settle): void {
+  const [label, seen] = [name + scope.key, list(scope.seen)];
+  // A `PermanentError` that arrives after the handler has ended may still fail the Job.
+  const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
+  const proceed = (): void => {
+    world.runs.push({ label, at: world.now, seen, mayBeCut: scope.isInLostBranch, isOpen });
+    if (throws) settle({ text: `${throws}(${label}, ${label})`, classes: ["Error", throws] });
+    else settle({ text: label });
+  };
+  if (delay === undefined) proceed();
+  else {
+    const dueAt = noteEvent(world, world.now + delay);
+    world.waits.add({ groups: scope.groups, eventAt: () => dueAt, proceed });
+  }
+}
+
+function runReceive(world: World, call: Receive, { groups }: Scope, settle: Settle): void {
+  const mailbox = mailboxOf(call);
+  const dueAt = noteEvent(world, world.now + call.timeout);
+  const oldest = () => world.unread.find(({ name, at }) => name === mailbox && at < dueAt);
+  const proceed = (): void => {
+    const message = oldest();
+    if (message) {
+      // The law does not say which of two waiting calls gets a message.
+      world.isOpen ||= liveWaits(world).some((other) => other.mailbox === mailbox);
+      world.unread.splice(world.unread.indexOf(message), 1);
+    }
+    settle({ text: message?.value ?? "undefined" });
+  };
+  world.waits.add({ groups, mailbox, eventAt: () => oldest()?.at ?? dueAt, proceed });
+}
+
+/** The children run until the handler ends, even if the call is dropped or has thrown. */
+function runChildren(world: World, call: Children, scope: Scope, settle: Settle): void {
+  const jobs = call.jobs.map(({ delay, fails }, index) => {
+    const at = workerAt(world, noteEvent(world, world.now + delay));
+    return { label: `${call.name}/${index}${scope.key}`, at, fails, index };
+  });
+  for (const { label, at } of jobs) world.runs.push({ label, at, seen: "", mayBeCut: () => true });
+  const failures = jobs.filter(({ fails }) => fails && call.onFailure === "Fail");
+  const endsAt =
+    failures.length > 0
+      ? Math.min(...failures.map(({ at }) => at))
+      : Math.max(...jobs.map(({ at }) => at));
+  const proceed = (): void => {
+    if (failures.length > 0) {
+      const { index } = world.choose(failures.filter(({ at }) => at === endsAt));
+      const classes = ["Error", "PermanentError", "ChildFailedError"];
+      settle({ text: `ChildFailedError(${index})`, classes });
+    } else settle({ text: list(jobs.map(({ label, fails }) => (fails ? "failed" : label))) });
+  };
+  world.waits.add({ groups: scope.groups, eventAt: () => endsAt, proceed });
+}

@@ -1,0 +1,193 @@
+import fc from "fast-check";
+
+// All times are virtual seconds since the Job was enqueued.
+
+/** When the Job is due, so that a message can be sent before its first run. */
+export const STARTS_AT = 10_000;
+/** No delay or timeout is longer. */
+export const MAX_DURATION = 50_000;
+
+export interface Program {
+  readonly body: Block;
+  /** No worker runs in this stretch. */
+  readonly outage?: { readonly from: number; readonly to: number };
+}
+
+export type Block = readonly Statement[];
+
+export type Statement =
+  | { readonly kind: "await"; readonly value: Expression }
+  | { readonly kind: "pause"; readonly pause: Pause }
+  | { readonly kind: "loop"; readonly body: Block }
+  | { readonly kind: "try"; readonly body: Block; readonly type: Caught; readonly fallback: Block }
+  /** Starts the call, runs the body, and then awaits the call. */
+  | { readonly kind: "start"; readonly call: Call; readonly body: Block };
+
+export type Expression =
+  | Call
+  | Combinator
+  | { readonly kind: "then"; readonly call: Call }
+  | { readonly kind: "branch"; readonly body: Block };
+
+export interface Combinator {
+  readonly kind: "all" | "allSettled" | "race" | "any";
+  readonly members: readonly Expression[];
+}
+
+export type Call = Step | Receive | Children;
+
+export interface Step {
+  readonly kind: "step";
+  readonly name: string;
+  readonly delay?: number;
+  /** The real time that its function takes. */
+  readonly takes: Pause | null;
+  /** Only the first run throws, so that a repeat changes the result. */
+  readonly throws: "TypeError" | "PermanentError" | null;
+}
+
+export interface Receive {
+  readonly kind: "receive";
+  readonly name: string;
+  /** Whether it reads the messages named `shared`, with its own name as the key. */
+  readonly isShared: boolean;
+  readonly timeout: number;
+  readonly sends: readonly { readonly at: number }[];
+}
+
+export interface Children {
+  readonly kind: "children";
+  readonly name: string;
+  readonly jobs: readonly { readonly delay: number; readonly fails: boolean }[];
+  readonly onFailure: "Fail" | "Continue";
+}
+
+export type Pause = "null" | "setImmediate()" | "setTimeout(1)" | "setTimeout(2)";
+type Caught = "Error" | "TypeError" | "PermanentError" | "ChildFailedError";
+
+export interface Message {
+  readonly name: string;
+  readonly value: string;
+  readonly at: number;
+}
+
+export const mailboxOf = ({ isShared, name }: Receive): string => (isShared ? "shared" : name);
+
+/** The messages that are sent to the Job, oldest first. */
+export function messagesOf(program: Program): Message[] {
+  const receives = nodesOf(program).filter((node) => node.kind === "receive");
+  return receives
+    .flatMap((call) => call.sends.map(({ at }) => ({ name: mailboxOf(call), value: `m${at}`, at })))
+    .sort((a, b) => a.at - b.at);
+}
+
+/** All statements and expressions in a part of a program, including that part. */
+export function nodesOf(part: unknown): (Statement | Expression)[] {
+  if (typeof part !== "object" || part === null) return [];
+  const inner = Object.values(part).flatMap(nodesOf);
+  return "kind" in part ? [part as Statement | Expression, ...inner] : inner;
+}
+
+const is = fc.constant;
+const oneOf = <T>(...choices: [weight: number, arbitrary: fc.Arbitrary<T>][]): fc.Arbitrary<T> =>
+  fc.oneof(
+    { withCrossShrink: true },
+    ...choices.map(([weight, arbitrary]) => ({ weight, arbitrary })),
+  );
+const listOf = <T>(item: fc.Arbitrary<T>, minLength: number, maxLength: number) =>
+  fc.array(item, { minLength, maxLength });
+
+const duration = fc.integer({ min: 1, max: 4 });
+const pause = fc.constantFrom<Pause>("null", "setImmediate()", "setTimeout(1)", "setTimeout(2)");
+const stepFields = {
+  kind: is("step"),
+  name: is("s"),
+  takes: oneOf<Step["takes"]>([2, is(null)], [1, pause]),
+  throws: oneOf<Step["throws"]>([5, is(null)], [1, fc.constantFrom("TypeError", "PermanentError")]),
+};
+const step = fc.record<Step>(stepFields);
+const delayedStep = fc.record<Step>({ ...stepFields, delay: duration });
+const receiveWith = (at: fc.Arbitrary<number>, minSends: number) =>
+  fc.record<Receive>({
+    kind: is("receive"),
+    name: is("r"),
+    isShared: fc.boolean(),
+    timeout: duration,
+    sends: listOf(fc.record({ at }), minSends, 2),
+  });
+const receive = receiveWith(oneOf([1, fc.nat(2)], [1, fc.nat(9)]), 0);
+/** Its messages come around its timeout, if it is the first call. */
+const closeReceive = receiveWith(fc.integer({ min: 3, max: 6 }), 1);
+const children = fc.record<Children>({
+  kind: is("children"),
+  name: is("c"),
+  jobs: listOf(fc.record({ delay: duration, fails: oneOf([4, is(false)], [1, is(true)]) }), 1, 3),
+  onFailure: fc.constantFrom("Fail", "Continue"),
+});
+const call = oneOf<Call>([4, step], [2, delayedStep], [3, receive], [1, children]);
+const wait = oneOf<Call>([2, delayedStep], [2, receive], [2, closeReceive], [1, children]);
+
+const combinator = (kinds: Combinator["kind"][], member: fc.Arbitrary<Expression>) =>
+  fc.record<Combinator>({ kind: fc.constantFrom(...kinds), members: listOf(member, 2, 3) });
+const awaited = (value: fc.Arbitrary<Expression>): fc.Arbitrary<Statement> =>
+  fc.record({ kind: is("await"), value });
+
+/** What a race can drop: a call, its `then`, or a `Promise.all` of calls. */
+const bare = (of: fc.Arbitrary<Call>) =>
+  oneOf<Expression>(
+    [5, of],
+    [2, fc.record({ kind: is("then"), call: of })],
+    [1, combinator(["all"], of)],
+  );
+
+function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
+  const simple = oneOf<Statement>([5, awaited(call)], [1, fc.record({ kind: is("pause"), pause })]);
+  if (depth === 0) return listOf(simple, 1, maxLength);
+  const body = block(depth - 1, 2);
+  const branch = fc.record({ kind: is("branch"), body: block(depth - 1, depth === 1 ? 3 : 2) });
+  const type = fc.constantFrom<Caught>("Error", "TypeError", "PermanentError", "ChildFailedError");
+  const statement = oneOf<Statement>(
+    [5 * (4 - depth), simple],
+    [3, awaited(combinator(["race", "any"], bare(call)))],
+    [2, awaited(combinator(["race", "any"], oneOf([1, bare(call)], [3, branch])))],
+    [3, awaited(combinator(["all", "allSettled"], oneOf<Expression>([1, call], [2, branch])))],
+    [4, fc.record({ kind: is("try"), body, type, fallback: block(0, 2) })],
+    [1, fc.record({ kind: is("loop"), body })],
+    [1, fc.record({ kind: is("start"), call, body })],
+  );
+  return listOf(statement, 1, maxLength);
+}
+
+/** Handlers of every form, with a worker that is always free. */
+export const programs: fc.Arbitrary<Program> = fc.record({ body: block(2, 5) }).map(numbered);
+
+/** Sequences of waits and of races between them, with a stretch in which no worker runs. */
+export const programsWithOutage: fc.Arbitrary<Program> = fc
+  .tuple(
+    listOf(
+      awaited(
+        oneOf<Expression>(
+          [1, call],
+          [2, closeReceive],
+          [4, combinator(["race", "any"], bare(wait))],
+        ),
+      ),
+      1,
+      3,
+    ),
+    fc.integer({ min: 1, max: 2 }),
+    fc.integer({ min: 2, max: 7 }),
+  )
+  .map(([body, from, length]) => numbered({ body, outage: { from, to: from + length } }));
+
+const TIME_FIELDS = ["delay", "timeout", "at", "from", "to"];
+
+/** Gives each call its own name, and each time its own residue, which makes ties rare. */
+function numbered(program: Program): Program {
+  let [names, times] = [0, 0];
+  return JSON.parse(JSON.stringify(program), (field, value) => {
+    if (field === "name") return `${value}${++names}`;
+    if (!TIME_FIELDS.includes(field)) return value;
+    return value * STARTS_AT + 1 + (((++times) ** 3 * 37) % 4_999);
+  });
+}
