@@ -73,7 +73,7 @@ inChromium("bulk actions of the dashboard", () => {
   it("cancels only the Jobs that it counted", async () => {
     const { page, scheduler, counts } = await open(ACME);
     await button(page, "Cancel all matching").click();
-    await waitForText(page, "Found 2,400 queued Jobs");
+    await waitForText(page, "Found 2,400 queued or waiting Jobs");
     expect(await page.locator("dialog dd").allTextContents()).toEqual(["sync-crm", "acme"]);
     await scheduler.enqueue({ work: "sync-crm", id: "late", group: "acme", input: {} });
     await button(page, "Cancel 2,400 Jobs").click();
@@ -94,10 +94,10 @@ inChromium("bulk actions of the dashboard", () => {
     await link(page, "Running 2").click();
     await link(page, "sync-0").waitFor();
     await page.goBack();
-    await button(page, "Show all queued").click();
+    await button(page, "Show all queued or waiting").click();
     await waitForText(page, "50 of 2,402");
     await page.goBack();
-    await link(page, "Queued").waitFor();
+    await link(page, "Queued or waiting").waitFor();
     await button(page, "Cancel all matching").click();
     await waitForText(page, "They will not run. Jobs that depend on them are cancelled too.");
     expect(await page.locator("dialog dd").allTextContents()).toEqual(["Delayed", "sync-crm"]);

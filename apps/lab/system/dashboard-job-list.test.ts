@@ -41,7 +41,7 @@ inChromium("the Job list during an incident", () => {
 
   it("has true counts, and reaches every failure by paging", async () => {
     const { page } = await open("#/jobs?work=sync-crm");
-    await link(page, "Queued 2,400").waitFor();
+    await link(page, "Queued or waiting 2,400").waitFor();
     await button(page, "Clear").click();
     await link(page, "Failed 300").click();
     const pages: string[][] = [];

@@ -43,5 +43,7 @@ export type {
   QueueJobPage,
   RunRow,
   ScheduleRow,
+  StepRow,
   Strips,
+  WaitRow,
 } from "./responses.ts";

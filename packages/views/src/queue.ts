@@ -82,6 +82,8 @@ export interface GroupLoad {
   readonly group: GroupName;
   /** An estimate if the handler's backlog is one. */
   readonly queued: number;
+  /** Those of `queued` that are suspended, as in `Backlog`. */
+  readonly waiting: number;
   readonly running: number;
 }
 
@@ -95,7 +97,13 @@ export interface HandlerPause {
 
 /** Why the queued Jobs wait. */
 export interface Backlog {
+  /** All pending Jobs. */
   readonly queued: number;
+  /**
+   * Those of `queued` that are suspended for children, a message, a delayed step or a snooze: the
+   * cause `snoozed`. They need no worker now, so the dashboard counts them separately.
+   */
+  readonly waiting: number;
   /** The largest first. Their counts add up to `queued`. */
   readonly causes: readonly BacklogCause[];
   /** The causes come from a sample. `queued` is always exact. */

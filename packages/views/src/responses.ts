@@ -84,6 +84,8 @@ export interface Mark {
   readonly jobId?: string | undefined;
   readonly startedAt?: number | undefined;
   readonly endedAt?: number | undefined;
+  /** Only for a single run, as in `JobRow`. */
+  readonly waitingSince?: number | undefined;
 }
 
 /** `GET strips?uid=…,…&from=…&to=…&steps=…`: the marks of each schedule, by its uid. */
@@ -172,6 +174,8 @@ export interface JobRow {
   readonly dueAt?: At | undefined;
   /** Replaces `dueAt` while it waits for children or a message: "waiting for 3 children". */
   readonly waiting?: string | undefined;
+  /** Set while a pending Job is suspended for children, a message, a delayed step or a snooze. */
+  readonly waitingSince?: At | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;
   /** The start of the input as JSON; only in `queue/jobs` of a service. */
@@ -188,6 +192,34 @@ export interface JobLink {
   readonly id: string;
   /** Absent if the Job is no longer stored. */
   readonly status?: JobStatus | undefined;
+  /** As in `JobRow`. */
+  readonly waitingSince?: At | undefined;
+}
+
+/** A finished step, the outcome of a `receive`, or the creation of children. */
+export interface StepRow {
+  /** As it is stored, and as `job` returns it. */
+  readonly name: string;
+  readonly kind: "step" | "message" | "children";
+  /** The name and key that the handler gave it. */
+  readonly label: string;
+  readonly at: At;
+  /** Absent for a `receive` that timed out. */
+  readonly result?: unknown;
+}
+
+/** A wait that a Job has begun: for children, a message or the time of a delayed step. */
+export interface WaitRow extends Pick<StepRow, "kind" | "label"> {
+  readonly since: At;
+  /** The timeout of a message, or the time of a step. */
+  readonly until?: At | undefined;
+  /** When the handler got the message or its timeout, or the step finished. */
+  readonly endedAt?: At | undefined;
+  readonly hasTimedOut?: boolean | undefined;
+  /** The number of children. */
+  readonly count?: number | undefined;
+  /** Whether the Job is suspended for it now. Of several delayed steps, only the next one is. */
+  readonly isCurrent: boolean;
 }
 
 /** `GET jobs/ID` */
@@ -210,7 +242,14 @@ export interface QueueJobPage extends JobPage {
   readonly progress?: unknown;
   readonly logs: readonly { readonly at: At; readonly attempt: number; readonly text: string }[];
   readonly droppedLogs: number;
-  readonly steps: readonly { readonly name: string; readonly at: At; readonly result?: unknown }[];
+  readonly steps: readonly StepRow[];
+  /** Oldest first. */
+  readonly waits: readonly WaitRow[];
+  /** The messages that its handler has not received, oldest first; absent if there are none. */
+  readonly unreadMessages?:
+    | readonly { readonly name: string; readonly sentAt?: At | undefined }[]
+    | undefined;
+  readonly parentLink?: JobLink | undefined;
   /** The Jobs that must succeed first. */
   readonly after: readonly JobLink[];
   /** Its stored children by status; absent if there are none. */
@@ -244,6 +283,8 @@ export interface RunRow {
   readonly decidedAt: At;
   readonly jobId?: string | undefined;
   readonly status?: JobStatus | undefined;
+  /** As in `JobRow`. */
+  readonly waitingSince?: At | undefined;
   readonly attempts?: number | undefined;
   readonly exitCode?: number | undefined;
   readonly message?: string | undefined;

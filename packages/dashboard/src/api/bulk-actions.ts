@@ -1,8 +1,8 @@
 import { type About, type BulkStep, formatCount, type JobLink, type JobRow } from "@mesh/views";
-import { countOf, WORDS } from "../format/words.ts";
+import { countOf } from "../format/words.ts";
 import type { Action, Control, UncountedAction } from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
-import { describeFilter, type JobFilter, withQuery } from "./job-filter.ts";
+import { describeFilter, type JobFilter, statusWordOf, withQuery } from "./job-filter.ts";
 
 /** `field` is that of the response for one Job. `label` takes the Jobs concerned. */
 export const VERBS = {
@@ -78,7 +78,7 @@ export function changeMatching(verb: Verb, filter: JobFilter): UncountedAction {
   const effect = effectOf(verb, { statuses: [filter.status], hasQueue: true, isFilter: true });
   const scope = describeFilter(filter);
   const isDanger = isDestructive(verb);
-  const noun = `${WORDS[filter.status ?? ""]} Job`;
+  const noun = `${statusWordOf(filter)} Job`;
   async function* steps(options: { dryRun?: true; asOf?: string | undefined }) {
     let { asOf } = options;
     let cursor: string | undefined;

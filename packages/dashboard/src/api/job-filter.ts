@@ -1,4 +1,5 @@
 import { dateTime } from "../format/times.ts";
+import { stateOfMany, WORDS } from "../format/words.ts";
 
 /** The filter's parameters, which are the same in the dashboard's URL and in the API. */
 export const FILTER_LABELS = {
@@ -22,12 +23,18 @@ const WAITING_LABELS = new Map([
   ["delayed", "Delayed"],
   ["backoff", "In backoff"],
   ["retry", "For a retry"],
-  ["snoozed", "Snoozed"],
+  ["snoozed", "For children, a message, a step or a snooze"],
   ["debounced", "Debounced"],
   ["dependency", "For other Jobs"],
 ]);
 
 export const waitingLabel = (waiting: string): string => WAITING_LABELS.get(waiting) ?? waiting;
+
+/** What the selected Jobs are, such as "failed"; undefined without a status. */
+export function statusWordOf({ status = "", waiting }: JobFilter): string | undefined {
+  if (waiting === undefined) return WORDS[stateOfMany(status)];
+  return WORDS[waiting === "snoozed" ? "waiting" : status];
+}
 
 /** Appends the parameters that are defined. */
 export function withQuery(

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { retry, runAgain } from "../api/actions.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { clock, lateness, occurrenceTime } from "../format/times.ts";
+import { stateOf } from "../format/words.ts";
 import { ActionButton, Status, to } from "./kit.tsx";
 
 /** Of a schedule that runs each minute, nobody wants to read a hundred lines at once. */
@@ -54,7 +55,8 @@ function Run(props: Context & { readonly run: RunRow; readonly longest: number }
   const at = Date.parse(lastAt);
   const zone = describedZone(spec);
   const isElsewhere = zone !== undefined && isTimeZone(zone) && clock(at, zone) !== clock(at);
-  const status = <Status of={run.status ?? (outcome === "create" ? "pending" : outcome)} />;
+  const state = stateOf(run.status ?? (outcome === "create" ? "pending" : outcome), run);
+  const status = <Status of={state} />;
   return (
     <tr>
       <td>

@@ -2,19 +2,22 @@ import { formatDuration } from "@mesh/views";
 import { useRef, useState } from "preact/hooks";
 import type { Drawn, Span } from "../format/schedule-timing.ts";
 import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
-import { WORDS } from "../format/words.ts";
+import { stateOf, stateOfMany, WORDS } from "../format/words.ts";
 import { to } from "./kit.tsx";
+
+const wordOf = (mark: Drawn): string =>
+  WORDS[mark.count > 1 ? stateOfMany(mark.kind) : stateOf(mark.kind, mark)] as string;
 
 /** A mark's description, in one sentence. */
 export function markText(mark: Drawn, now: number, hasSeconds = false): string {
-  const { kind, firstAt, lastAt, count, why, startedAt, endedAt } = mark;
+  const { firstAt, lastAt, count, why, startedAt, endedAt } = mark;
   const first = occurrenceTime(firstAt, now, hasSeconds);
   const when =
     firstAt === lastAt ? first : `${first} to ${occurrenceTime(lastAt, now, hasSeconds)}`;
   const many = count > 1 ? `${count} occurrences ` : "";
   const late = startedAt !== undefined && startedAt - lastAt >= MINUTE;
   const parts = [
-    `${when}: ${many}${WORDS[kind]}`,
+    `${when}: ${many}${wordOf(mark)}`,
     ...(late ? [`started at ${clock(startedAt)}`] : []),
     ...(startedAt !== undefined && endedAt !== undefined
       ? [`took ${formatDuration(endedAt - startedAt)}`]
@@ -26,9 +29,9 @@ export function markText(mark: Drawn, now: number, hasSeconds = false): string {
 
 const summary = (marks: readonly Drawn[]): string => {
   const counts = new Map<string, number>();
-  for (const { kind, count } of marks) {
-    const word = WORDS[kind] as string;
-    counts.set(word, (counts.get(word) ?? 0) + count);
+  for (const mark of marks) {
+    const word = wordOf(mark);
+    counts.set(word, (counts.get(word) ?? 0) + mark.count);
   }
   const parts = [...counts].map(([word, count]) => `${count} ${word}`);
   return parts.length === 0 ? "no occurrences in this range" : parts.join(", ");
@@ -128,7 +131,7 @@ export function Legend() {
     <div class="legend">
       {kinds.map((kind) => (
         <span key={kind}>
-          <i class={kind} /> {WORDS[kind]}
+          <i class={kind} /> {WORDS[stateOfMany(kind)]}
         </span>
       ))}
     </div>

@@ -14,9 +14,19 @@ export const countOf = (count: number, noun: string): string =>
 export const countOfDependents = ({ count, countIsExact }: Dependents): string =>
   `${countIsExact ? "" : "at least "}${countOf(count, "Job")}`;
 
+/** The key in `WORDS` for a Job. A suspended Job has the status `pending`, but is not queued. */
+export const stateOf = (status: string, { waitingSince }: { readonly waitingSince?: unknown }) =>
+  waitingSince === undefined ? status : "waiting";
+
+/** The key in `WORDS` for Jobs that are only known by their status. */
+export const stateOfMany = (status: string): string =>
+  status === "pending" ? "anyPending" : status;
+
 /** The label of each status. */
 export const WORDS: Readonly<Record<string, string>> = {
   pending: "queued",
+  waiting: "waiting",
+  anyPending: "queued or waiting",
   running: "running",
   succeeded: "succeeded",
   failed: "failed",

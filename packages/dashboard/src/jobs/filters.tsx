@@ -11,7 +11,7 @@ import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { isSearch } from "./list-state.ts";
 
 const STATUSES = ["pending", "running", "failed", "succeeded", "cancelled"] as const;
-const TABS = ["All", "Queued", "Running", "Failed", "Succeeded", "Cancelled"];
+const TABS = ["All", "Queued or waiting", "Running", "Failed", "Succeeded", "Cancelled"];
 
 /** The number of matching Jobs, unless the totals ignore a condition or were capped at zero. */
 export function totalOf(totals: JobTotals | undefined, filter: JobFilter): string | undefined {
@@ -115,7 +115,7 @@ export function Filters({
             class="plain"
             onClick={() => onChange({ ...filter, waiting: undefined })}
           >
-            Show all queued
+            Show all queued or waiting
           </button>
         </p>
       )}

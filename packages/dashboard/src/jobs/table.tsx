@@ -4,7 +4,7 @@ import type { JobFilter } from "../api/job-filter.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
 import { readable, Status, to } from "../components/kit.tsx";
 import { fromNow } from "../format/times.ts";
-import { workName } from "../format/words.ts";
+import { stateOf, workName } from "../format/words.ts";
 import { keyOf } from "./read-page.ts";
 import { isSelectable, type Selection } from "./selection.tsx";
 
@@ -97,7 +97,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
         </td>
       )}
       <td class="job-status">
-        <Status of={status} />
+        <Status of={stateOf(status, job)} />
       </td>
       <td class="job-attempts numbers">{job.attempts}</td>
       <td class="job-time numbers quiet">
@@ -112,7 +112,8 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
 function latestEvent(job: JobRow, now: number): readonly [string, string] {
   const { status, createdAt, startedAt, endedAt, dueAt = job.startAt } = job;
   if (status === "pending") {
-    return dueAt && Date.parse(dueAt) > now ? ["due", dueAt] : ["created", createdAt];
+    if (dueAt && Date.parse(dueAt) > now) return ["due", dueAt];
+    return job.waitingSince ? ["since", job.waitingSince] : ["created", createdAt];
   }
   return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];
 }

@@ -38,18 +38,23 @@ export function Progress({ value }: { readonly value: unknown }) {
 
 export const Steps = ({ steps }: Pick<QueueJobPage, "steps">) => (
   <ol class="card job-items">
-    {steps.map(({ name, at, result }) => (
+    {steps.map(({ name, kind, label, at, result }) => (
       <li key={name}>
         <div class="attempt-head">
           <strong class="step-done" aria-hidden="true">
-            ✓
+            {kind === "message" && result === undefined ? "–" : "✓"}
           </strong>
-          <span>{name}</span>
+          <span>
+            {label}{" "}
+            {kind === "message" && (
+              <span class="quiet">{result === undefined ? "timed out" : "message received"}</span>
+            )}
+          </span>
           <ExactTime at={at} />
         </div>
         {result !== undefined && (
           <details>
-            <summary>Step result</summary>
+            <summary>{kind === "message" ? "Message" : "Step result"}</summary>
             <Json value={result} />
           </details>
         )}

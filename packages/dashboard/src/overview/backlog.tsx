@@ -1,13 +1,14 @@
 import { type Backlog, type BacklogCause, formatCount, type Overview } from "@mesh/views";
 import { useData } from "../api/connection.ts";
 import { to } from "../components/kit.tsx";
+import { queuedOf } from "./counts.tsx";
 import { groupFilter } from "./groups.ts";
 
 const TONES = ["strong", "warning", "faint", "teal"];
 const toneAt = (index: number): string => `tone-${TONES[index] ?? "rest"}`;
 
 /** These lie in the Job itself. The others hold back Jobs that are due. */
-const OWN_REASONS = ["delayed", "backoff", "snoozed", "debounced", "dependency"];
+const OWN_REASONS = ["delayed", "backoff", "debounced", "dependency"];
 
 function waitingOf({ reason, group }: BacklogCause): string | undefined {
   if (reason === "unknown" || (reason === "ordered" && group === undefined)) return undefined;
@@ -28,13 +29,18 @@ export function causeLink(cause: BacklogCause, only = cause.work): string {
   return to.jobList({ status: "pending", work, ...group, waiting: waitingOf(cause) });
 }
 
+/** The causes of the queued Jobs, without the waiting ones. */
+export const queuedCauses = ({ causes }: Backlog): readonly BacklogCause[] =>
+  causes.filter(({ reason }) => reason !== "snoozed");
+
 /** Why the queued Jobs wait, in one line over a bar of each cause's share. */
 export function BacklogCard(props: {
   readonly backlog: Backlog;
   readonly work?: string | undefined;
 }) {
-  const { queued, isEstimate } = props.backlog;
-  const causes = mainCauses(props.backlog.causes);
+  const { isEstimate } = props.backlog;
+  const queued = queuedOf(props.backlog);
+  const causes = mainCauses(queuedCauses(props.backlog));
   if (queued === 0) return <p class="card calm">No Jobs are queued.</p>;
   return (
     <section class="card backlog" aria-label="Backlog">
@@ -71,7 +77,7 @@ function mainCauses(causes: readonly BacklogCause[]): readonly BacklogCause[] {
 /** The backlog as a link to the Overview; nothing while no Job is queued. */
 export function BacklogBanner() {
   const backlog = useData<Overview>("queue/overview").value?.backlog;
-  if (!backlog?.queued) return null;
+  if (backlog === undefined || queuedOf(backlog) === 0) return null;
   return (
     <a class="card backlog-banner" href={to.overview}>
       <span>{backlog.summary}</span> <span aria-hidden="true">Overview →</span>

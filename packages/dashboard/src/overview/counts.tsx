@@ -1,4 +1,10 @@
-import { formatCount, formatDuration, type JobStatus, type StatusCounts } from "@mesh/views";
+import {
+  type Backlog,
+  formatCount,
+  formatDuration,
+  type JobStatus,
+  type StatusCounts,
+} from "@mesh/views";
 import { to } from "../components/kit.tsx";
 
 export const STATUS_LABELS: Readonly<Record<JobStatus, string>> = {
@@ -13,13 +19,21 @@ export const STATUS_LABELS: Readonly<Record<JobStatus, string>> = {
 export const ageOf = (dueAt: string | undefined, asOf: string): string =>
   dueAt === undefined ? "–" : formatDuration(Date.parse(asOf) - Date.parse(dueAt));
 
-/** A tile for each status, linked to its Jobs, and one for the oldest queued Job. */
+/** The pending Jobs that are not waiting. */
+export const queuedOf = ({ queued, waiting }: Pick<Backlog, "queued" | "waiting">): number =>
+  queued - waiting;
+
+const WAITING = { status: "pending", waiting: "snoozed" } as const;
+
+/** A tile for each status, linked to its Jobs, and tiles for the oldest and the waiting Jobs. */
 export function Totals(props: {
   readonly counts: StatusCounts;
+  readonly backlog: Backlog;
   readonly oldestAge: string;
   readonly work?: string | undefined;
 }) {
-  const { counts, oldestAge, work } = props;
+  const { backlog, oldestAge, work } = props;
+  const counts = { ...props.counts, pending: queuedOf(backlog) };
   const [queued, ...others] = (Object.keys(STATUS_LABELS) as JobStatus[]).map((status) => (
     <a key={status} class="card" href={to.jobList({ status, work })}>
       {STATUS_LABELS[status]}{" "}
@@ -34,6 +48,13 @@ export function Totals(props: {
       <div class="card">
         Oldest queued <strong>{oldestAge}</strong>
       </div>
+      <a
+        class="card"
+        href={to.jobList({ ...WAITING, work })}
+        title="For children, a message, a delayed step or the end of a snooze"
+      >
+        Waiting <strong>{formatCount(backlog.waiting)}</strong>
+      </a>
       {others}
     </section>
   );
@@ -47,18 +68,19 @@ function formatEstimate(count: number): string {
 
 /** A table cell with a count that links to its Jobs. */
 export function CountCell(props: {
-  readonly status: JobStatus;
+  readonly status: JobStatus | "waiting";
   readonly count: number;
   readonly filter: Readonly<Record<string, string>>;
   readonly isEstimate?: boolean | undefined;
 }) {
   const { status, count, filter, isEstimate } = props;
+  const href = to.jobList({ ...(status === "waiting" ? WAITING : { status }), ...filter });
   return (
-    <td class="figure" data-label={STATUS_LABELS[status]}>
+    <td class="figure" data-label={status === "waiting" ? "Waiting" : STATUS_LABELS[status]}>
       {count === 0 ? (
         <span class="quiet">0</span>
       ) : (
-        <a class={status === "failed" ? "bad" : ""} href={to.jobList({ status, ...filter })}>
+        <a class={status === "failed" ? "bad" : ""} href={href}>
           {isEstimate ? formatEstimate(count) : formatCount(count)}
         </a>
       )}

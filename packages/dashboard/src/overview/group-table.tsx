@@ -1,6 +1,6 @@
 import type { HandlerOverview } from "@mesh/views";
 import { ActionButton, to } from "../components/kit.tsx";
-import { CountCell } from "./counts.tsx";
+import { CountCell, queuedOf } from "./counts.tsx";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 import { PauseButton, pauseGroupByName, pauseOf } from "./pauses.tsx";
 
@@ -8,7 +8,8 @@ import { PauseButton, pauseGroupByName, pauseOf } from "./pauses.tsx";
 export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
   const { work, groups } = handler;
   const { isEstimate } = handler.backlog;
-  const rows = groups.map(({ group, queued, running }) => {
+  const rows = groups.map((load) => {
+    const { group, waiting, running } = load;
     const filter = { work, ...groupFilter(group) };
     return (
       <tr key={groupKey(group)}>
@@ -16,7 +17,13 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
           <a href={to.jobList(filter)}>{groupLabel(group)}</a>{" "}
           {pauseOf(handler, group) ? <span class="pill paused">paused</span> : null}
         </th>
-        <CountCell status="pending" count={queued} filter={filter} isEstimate={isEstimate} />
+        <CountCell
+          status="pending"
+          count={queuedOf(load)}
+          filter={filter}
+          isEstimate={isEstimate}
+        />
+        <CountCell status="waiting" count={waiting} filter={filter} isEstimate={isEstimate} />
         <CountCell status="running" count={running} filter={filter} />
         <td class="record-action">
           <PauseButton handler={handler} group={group} />
@@ -41,6 +48,7 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
               <tr>
                 <th>Group</th>
                 <th class="figure">Queued</th>
+                <th class="figure">Waiting</th>
                 <th class="figure">Running</th>
                 <th>
                   <span class="hidden">Actions</span>

@@ -1,5 +1,6 @@
 import type { HandlerOverview } from "@mesh/views";
 import { countOf } from "../format/words.ts";
+import { queuedOf } from "./counts.tsx";
 import { pauseOf } from "./pauses.tsx";
 import { isShared, queueLabel } from "./queues.ts";
 
@@ -13,7 +14,7 @@ export function HandlerBadges({ handler }: { readonly handler: HandlerOverview }
       {pauseOf(handler) ? <span class="pill paused">paused</span> : null}{" "}
       {groups === 0 ? null : <span class="pill paused">{label}</span>}{" "}
       {handler.workers > 0 ? null : (
-        <span class={handler.counts.pending > 0 ? "pill failed" : "pill"}>no worker</span>
+        <span class={queuedOf(handler.backlog) > 0 ? "pill failed" : "pill"}>no worker</span>
       )}
     </>
   );

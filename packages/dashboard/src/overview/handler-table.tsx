@@ -3,8 +3,8 @@ import { useMemo, useState } from "preact/hooks";
 import { to } from "../components/kit.tsx";
 import { useSteady } from "../components/steady.ts";
 import { latency } from "../format/times.ts";
-import { causeLink } from "./backlog.tsx";
-import { ageOf, CountCell, STATUS_LABELS } from "./counts.tsx";
+import { causeLink, queuedCauses } from "./backlog.tsx";
+import { ageOf, CountCell, queuedOf, STATUS_LABELS } from "./counts.tsx";
 import { HandlerBadges } from "./handler-state.tsx";
 import { Limits, OverrideBadge } from "./limits.tsx";
 import { PauseButton } from "./pauses.tsx";
@@ -15,7 +15,7 @@ const SHOWN_CAUSES = 2;
 const STATUSES = ["running", "failed", "succeeded"] as const;
 
 const byUrgency = (a: HandlerOverview, b: HandlerOverview): number =>
-  b.counts.pending - a.counts.pending ||
+  queuedOf(b.backlog) - queuedOf(a.backlog) ||
   b.counts.failed - a.counts.failed ||
   b.pauses.length - a.pauses.length;
 
@@ -66,8 +66,9 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
                 <th>Handler</th>
                 <th class="figure">Queued</th>
                 <th class="figure">Oldest</th>
-                <th>Why Jobs wait</th>
+                <th>Why queued</th>
                 <th>Limits</th>
+                <th class="figure">Waiting</th>
                 {STATUSES.map((status) => (
                   <th key={status} class="figure">
                     {STATUS_LABELS[status]}
@@ -97,8 +98,9 @@ export function HandlerTable({ overview }: { readonly overview: Overview }) {
 
 function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: string }) {
   const { handler, asOf } = props;
-  const { work, counts, oldestDueAt, lastHour } = handler;
-  const { causes, isEstimate } = handler.backlog;
+  const { work, counts, backlog, oldestDueAt, lastHour } = handler;
+  const { isEstimate } = backlog;
+  const causes = queuedCauses(backlog);
   const notes = [
     causes.length > SHOWN_CAUSES && "and other causes",
     isEstimate && "(estimated)",
@@ -114,7 +116,7 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
           </small>
         )}
       </th>
-      <CountCell status="pending" count={counts.pending} filter={{ work }} />
+      <CountCell status="pending" count={queuedOf(backlog)} filter={{ work }} />
       <td class={oldestDueAt ? "figure" : "figure quiet"} data-label="Oldest">
         {ageOf(oldestDueAt, asOf)}
       </td>
@@ -130,6 +132,12 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
         <Limits handler={handler} />
         <OverrideBadge handler={handler} />
       </td>
+      <CountCell
+        status="waiting"
+        count={backlog.waiting}
+        filter={{ work }}
+        isEstimate={isEstimate}
+      />
       {STATUSES.map((status) => (
         <CountCell key={status} status={status} count={counts[status]} filter={{ work }} />
       ))}

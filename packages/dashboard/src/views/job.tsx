@@ -21,10 +21,13 @@ import {
   to,
 } from "../components/kit.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
-import { countOfDependents, workName } from "../format/words.ts";
+import { describeWait } from "../format/waits.ts";
+import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
 import { Attempts } from "../jobs/attempts.tsx";
+import { History } from "../jobs/history.tsx";
 import { Logs, Output } from "../jobs/output.tsx";
 import { keyOf } from "../jobs/read-page.ts";
+import { UnreadMessages, UnreadPill } from "../jobs/unread-messages.tsx";
 import { Json, Progress, Steps } from "../jobs/values.tsx";
 
 /** A fleet server sends only the fields of `JobPage`. */
@@ -74,7 +77,8 @@ function Header({ job, about }: Props) {
   return (
     <header class="row">
       <h1>{titleOf(job)}</h1>
-      <Status of={status} />
+      <Status of={stateOf(status, job)} />
+      {!isUnfinished(job) && <UnreadPill messages={job.unreadMessages} />}
       {job.failedDependency !== undefined && <span class="pill failed">dependency failed</span>}
       <div class="row push">
         {verbs.includes("delete") && (
@@ -115,16 +119,16 @@ function Details({ job, about }: Props) {
   const { input, result, resultError, progress, wait } = job;
   const { logs = [], droppedLogs = 0, after = [], dependents } = job;
   // The step that creates children is complete long before they are.
-  const steps =
-    job.steps?.filter(({ name }) => !job.children || !name.includes(" (children)")) ?? [];
+  const steps = job.steps?.filter(({ kind }) => kind !== "children") ?? [];
   const lastStarted = job.list.filter(({ startedAt }) => startedAt !== undefined).at(-1);
   return (
     <>
       <Facts job={job} about={about} />
       <div class="job-columns">
         <div>
-          {job.children && <Children job={job} counts={job.children} />}
           {wait && <Wait job={job} wait={wait} />}
+          <UnreadMessages messages={job.unreadMessages} isFinished={!isUnfinished(job)} />
+          {job.children && <Children job={job} counts={job.children} />}
           {progress !== undefined && (
             <Section name="Progress">
               <Progress value={progress} />
@@ -133,17 +137,7 @@ function Details({ job, about }: Props) {
           <Attempts job={job} about={about} />
           {logs.length > 0 && <Logs logs={logs} droppedLogs={droppedLogs} />}
           {about.parts.includes("output") && lastStarted && <Output of={lastStarted} />}
-          {job.why.length > 0 && (
-            <Section name="History">
-              <ol class="card job-items">
-                {job.why.map((fact) => (
-                  <li key={fact} title={fact}>
-                    {readable(fact, Date.now())}
-                  </li>
-                ))}
-              </ol>
-            </Section>
-          )}
+          <History why={job.why} waits={job.waits ?? []} />
         </div>
         <div>
           {input !== undefined && (
@@ -179,18 +173,24 @@ function Details({ job, about }: Props) {
 }
 
 function Facts({ job, about: { hasQueue } }: Props) {
-  const { namespace, id, work, group } = job;
+  const { namespace, id, work, group, parent, parentLink } = job;
   const time = (at: string | undefined) => at && <ExactTime at={at} />;
   const facts = {
     Id: job.occurrenceAt && id,
     Handler: hasQueue && <a href={to.handler(work)}>{work}</a>,
     Image: !hasQueue && <span title={work}>{workName(work)}</span>,
     Group: group && <a href={to.jobList({ namespace, group })}>{group}</a>,
-    Parent: job.parent && <a href={to.job(namespace, job.parent)}>{job.parent}</a>,
+    Parent: parent && (
+      <>
+        <a href={to.job(namespace, parent)}>{parent}</a>{" "}
+        {parentLink?.status && <Status of={stateOf(parentLink.status, parentLink)} />}
+      </>
+    ),
     Namespace: namespace !== "default" && namespace,
     Priority: job.priority,
     Created: time(job.createdAt),
     Started: time(job.startedAt),
+    "Waiting since": time(job.waitingSince),
     Due: job.status === "pending" && !job.waiting && time(job.dueAt ?? job.startAt),
     Ended: time(job.endedAt),
     Snoozes: job.snoozes,
@@ -228,7 +228,7 @@ function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["
             <a href={to.jobList({ ...filter, status })}>
               {formatCount(count)} {count === 1 ? "child" : "children"}
             </a>
-            <Status of={status} />
+            <Status of={stateOfMany(status)} />
           </li>
         ))}
         <li>
@@ -245,11 +245,13 @@ const HANDLER_REASONS = ["paused", "groupLimit", "globalLimit", "rateLimit", "or
 function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job["wait"]> }) {
   const { reason, message, blockedBy } = wait;
   const text = message.startsWith(`${job.id} `) ? `It${message.slice(job.id.length)}` : message;
+  // `whyJob` reads no steps, and so takes a delayed step for a snooze.
+  const step = job.waiting ? undefined : job.waits?.find(({ isCurrent }) => isCurrent);
   return (
     <Section name="Why it waits">
       <div class="card job-wait">
         <p>
-          {readable(text, Date.now())}.{" "}
+          {step ? describeWait(step, Date.now()) : `${readable(text, Date.now())}.`}{" "}
           {WORKER_REASONS.includes(reason) && <a href={to.workers}>View workers</a>}
           {HANDLER_REASONS.includes(reason) && <a href={to.handler(job.work)}>View handler</a>}
         </p>
@@ -292,7 +294,11 @@ const JobLinks = ({ jobs }: { readonly jobs: readonly JobLink[] }) => (
     {jobs.map((job) => (
       <li key={keyOf(job)} class="job-link">
         {job.status ? <a href={to.job(job.namespace, job.id)}>{job.id}</a> : job.id}
-        {job.status ? <Status of={job.status} /> : <span class="quiet">no longer stored</span>}
+        {job.status ? (
+          <Status of={stateOf(job.status, job)} />
+        ) : (
+          <span class="quiet">no longer stored</span>
+        )}
       </li>
     ))}
   </ul>

@@ -2,12 +2,12 @@ import type { About, JobList, JobTotals } from "@mesh/views";
 import { useRef } from "preact/hooks";
 import { changeMatching, VERBS, verbsOfFilter } from "../api/bulk-actions.ts";
 import { reloadAll, useData } from "../api/connection.ts";
-import { describeFilter, type JobFilter, withQuery } from "../api/job-filter.ts";
+import { describeFilter, type JobFilter, statusWordOf, withQuery } from "../api/job-filter.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ActionButton, Time, to } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
 import { useSteady } from "../components/steady.ts";
-import { countOf, WORDS } from "../format/words.ts";
+import { countOf } from "../format/words.ts";
 import { Filters, StatusTabs, totalOf } from "../jobs/filters.tsx";
 import {
   formatListState,
@@ -148,7 +148,7 @@ function summaryOf({ cursors = [] }: ListState, page?: JobList, total?: string):
 
 function emptyText({ filter, cursors = [] }: ListState, { cursor }: JobList): string {
   if (cursor !== undefined) return "No match so far.";
-  const words = ["No", cursors.length > 0 && "older", WORDS[filter.status ?? ""], "Jobs"];
+  const words = ["No", cursors.length > 0 && "older", statusWordOf(filter), "Jobs"];
   if (describeFilter(filter).length > 0) words.push("match this filter");
   return `${words.filter(Boolean).join(" ")}.`;
 }

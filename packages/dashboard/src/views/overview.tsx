@@ -59,7 +59,11 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
   return (
     <>
       <BacklogCard backlog={overview.backlog} />
-      <Totals counts={overview.counts} oldestAge={ageOf(oldest, overview.asOf)} />
+      <Totals
+        counts={overview.counts}
+        backlog={overview.backlog}
+        oldestAge={ageOf(oldest, overview.asOf)}
+      />
       <RetryGroups maxJobs={MAX_JOBS} />
       <HandlerTable overview={overview} />
     </>
@@ -107,7 +111,7 @@ function OneHandler(props: {
     <>
       <PauseList handler={handler} />
       <BacklogCard backlog={backlog} work={work} />
-      <Totals counts={counts} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
+      <Totals counts={counts} backlog={backlog} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
       <RetryGroups work={work} maxJobs={MAX_JOBS} />
       <div class="handler-load">
         <LimitsCard handler={handler} />

@@ -5,7 +5,7 @@ import type { JobCalls } from "../api/jobs.ts";
 import type { BackfillQuery, ScheduleCalls } from "../api/schedules.ts";
 import { attentionOf, stripsOf } from "../inspect/attention.ts";
 import { clearCache } from "../inspect/cache.ts";
-import { isoText, jobPage, type Naming } from "../inspect/job-page.ts";
+import { isoText, jobPage, type Naming, withWaitingSince } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -84,10 +84,11 @@ export const ROUTES: readonly Route[] = [
   get(/^schedules\/([^/]+)\/why$/, [...SCHEDULE, "at"], async ({ calls }, name, query) => ({
     why: await calls.why(name, query),
   })),
-  get(/^runs$/, RUN_FILTER, async ({ calls }, _, { only, ...query }) => {
+  get(/^runs$/, RUN_FILTER, async ({ calls, ready }, _, { only, ...query }) => {
     const kinds = only === undefined ? {} : { only: only.split(",") as Trouble[] };
     const runs = await calls.runs({ ...query, ...kinds, ...limitOf(query) });
-    return runs.map((run) => ({ ...run, why: explainReason(run.reason as OutcomeReason) }));
+    const rows = runs.map((run) => ({ ...run, why: explainReason(run.reason as OutcomeReason) }));
+    return withWaitingSince((await ready()).store, rows);
   }),
   get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => [
     ...(await attention()),

@@ -3,6 +3,7 @@ import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
@@ -191,19 +192,22 @@ async function findStrips(
   }
   // A first-attempt success has its times in columns. For other runs the record is read.
   const keys = [...counts.values()].flatMap((marks): readonly JobKey[] =>
-    marks.length > DRAWN
-      ? []
-      : marks.flatMap(({ namespace, jobId: id, count, endedAt }) =>
-          id === undefined || count > 1 || endedAt !== undefined ? [] : [{ namespace, id }],
-        ),
+    marks
+      .filter(({ count, endedAt }) => count === 1 && endedAt === undefined)
+      // Of a crowded strip, only the last pending runs are read, to tell those that wait.
+      .filter(({ status }) => marks.length <= DRAWN || status === "pending")
+      .sort((a, b) => a.lastAt - b.lastAt)
+      .slice(-DRAWN)
+      .flatMap(({ namespace, jobId: id }) => (id === undefined ? [] : [{ namespace, id }])),
   );
   const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
-  const known = new Map(jobs.map((job) => [keyText(job), summaryOf(job)]));
+  const known = byKeyText(jobs);
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
     const why = outcome === "create" ? {} : { why: whyNotRun({ row: { jobId, reason } }) };
-    const summary = known.get(keyText({ namespace, id: jobId ?? "" }));
+    const job = known.get(keyText({ namespace, id: jobId ?? "" }));
+    const summary = job && summaryOf(job);
     const { startedAt, endedAt } = summary
       ? { ...summary, startedAt: summary.firstStartedAt }
       : mark;
@@ -216,6 +220,7 @@ async function findStrips(
       ...why,
       ...times,
       ...(jobId === undefined || count > 1 ? {} : { jobId }),
+      waitingSince: job && waitingSince(job, store.now()),
     };
   };
   return Object.fromEntries([...counts].map(([uid, marks]) => [uid, marks.map(markOf)]));

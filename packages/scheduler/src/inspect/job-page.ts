@@ -1,7 +1,7 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { explainJobReason, type JobStatus } from "@mesh/jobs";
-import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage } from "@mesh/views";
+import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
@@ -10,12 +10,13 @@ import { dueAtOf } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
-import { callPrefixOf, describeWaits, waitsOf } from "../model/waits.ts";
+import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
-import { jobReports, summaryOf } from "./views.ts";
+import { callsOf, waitRowsOf } from "./step-entries.ts";
+import { reportsOf, summaryOf } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
 
@@ -36,13 +37,12 @@ export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
 
-export function jobRow(record: JobRecord, naming: Naming): JobRow {
+export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow {
   const { namespace, id, createdAt } = record;
   const { scheduledAt, startAt } = factsOf(record);
   const { attempts = 0, explanation, firstStartedAt, endedAt } = summaryOf(record);
   const { group, priority } = JSON.parse(record.spec) as WorkSpec;
-  // A woken Job is due at its creation time.
-  const waits = waitsOf(record, createdAt);
+  const waits = waitsOf(record, now);
   return {
     namespace,
     id,
@@ -60,6 +60,7 @@ export function jobRow(record: JobRecord, naming: Naming): JobRow {
     priority,
     dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
     waiting: waits.length > 0 ? describeWaits(waits) : undefined,
+    waitingSince: isoIfKnown(waitingSince(record, now)),
     parent: parentOf(record)?.id,
   };
 }
@@ -79,7 +80,10 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const { store } = runtime;
   const [record] = await store.loadJobs([key]);
   if (record === undefined) throw unknownJob(key);
-  const { progress, logs = [], droppedLogs = 0, steps = [] } = await jobReports(store, record);
+  const entries = await partsOf(store).jobData.read(record);
+  const { progress, logs = [], droppedLogs = 0 } = reportsOf(entries);
+  const steps = callsOf(entries);
+  const parent = parentOf(record);
   const { value: result, error: resultError } = decodeOutcome(record.result);
   const wait = await explainJobWait(store, record);
   const relationsOf = await readRelations(store, [record]);
@@ -91,7 +95,9 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     progress,
     logs: logs.map((line) => ({ ...line, at: line.at.toISOString() })),
     droppedLogs,
-    steps: steps.map((step) => ({ ...step, at: step.at.toISOString() })),
+    steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
+    waits: waitRowsOf(record, entries, store.now()),
+    parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
     after: await linksTo(store, key.namespace, factsOf(record).after),
     children: steps.length > 0 ? await countChildren(store, record) : undefined,
     snoozes: readJob(record).job.snooze?.count || undefined,
@@ -117,6 +123,21 @@ async function countChildren(store: Store, job: JobRecord): Promise<QueueJobPage
     : undefined;
 }
 
+/** Adds `waitingSince` to the pending runs, whose Jobs one statement reads. */
+export async function withWaitingSince<Run extends Pick<RunRow, "namespace" | "jobId" | "status">>(
+  store: Store,
+  runs: readonly Run[],
+): Promise<readonly (Run & Pick<RunRow, "waitingSince">)[]> {
+  const keyOf = ({ namespace, jobId = "" }: Run): JobKey => ({ namespace, id: jobId });
+  const pending = runs.filter(({ status }) => status === "pending");
+  if (pending.length === 0) return runs;
+  const jobs = byKeyText(await store.loadJobs(pending.map(keyOf)));
+  return runs.map((run) => {
+    const job = run.status === "pending" ? jobs.get(keyText(keyOf(run))) : undefined;
+    return job ? { ...run, waitingSince: isoIfKnown(waitingSince(job, store.now())) } : run;
+  });
+}
+
 /** The name of the schedule that made a run; it stays in the run's id after a removal. */
 function scheduleNameOf(record: JobRecord): string | undefined {
   if (record.scheduleUid === undefined) return undefined;
@@ -133,7 +154,7 @@ async function scheduleLabelOf(store: Store, job: JobRecord): Promise<string | u
 }
 
 async function pageOfJob(runtime: Runtime, naming: Naming, record: JobRecord): Promise<JobPage> {
-  const row = jobRow(record, naming);
+  const row = jobRow(record, naming, runtime.store.now());
   const state = readJob(record);
   const { input, backoffLimit } = state.job.spec;
   const tasks = await readAttempts(runtime.store, record);
@@ -209,8 +230,12 @@ async function linksTo(
   const jobs = byKeyText(await store.loadJobs(keys));
   return names.map((id) => {
     const job = jobs.get(keyText({ namespace, id })) ?? jobs.get(id);
-    return job
-      ? { namespace: job.namespace, id: job.id, status: job.status as JobStatus }
-      : { namespace, id };
+    if (job === undefined) return { namespace, id };
+    return {
+      namespace: job.namespace,
+      id: job.id,
+      status: job.status as JobStatus,
+      waitingSince: isoIfKnown(waitingSince(job, store.now())),
+    };
   });
 }

@@ -33,7 +33,7 @@ export async function readJobList(
   const items = shown.map((stored) => {
     const record = runtime.redactor?.job(stored) ?? stored;
     return {
-      ...jobRow(record, naming),
+      ...jobRow(record, naming, runtime.store.now()),
       ...relationsOf(record),
       inputPreview: naming === PLAIN ? previewOf(record) : undefined,
     };

@@ -170,7 +170,7 @@ export async function jobRows(
     store.listJobs(filter),
   ]);
   const all = byKeyText([...active, ...newest]);
-  return [...all.values()].map((job) => jobRow(job, naming));
+  return [...all.values()].map((job) => jobRow(job, naming, store.now()));
 }
 
 /** A Job that a newer release wrote must not hide the rest of its page. */

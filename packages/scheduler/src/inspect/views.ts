@@ -16,8 +16,10 @@ import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts"
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
+import { callsOf } from "./step-entries.ts";
 
 /** A schedule, as listed by `schedules`. */
 export interface ScheduleView {
@@ -258,15 +260,17 @@ export interface JobReports {
 }
 
 export async function jobReports(store: Store, record: JobRecord): Promise<JobReports> {
-  const entries = await partsOf(store).jobData.read(record);
+  return reportsOf(await partsOf(store).jobData.read(record));
+}
+
+export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
-  // The timeout of `receive` and the winner of a race are steps, which would look like messages.
-  const steps = entries
-    .filter(
-      ({ kind, name }) => kind === "step" && !/ \((message\) \(due|race) [\w-]{16}\)$/.test(name),
-    )
-    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
+  const steps = callsOf(entries).map(({ name, at, result }) => ({
+    name,
+    at: new Date(at),
+    result,
+  }));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),

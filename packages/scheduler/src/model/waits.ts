@@ -20,6 +20,20 @@ export function waitsOf(job: JobRecord, now: Instant): readonly JobWaitFor[] {
   return (delayOf(job, state) === "snoozed" && state.job?.snooze?.waits) || [];
 }
 
+/**
+ * Since when a Job that has started is suspended: for children, a message, a delayed step or its
+ * own snooze. Undefined once it is due, because it then waits only for a worker.
+ */
+export function waitingSince(job: JobRecord, now: Instant): Instant | undefined {
+  return (dueAtOf(job) ?? now) <= now ? undefined : storedState(job).tasks?.at(-1)?.snoozedAt;
+}
+
+/** Since when a due Job has been due. `wakeUp` gives it an earlier `dueAt`, to keep its place. */
+export function dueSince(job: JobRecord, dueAt: Instant): Instant {
+  const task = dueAt <= job.createdAt ? storedState(job).tasks?.at(-1) : undefined;
+  return task?.snoozedAt === undefined ? dueAt : (task.notBefore ?? dueAt);
+}
+
 /** Ends a wait. The Job gets its first place in the queue back, ahead of those enqueued later. */
 export function wakeUp(job: JobRecord, now: Instant): JobWrite {
   const next = promotion(job, now)?.next as JobRecord;

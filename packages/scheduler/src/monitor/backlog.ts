@@ -58,7 +58,7 @@ const PHRASES: Readonly<Record<Waiting["reason"], Phrases>> = {
   workersBusy: { plain: "waiting for a worker slot" },
   backoff: { plain: "in backoff" },
   delayed: { plain: "delayed" },
-  snoozed: { plain: "snoozed" },
+  snoozed: { plain: "waiting" },
   debounced: { plain: "debounced" },
   dependency: { plain: "waiting for other Jobs" },
   ready: { plain: "ready to start" },
@@ -76,15 +76,23 @@ export function backlogOf(waiting: readonly Waiting[]): Backlog {
     .flatMap(causesOf)
     .sort((a, b) => b.count - a.count || (a.text < b.text ? -1 : 1));
   const queued = sumOf(causes, countOf);
+  const suspended = causes.find(({ reason }) => reason === "snoozed");
+  const summary = summaryOf(causes.filter((cause) => cause !== suspended));
+  return {
+    queued,
+    waiting: suspended?.count ?? 0,
+    causes,
+    isEstimate: waiting.some(({ isEstimate }) => isEstimate),
+    summary: suspended ? `${summary}; ${suspended.text}` : summary,
+  };
+}
+
+function summaryOf(causes: readonly BacklogCause[]): string {
+  if (causes.length === 0) return "Nothing queued";
   const texts = causes.slice(0, CAUSES_IN_SUMMARY).map(({ text }) => text);
   const rest = sumOf(causes.slice(CAUSES_IN_SUMMARY), countOf);
   if (rest > 0) texts.push(`${formatCount(rest)} for other reasons`);
-  return {
-    queued,
-    causes,
-    isEstimate: waiting.some(({ isEstimate }) => isEstimate),
-    summary: queued === 0 ? "Nothing queued" : `${formatCount(queued)} queued: ${texts.join(", ")}`,
-  };
+  return `${formatCount(sumOf(causes, countOf))} queued: ${texts.join(", ")}`;
 }
 
 function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {

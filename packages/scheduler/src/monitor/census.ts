@@ -1,10 +1,12 @@
-import { groupBy, sumOf } from "../model/collections.ts";
+import type { Instant } from "@mesh/input";
+import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
+import type { TimedQueuedCount } from "../stores/internal.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
 /** A handler's queued Jobs by group and state. */
 export interface Census {
-  readonly rows: readonly QueuedCount[];
+  readonly rows: readonly TimedQueuedCount[];
   /** The queued Jobs that are in no row: due ones filled the read, and the sample has none. */
   readonly unexamined: number;
   /** The counts are scaled up from a sample. */
@@ -56,6 +58,10 @@ export async function takeCensus(
   };
   return new Map(works.map((work) => [work, censusOf(work)]));
 }
+
+/** Since when the oldest Job has been due. Undefined unless all were read, and the store says. */
+export const oldestOf = ({ rows, unexamined, isEstimate }: Census): Instant | undefined =>
+  isEstimate || unexamined > 0 ? undefined : earliest(rows.map(({ dueSince }) => dueSince));
 
 /** The highest limit per handler that stays within `total`, but at least 1. */
 export function fairShare(sizes: readonly number[], total: number): number {

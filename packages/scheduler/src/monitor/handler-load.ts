@@ -121,15 +121,23 @@ function busiestGroups(facts: HandlerFacts, { groups }: Usages): readonly GroupL
     facts.leases.filter(({ work, worker }) => worker && work === facts.work),
     ({ groupKey }) => groupKey,
   );
+  const suspended = groupBy(
+    facts.census.rows.filter(({ state }) => state === "snoozed"),
+    ({ groupKey }) => groupKey,
+  );
   return Array.from(groups, ([key, { queued }]) => ({
     key,
     queued,
+    waiting: sumOf(suspended.get(key) ?? [], ({ count }) => count),
     running: started.get(key)?.length ?? 0,
   }))
-    .sort((a, b) => b.queued + b.running - a.queued - a.running)
+    .sort((a, b) => loadOf(b) - loadOf(a) || b.waiting - a.waiting)
     .slice(0, BUSIEST_GROUPS)
-    .map(({ key, queued, running }) => ({ group: groupOfKey(key), queued, running }));
+    .map(({ key, ...counts }) => ({ group: groupOfKey(key), ...counts }));
 }
+
+const loadOf = ({ queued, waiting, running }: Omit<GroupLoad, "group">): number =>
+  queued - waiting + running;
 
 /** `stalled` has the groups whose first Job is not due. */
 function waitingOf(

@@ -17,7 +17,7 @@ import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-direct
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf } from "./backlog.ts";
-import { NOTHING_QUEUED, takeCensus } from "./census.ts";
+import { NOTHING_QUEUED, oldestOf, takeCensus } from "./census.ts";
 import { type HandlerFacts, type HandlerLoad, readLoads } from "./handler-load.ts";
 
 /** Every handler's entry repeats those of its queue. */
@@ -57,10 +57,11 @@ export async function readOverview(store: Store): Promise<Overview> {
     };
   });
   const loads = await readLoads(store, facts);
-  const handlers = facts.map(({ work, queue, workers }, i): HandlerOverview => {
+  const handlers = facts.map(({ work, queue, census, workers }, i): HandlerOverview => {
     const { waiting, ...load } = loads[i] as HandlerLoad;
     const backlog = backlogOf(waiting);
-    const dueAt = oldest.get(work) ?? Infinity;
+    // The `dueAt` of a woken Job is its creation, but its wait was no time in the queue.
+    const dueAt = Math.max(oldest.get(work) ?? Infinity, oldestOf(census) ?? -Infinity);
     const pausesByScope = groupBy(ofQueue(queue, pauses), ({ groupKey }) => groupKey);
     return {
       work,

@@ -5,6 +5,7 @@
 import type { Instant } from "@mesh/input";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
+import type { QueuedCount } from "./monitor.ts";
 import type { Store } from "./store.ts";
 import type { UnreadMessage, WaitStore } from "./waits.ts";
 
@@ -38,6 +39,12 @@ export interface InternalWaits {
   unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
   /** `WaitStore.children` without the attempts. Absent where those are in memory anyway. */
   readonly children?: (parent: JobKey, call: string, maxBytes: number) => Promise<ChildSummaries>;
+}
+
+/** What the built-in stores return from `countQueued`. */
+export interface TimedQueuedCount extends QueuedCount {
+  /** The earliest `dueSince` of these Jobs, if they are due. */
+  readonly dueSince?: Instant | undefined;
 }
 
 /** The failed Jobs of a schedule, or the other ones of a handler in one namespace. */

@@ -10,6 +10,8 @@ type Handler = (context: HandlerContext) => unknown;
 export function waitViewsContract(name: string, make: MakeStore): void {
   describe(`views of a parent on ${name}`, () => parents(make));
   describe(`views of other waits on ${name}`, () => others(make));
+  describe(`the state of waiting Jobs on ${name}`, () => states(make));
+  describe(`the history of waits on ${name}`, () => histories(make));
 }
 
 async function worldOf(make: MakeStore, handler: Handler) {
@@ -116,5 +118,164 @@ function others(make: MakeStore): void {
     expect(await get("attention")).toMatchObject([{ jobId: "b", dependents: { ids: ["merge"] } }]);
     await scheduler.cancel("merge");
     expect(await get("attention")).toEqual([]);
+  });
+}
+
+const at = (seconds: number): string => new Date(START + seconds * 1000).toISOString();
+const approval: Handler = ({ receive }) => receive("approval", { timeoutSeconds: 600 });
+
+function states(make: MakeStore): void {
+  it.each<[string, Handler]>([
+    ["children", ({ children }) => children("parts", [{ work: "elsewhere", id: "a" }])],
+    ["a message", approval],
+    ["a delayed step", ({ step }) => step("remind", () => 1, { delaySeconds: 600 })],
+    ["its own snooze", ({ snooze }) => snooze({ seconds: 600 })],
+  ])("marks a Job that waits for %s, and counts it separately", async (_, handler) => {
+    const { scheduler, get, clock } = await worldOf(make, handler);
+    await scheduler.enqueue({ work: "parent", id: "q", group: "g", delaySeconds: 600 });
+    clock.now += 5_000;
+    const rows = [
+      { id: "p", status: "pending", waitingSince: at(0) },
+      { id: "q", status: "pending", waitingSince: undefined },
+    ];
+    const { items } = await get("queue/jobs", { work: "parent" });
+    for (const { id, status, waitingSince } of rows) {
+      const listed = items.find((job: { id: string }) => job.id === id);
+      for (const job of [listed, await get(`queue/jobs/${id}`)]) {
+        expect([job.status, job.waitingSince]).toEqual([status, waitingSince]);
+      }
+    }
+    const parent = (await get("queue/overview")).handlers.find(
+      ({ work }: { work: string }) => work === "parent",
+    );
+    expect(parent).toMatchObject({
+      counts: { pending: 2 },
+      backlog: { queued: 2, waiting: 1, summary: "1 queued: 1 delayed; 1 waiting" },
+      groups: [{ queued: 2, waiting: 1 }],
+    });
+    expect(parent.oldestDueAt).toBeUndefined();
+    expect(await get("attention")).toEqual([]);
+  });
+
+  it("marks a waiting Job where another links to it", async () => {
+    const { scheduler, get } = await worldOf(make, fanOut);
+    await scheduler.enqueue({ work: "part", id: "next", after: ["p"] });
+    const link = { namespace: "default", id: "p", status: "pending", waitingSince: at(0) };
+    expect((await get("queue/jobs/c")).parentLink).toEqual(link);
+    expect((await get("queue/jobs/next")).after).toEqual([link]);
+  });
+
+  it("marks the waiting run of a schedule, and not the one behind it", async () => {
+    const { scheduler, get, clock } = await worldOf(make, approval);
+    await scheduler.apply({
+      name: "often",
+      schedule: "* * * * *",
+      jobTemplate: { work: "parent" },
+    });
+    clock.now += 60_000;
+    await scheduler.runDue();
+    clock.now += 1_000;
+    await scheduler.trigger("often");
+    const runs: { waitingSince?: string }[] = await get("runs", { schedule: "often" });
+    expect(runs.map(({ waitingSince }) => waitingSince)).toEqual([undefined, at(60)]);
+    const [{ uid }] = await get("schedules");
+    const strips = await get("strips", { uid, from: at(0), to: at(120) });
+    expect(strips[uid]).toContainEqual(
+      expect.objectContaining({ kind: "pending", waitingSince: START + 60_000 }),
+    );
+  });
+
+  it("queues a Job again once its wait has timed out", async () => {
+    const { get, clock } = await worldOf(make, approval);
+    clock.now += 601_000;
+    const { waiting, waitingSince, dueAt } = await get("queue/jobs/p");
+    expect([waiting, waitingSince, dueAt]).toEqual([undefined, undefined, at(600)]);
+    expect((await get("queue/overview")).backlog).toMatchObject({ queued: 1, waiting: 0 });
+  });
+
+  it("counts the age of a woken Job from its wake-up", async () => {
+    const { scheduler, store, get, send, clock } = await worldOf(make, approval);
+    const oldest = async () => (await get("queue/overview")).handlers[0].oldestDueAt;
+    clock.now += 100_000;
+    await scheduler.enqueue({ work: "parent", id: "q" });
+    clock.now += 400_000;
+    const jobs = await store.loadJobs([{ namespace: "default", id: "p" }]);
+    await store.saveJobs(jobs.map((job) => wakeUp(job, clock.now)));
+    clock.now += 7_000;
+    expect(await oldest()).toBe(at(100));
+    await scheduler.cancel("q");
+    expect(await oldest()).toBe(at(500));
+    const metrics = await (await send("GET", "metrics")).text();
+    expect(metrics).toContain('mesh_queue_oldest_age_seconds{mesh_work="parent"} 7\n');
+  });
+}
+
+function histories(make: MakeStore): void {
+  it("lists earlier waits and the current one, and no bookkeeping step", async () => {
+    const { scheduler, get, clock } = await worldOf(make, async ({ children, receive, step }) => {
+      await children("parts", [{ work: "part" }]);
+      await receive("reply", { key: "ada", timeoutSeconds: 60 });
+      await receive("reply", { key: "bob", timeoutSeconds: 60 });
+      await step("remind", () => 1, { key: "bob", delaySeconds: 60 });
+      await receive("close", { timeoutSeconds: 60 });
+    });
+    clock.now += 10_000;
+    await scheduler.send("p", "reply", undefined);
+    await scheduler.runDue();
+    clock.now += 60_000;
+    await scheduler.runDue();
+    const delay = { kind: "step", label: "remind bob", since: at(70), until: at(130) };
+    expect((await get("queue/jobs/p")).waits.at(-1)).toEqual({ ...delay, isCurrent: true });
+    clock.now += 60_000;
+    await scheduler.runDue();
+
+    const { waits, steps } = await get("queue/jobs/p");
+    const reply = { kind: "message", isCurrent: false };
+    expect(waits).toEqual([
+      { kind: "children", label: "parts", count: 1, since: at(0), isCurrent: false },
+      { ...reply, label: "reply ada", since: at(0), until: at(60), endedAt: at(10) },
+      {
+        ...reply,
+        label: "reply bob",
+        since: at(10),
+        until: at(70),
+        endedAt: at(70),
+        hasTimedOut: true,
+      },
+      { ...delay, endedAt: at(130), isCurrent: false },
+      { kind: "message", label: "close", since: at(130), until: at(190), isCurrent: true },
+    ]);
+    expect(steps).toMatchObject([
+      { kind: "children", label: "parts" },
+      { kind: "message", label: "reply ada", result: null },
+      { kind: "message", label: "reply bob" },
+      { kind: "step", label: "remind bob", result: 1 },
+    ]);
+    const names = (await scheduler.job("p"))?.steps?.map(({ name }) => name);
+    expect(names?.map((name) => name.replace(/key [\w-]{16}/, "key HASH"))).toEqual([
+      "parts (children)",
+      "reply ada (key HASH) (message)",
+      "reply bob (key HASH) (message)",
+      "remind bob (key HASH)",
+    ]);
+  });
+
+  it("has no current wait after a cancellation", async () => {
+    const { scheduler, get } = await worldOf(make, fanOut);
+    expect((await get("queue/jobs/p")).waits).toMatchObject([{ count: 4, isCurrent: true }]);
+    await scheduler.cancel("p");
+    expect((await get("queue/jobs/p")).waits).toMatchObject([{ count: 4, isCurrent: false }]);
+  });
+
+  it.each([120, 130, 140, 200])("recognizes a message with a key of %i characters", async (n) => {
+    const key = "k".repeat(n);
+    const { scheduler, get } = await worldOf(make, ({ receive }) =>
+      receive("reply", { key, timeoutSeconds: 60 }),
+    );
+    const wait = { kind: "message", label: `reply ${key}`.slice(0, 160) };
+    expect((await get("queue/jobs/p")).waits).toMatchObject([{ ...wait, isCurrent: true }]);
+    await scheduler.send("p", "reply", 1);
+    await scheduler.runDue();
+    expect((await get("queue/jobs/p")).waits).toMatchObject([{ ...wait, endedAt: at(0) }]);
   });
 }

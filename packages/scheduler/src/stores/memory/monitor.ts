@@ -1,9 +1,11 @@
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../../model/collections.ts";
+import { earliest, groupBy } from "../../model/collections.ts";
 import { flowOf } from "../../model/job-state.ts";
-import { isQueued, isRetrying, queuedStateOf } from "../../model/phase.ts";
+import { isDue, isQueued, isRetrying, queuedStateOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
+import { dueSince } from "../../model/waits.ts";
 import type { FlowStore } from "../flow.ts";
+import type { TimedQueuedCount } from "../internal.ts";
 import type { Edge } from "../job-data.ts";
 import {
   type MonitorStore,
@@ -30,7 +32,7 @@ export function memoryMonitor(
     edge.finalStatus === undefined &&
     jobs.get(keyText({ ...edge, id: edge.afterId }))?.status === "failed";
   const count = async (records: readonly JobRecord[]): Promise<readonly QueuedCount[]> => {
-    const counts = new Map<string, QueuedCount>();
+    const counts = new Map<string, TimedQueuedCount>();
     const stuck = new Set([...edges.values()].filter(leadsToFailure).map(keyText));
     for (const job of records) {
       const row = {
@@ -40,7 +42,9 @@ export function memoryMonitor(
         hasFailedDependency: stuck.has(keyText(job)),
       };
       const key = JSON.stringify(row);
-      counts.set(key, { ...row, count: (counts.get(key)?.count ?? 0) + 1 });
+      const { count = 0, dueSince: before } = counts.get(key) ?? {};
+      const since = isDue(job, now()) ? dueSince(job, job.dueAt as Instant) : undefined;
+      counts.set(key, { ...row, count: count + 1, dueSince: earliest([before, since]) });
     }
     return [...counts.values()];
   };

@@ -100,6 +100,8 @@ export interface CensusSql {
   /** Conditions on the last attempt in `c.history`. */
   readonly isSnoozed: string;
   readonly isRetry: string;
+  /** The `notBefore` of that attempt. */
+  readonly notBefore: string;
   /** Up to $3 Jobs of each handler in $1. */
   queued(columns: string): string;
   /** The Jobs in about $1 blocks that are spread over the table. */

@@ -1,6 +1,7 @@
 import { FOREVER } from "@mesh/views";
 import { groupBy, sumOf } from "../../model/collections.ts";
 import type { Columns, Statement } from "../database.ts";
+import type { TimedQueuedCount } from "../internal.ts";
 import {
   type MonitorStore,
   type QueuedCount,
@@ -37,13 +38,14 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
     sampleQueued: counted(database.census.sample(columns)),
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
-    (await select<QueuedCount & { readonly failed: number }>(run, text, values)).map(
-      ({ work, groupKey, state, count, failed }) => ({
+    (await select<TimedQueuedCount & { readonly failed: number }>(run, text, values)).map(
+      ({ work, groupKey, state, count, failed, dueSince }): TimedQueuedCount => ({
         work,
         groupKey,
         state,
         count,
         hasFailedDependency: failed === 1,
+        dueSince: dueSince ?? undefined,
       }),
     );
   return {
@@ -174,9 +176,9 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
   };
 }
 
-/** `queuedStateOf` in SQL, with the handler and group of the Job `c`. $2 is now. */
+/** `queuedStateOf` and `dueSince` in SQL, with the handler and group of the Job `c`. $2 is now. */
 function queuedColumns(dialect: SqlDialect): string {
-  const { isSnoozed, isRetry } = dialect.census;
+  const { isSnoozed, isRetry, notBefore } = dialect.census;
   return `c.work, c.group_key as "groupKey", case
       when c.due_at is null and c.schedule_uid is null then 'dependency'
       when c.due_at is null then 'ordered'
@@ -192,7 +194,12 @@ function queuedColumns(dialect: SqlDialect): string {
       when c.due_at is not null then 0
       when exists (${failedDependencyOf(dialect)}) then 1
       else 0
-    end as failed`;
+    end as failed,
+    case
+      when c.due_at is null or c.due_at > $2 then null
+      when c.due_at <= c.created_at and ${isSnoozed} then coalesce(${notBefore}, c.due_at)
+      else c.due_at
+    end as since`;
 }
 
 /** Edges to Jobs that have succeeded are deleted, so a failed one is soon among the first few. */
@@ -204,7 +211,10 @@ const failedDependencyOf = ({ table }: SqlDialect): string => `select 1
   where e.state in ('new', 'watched') and 'failed' = (
     select status from ${table("jobs")} j where j.namespace = e.namespace and j.id = e.after_id)`;
 
-const counted = (jobs: string): string => `select work, "groupKey", state, failed, count(*) as count
+const counted = (
+  jobs: string,
+): string => `select work, "groupKey", state, failed, count(*) as count,
+    min(since) as "dueSince"
   from (${jobs}) queued
   group by 1, 2, 3, 4
   ${INDEX_ORDER}`;

@@ -139,6 +139,7 @@ function census(jobs: string): CensusSql {
   return {
     isSnoozed: `strpos(c.history, '"snoozedAt"') > 0 and c.history ~ '"snoozedAt"[^{]*$'`,
     isRetry: `c.history ~ '"restartCount":[1-9]'`,
+    notBefore: `substring(c.history from '"notBefore":([0-9]+)[^{]*$')::bigint`,
 
     queued: (columns) => `select waiting.* from ${rows(WORK)} i, lateral (
         select ${columns} from ${jobs} c

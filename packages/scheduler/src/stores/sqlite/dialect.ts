@@ -55,6 +55,7 @@ const CENSUS: CensusSql = {
   isSnoozed: `instr(c.history, '"snoozedAt"')
     and json_extract(c.history, '$.tasks[#-1].snoozedAt')`,
   isRetry: `c.history glob '*"restartCount":[1-9]*'`,
+  notBefore: "json_extract(c.history, '$.tasks[#-1].notBefore')",
 
   queued: (columns) => `select ${columns} from mesh_jobs c indexed by mesh_jobs_by_status
     where status = 'pending' and work = i."work"

@@ -1,0 +1,25 @@
+import { formatCount, type WaitRow } from "@mesh/views";
+import { occurrenceTime } from "./times.ts";
+
+/** A wait in one sentence, with local times. Its label is the user's text, and stays as it is. */
+export function describeWait(wait: WaitRow, now: number): string {
+  const { kind, label, count = 0, until, endedAt, isCurrent } = wait;
+  const time = (at: string): string => occurrenceTime(Date.parse(at), now, true);
+  const verb = isCurrent ? "It is waiting" : "It waited";
+  switch (kind) {
+    case "children": {
+      const noun = count === 1 ? "child" : "children";
+      return `${verb} for ${formatCount(count)} ${noun} of “${label}”.`;
+    }
+    case "step":
+      return isCurrent
+        ? `${verb} until ${time(until ?? wait.since)} to run the step “${label}”.`
+        : `It delayed the step “${label}” until ${time(until ?? wait.since)}.`;
+    case "message": {
+      const start = `${verb} for the message “${label}”`;
+      if (wait.hasTimedOut) return `${start}, which timed out at ${time(until ?? wait.since)}.`;
+      if (endedAt !== undefined) return `${start}, and received it at ${time(endedAt)}.`;
+      return until === undefined ? `${start}.` : `${start}, until ${time(until)} at the latest.`;
+    }
+  }
+}

@@ -1,0 +1,48 @@
+import { formatCount, type WaitRow } from "@mesh/views";
+import { useState } from "preact/hooks";
+import { ExactTime, readable } from "../components/kit.tsx";
+import { describeWait } from "../format/waits.ts";
+
+/** A handler with a loop can have a thousand waits. */
+const WAITS_SHOWN = 20;
+
+/** Why a Job began, what it has waited for, and why it ended. */
+export function History(props: {
+  readonly why: readonly string[];
+  readonly waits: readonly WaitRow[];
+}) {
+  const { why, waits } = props;
+  const [isExpanded, setExpanded] = useState(false);
+  if (why.length + waits.length === 0) return null;
+  const now = Date.now();
+  const hidden = isExpanded ? 0 : Math.max(0, waits.length - WAITS_SHOWN);
+  const [beginning, ...ending] = why.map((fact) => (
+    <li key={fact} title={fact}>
+      {readable(fact, now)}
+    </li>
+  ));
+  return (
+    <section aria-label="History">
+      <h2>History</h2>
+      <ol class="card job-items job-history">
+        {beginning}
+        {hidden > 0 && (
+          <li>
+            <button type="button" class="plain" onClick={() => setExpanded(true)}>
+              Show all {formatCount(waits.length)} waits
+            </button>
+          </li>
+        )}
+        {waits.slice(hidden).map((wait, i) => (
+          <li key={hidden + i} class="job-link">
+            <span class={wait.isCurrent ? "current" : undefined}>{describeWait(wait, now)}</span>
+            <span class="quiet job-moment">
+              {wait.isCurrent ? "since" : "from"} <ExactTime at={wait.since} />
+            </span>
+          </li>
+        ))}
+        {ending}
+      </ol>
+    </section>
+  );
+}

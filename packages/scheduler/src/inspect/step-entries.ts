@@ -1,0 +1,117 @@
+// Steps, calls of `children` and `receive`, and their bookkeeping are all stored as entries of the
+// kind `step`. Only their names tell them apart.
+
+import type { JobWaitFor } from "@mesh/jobs";
+import type { WaitRow } from "@mesh/views";
+import { groupBy } from "../model/collections.ts";
+import { dueAtOf } from "../model/phase.ts";
+import type { JobRecord } from "../model/records.ts";
+import { decodeOutcome } from "../model/values.ts";
+import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
+
+const BOOKKEEPING = / \((?:due|race|error) [\w-]{16}\)$/;
+const DUE = / \(due [\w-]{16}\)$/;
+const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
+/** The name of a due time repeats this many characters of the name of its call. */
+const LABEL_LENGTH = 160;
+/** What such a cut leaves of a key's hash. */
+const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
+
+/** A finished step, a received message, a timeout, or the creation of children. */
+export interface StoredCall {
+  readonly kind: "step" | "message" | "children";
+  /** As it is stored. */
+  readonly name: string;
+  /** The name and key that the handler gave it. */
+  readonly label: string;
+  readonly at: number;
+  readonly result: unknown;
+}
+
+/** The handler's own calls, oldest first. */
+export function callsOf(entries: readonly JobDataEntry[]): readonly StoredCall[] {
+  return entries
+    .filter(({ kind, name }) => kind === "step" && !BOOKKEEPING.test(name))
+    .map(({ name, at, value }): StoredCall => {
+      const result = decodeOutcome(value).value;
+      const { kind, label } = parseName(name);
+      if (kind !== "children") return { kind, name, label, at, result };
+      const { call, count, budget } = Object(result);
+      // A plain step may have such a name too.
+      if (typeof call !== "string") return { kind: "step", name, label: name, at, result };
+      return { kind, name, label, at, result: { call, count, budget } };
+    });
+}
+
+function parseName(name: string): Pick<StoredCall, "kind" | "label"> {
+  const { index, 1: kind = "step" } = SUFFIXES.exec(name) as RegExpExecArray;
+  return { kind: kind as StoredCall["kind"], label: name.slice(0, index) };
+}
+
+/** What a Job is suspended for at the moment. */
+interface Suspension {
+  readonly waits: readonly JobWaitFor[];
+  readonly until: number | undefined;
+}
+
+/** The waits that a Job has begun, oldest first. The end of a wait for children is not stored. */
+export function waitRowsOf(
+  job: JobRecord,
+  entries: readonly JobDataEntry[],
+  now: number,
+): readonly WaitRow[] {
+  const calls = callsOf(entries);
+  const until = waitingSince(job, now) === undefined ? undefined : dueAtOf(job);
+  const suspension = { waits: waitsOf(job, now), until };
+  const byLabel = groupBy(calls, ({ name }) => shortened(name));
+  const byName = new Map(calls.map((call) => [call.name, call]));
+  return entries.flatMap((entry): readonly WaitRow[] => {
+    if (entry.kind !== "step") return [];
+    const call = byName.get(entry.name);
+    if (call?.kind === "children") return childrenRows(call, suspension);
+    if (!DUE.test(entry.name)) return [];
+    const name = entry.name.replace(DUE, "");
+    const end = byLabel.get(name)?.find(({ at }) => at >= entry.at);
+    return timedRows({ ...entry, name }, end, suspension);
+  });
+}
+
+const shortened = (name: string): string =>
+  name.slice(0, LABEL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, " ");
+
+const iso = (at: number): string => new Date(at).toISOString();
+
+function childrenRows({ label, at, result }: StoredCall, { waits }: Suspension): WaitRow[] {
+  const { call, count } = result as { readonly call: string; readonly count: number };
+  if (count === 0) return [];
+  const isCurrent = waits.some((wait) => wait.kind === "children" && wait.call === call);
+  return [{ kind: "children", label, count, since: iso(at), isCurrent }];
+}
+
+/** The wait that a due time belongs to: a `receive` or a delayed step. */
+function timedRows(
+  due: JobDataEntry,
+  end: StoredCall | undefined,
+  suspension: Suspension,
+): WaitRow[] {
+  const until = Date.parse(decodeOutcome(due.value).value as string);
+  if (Number.isNaN(until)) return [];
+  const isAwaited = suspension.waits.some(
+    (wait) =>
+      wait.kind === "message" && wait.until === until && due.name.startsWith(shortened(wait.name)),
+  );
+  const isCut = due.name.length >= LABEL_LENGTH;
+  const { kind, label } = end ?? parseName(isCut ? due.name.replace(CUT_HASH, "") : due.name);
+  const isMessage = kind === "message" || (isCut && isAwaited);
+  const row: WaitRow = {
+    kind: isMessage ? "message" : "step",
+    label,
+    since: iso(due.at),
+    until: isRealTime(until) ? iso(until) : undefined,
+    endedAt: end && iso(end.at),
+    isCurrent: end === undefined && (isMessage ? isAwaited : until === suspension.until),
+  };
+  // A message is never undefined.
+  return [isMessage && end && end.result === undefined ? { ...row, hasTimedOut: true } : row];
+}
