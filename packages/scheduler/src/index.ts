@@ -25,6 +25,7 @@ export type { Authorize, Permission } from "./http/routes.ts";
 export type { JobsFilter } from "./inspect/filter.ts";
 export type { JobCounts, JobsPage, JobsQuery } from "./inspect/list.ts";
 export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/views.ts";
+export type { ChildCounts } from "./inspect/wait-views.ts";
 export type { JobWait } from "./inspect/why-job.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
 export type { EnqueuedJob, JobId, JobView, TypedJobView, When } from "./model/enqueued-job.ts";

@@ -13,7 +13,10 @@ import type { FinishedJob, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, handlerWarning, waitTimeout } from "./api/wait-for.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
+import { unreadView } from "./inspect/wait-views.ts";
 import { catchUpWithDefinitions } from "./jobs/late-defaults.ts";
+import { followNotices } from "./jobs/notices.ts";
+import { followUnread } from "./jobs/unread-messages.ts";
 import type { When } from "./model/enqueued-job.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
@@ -25,6 +28,8 @@ import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/opti
 import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
 import { passOnce } from "./service/run-once.ts";
 import { runtimeOf } from "./service/runtime.ts";
+import { mailboxOf } from "./stores/custom/mailbox.ts";
+import type { JobWithMail } from "./stores/internal.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { durationMs } from "./validation/durations.ts";
 import { checkNames } from "./validation/input.ts";
@@ -123,6 +128,8 @@ export function createTestScheduler<W extends JobHandlers>(
     let count = 0;
     for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
       now = Math.max(now, next);
+      // The pass deletes a Job with a TTL of 0, whose unread messages must be reported first.
+      await followNotices(await ready());
       next = await passOnce(await ready(), handlers, () => count++);
       if (await isDone?.()) return count;
     }
@@ -169,7 +176,13 @@ export function createTestScheduler<W extends JobHandlers>(
       const isDone = async (): Promise<boolean> => isTerminalJob((await load()).status);
       if (!(await isDone())) await runUntil(now + durationMs(timeoutSeconds), isDone);
       if (!(await isDone())) throw waitTimeout(id, timeoutSeconds);
-      return load() as Promise<FinishedJob<Result>>;
+      const [job] = (await mailboxOf(store).loadJobs([key])) as [JobWithMail];
+      // Otherwise only the next pass would report its unread messages.
+      await followUnread(runtime, [job]);
+      return {
+        ...jobDetails(job.record),
+        ...(await unreadView(store, job)),
+      } as FinishedJob<Result>;
     },
     async runDue(settings = {}) {
       checkRunDue(settings);

@@ -36,6 +36,7 @@ import { promotion } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
+import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
@@ -153,8 +154,10 @@ export function jobCalls<W extends JobHandlers>(
     async job(id, options) {
       const key = jobKey("job", id, options);
       const { store } = await ready();
-      const [record] = await store.loadJobs([key]);
-      return record && { ...jobDetails(record), ...(await jobReports(store, record)) };
+      const [found] = await mailboxOf(store).loadJobs([key]);
+      if (found === undefined) return undefined;
+      const { record, mayHaveUnread } = found;
+      return { ...jobDetails(record), ...(await jobReports(store, record, mayHaveUnread)) };
     },
     async cancel(id, options) {
       const { namespace } = jobKey("cancel", id, options);

@@ -2,7 +2,7 @@ import { mapOf, quote } from "@mesh/input";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
+import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
@@ -27,7 +27,15 @@ export interface MessageCalls {
     name: string,
     value: unknown,
     options?: SendOptions,
-  ): Promise<{ readonly isNew: boolean }>;
+  ): Promise<{
+    /** False if the `idempotencyKey` repeats. */
+    readonly isNew: boolean;
+    /**
+     * Present only if the Job's last `receive` for this name had timed out when the message was
+     * sent. The message is stored all the same, and a later `receive` can read it.
+     */
+    readonly isLate?: true;
+  }>;
 }
 
 /** A message becomes the result of a step, which has this limit too. */
@@ -50,10 +58,10 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     const { transaction, idempotencyKey } = options ?? {};
     const { store, newId } = await ready(transaction);
     const key = idempotencyKey ?? `\n${newId()}`;
-    const result = await partsOf(store).waits.send(job, { name, key, value }, transaction);
-    if (result === "unknown") throw unknownJob(job);
-    if (result === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
-    if (result !== "full") return { isNew: result === "sent" };
+    const { status, isLate } = await mailboxOf(store).send(job, { name, key, value }, transaction);
+    if (status === "unknown") throw unknownJob(job);
+    if (status === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
+    if (status !== "full") return { isNew: status === "sent", ...(isLate && { isLate }) };
     const limit = `a Job can have at most ${MAX_UNREAD} unread messages`;
     throw rangeError("limitExceeded", `${notSent}: ${limit}; send it once some were received`);
   };

@@ -1,15 +1,16 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
-import { groupBy } from "../model/collections.ts";
+import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
 import type { JobId } from "../model/enqueued-job.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { isInHandler } from "../model/handler-frame.ts";
-import { type JobKey, keyText } from "../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { MAX_TIMER_MS } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
+import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { durationMs } from "../validation/durations.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 
@@ -22,7 +23,7 @@ export interface WaitOptions extends InNamespace {
 }
 
 /** A Job that has succeeded, failed or been cancelled. */
-export interface FinishedJob<Result = unknown> extends JobDetails {
+export interface FinishedJob<Result = unknown> extends JobDetails, UnreadView {
   readonly result?: Result | undefined;
 }
 
@@ -57,12 +58,17 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
     const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
     const open = new Set((await partsOf(store).jobData.unfinished(keys)).map(keyText));
     const ended = keys.filter((key) => !open.has(keyText(key)));
-    const records = groupBy(ended.length === 0 ? [] : await store.loadJobs(ended), keyText);
+    const found = ended.length === 0 ? [] : await mailboxOf(store).loadJobs(ended);
+    const finished = new Map<string, { readonly record: JobRecord; readonly view: UnreadView }>();
+    for (const job of found) {
+      const { record } = job;
+      if (!isTerminalJob(record.status as JobStatus)) open.add(keyText(record));
+      else finished.set(keyText(record), { record, view: await unreadView(store, job) });
+    }
     for (const { key, settle } of asked.filter((waiter) => !open.has(keyText(waiter.key)))) {
-      const [record] = records.get(keyText(key)) ?? [];
-      if (record === undefined) settle(Promise.reject(unknownJob(key)));
-      else if (isTerminalJob(record.status as JobStatus))
-        settle(Promise.resolve(record).then(jobDetails));
+      const job = finished.get(keyText(key));
+      if (job === undefined) settle(Promise.reject(unknownJob(key)));
+      else settle(Promise.resolve().then(() => ({ ...jobDetails(job.record), ...job.view })));
     }
     for (const { onRead } of asked) onRead();
     const ageMs = performance.now() - ([...waiters].at(-1)?.since ?? 0);

@@ -20,6 +20,7 @@ import type { JobDataEntry } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { callsOf } from "./step-entries.ts";
+import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";
 
 /** A schedule, as listed by `schedules`. */
 export interface ScheduleView {
@@ -244,7 +245,9 @@ function whyEnded({ reason }: WorkState["job"], ended: WorkState["tasks"]): stri
 }
 
 /** What a Job's handler has reported so far. A field is absent if it has reported nothing. */
-export interface JobReports {
+export interface JobReports extends UnreadView {
+  /** How many of the Jobs that it has created with `children` are in each state. */
+  readonly children?: ChildCounts;
   /** The latest value of `progress`. */
   readonly progress?: unknown;
   /** The newest lines of all attempts, oldest first. */
@@ -259,8 +262,15 @@ export interface JobReports {
   }[];
 }
 
-export async function jobReports(store: Store, record: JobRecord): Promise<JobReports> {
-  return reportsOf(await partsOf(store).jobData.read(record));
+export async function jobReports(
+  store: Store,
+  record: JobRecord,
+  mayHaveUnread = store.waits !== undefined,
+): Promise<JobReports> {
+  const entries = await partsOf(store).jobData.read(record);
+  const children = await childCounts(store, record, entries);
+  const unread = await unreadView(store, { record, mayHaveUnread });
+  return { ...reportsOf(entries), ...(children && { children }), ...unread };
 }
 
 export function reportsOf(entries: readonly JobDataEntry[]): JobReports {

@@ -12,23 +12,29 @@ import {
 import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { unlockedOf } from "../stores/internal.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";
+import { followUnread } from "./unread-messages.ts";
 
 // A notice only says where to look. The pass reads the notices, then the current facts, and deletes
 // those notices last. So it can be repeated, and a change that it misses has a notice of its own.
 
 const PAGE = 500;
 
-/** Wakes Jobs whose wait is over, and cancels orphaned children. True if it should run again. */
+/**
+ * Wakes Jobs whose wait is over, cancels orphaned children, and reports unread messages.
+ * True if it should run again.
+ */
 export async function followNotices(runtime: Runtime): Promise<boolean> {
   const { store } = runtime;
   const { waits } = partsOf(store);
   const notices = await waits.notices(PAGE);
   if (notices.length === 0) return false;
-  const jobs = byKeyText(await store.loadJobs([...byKeyText(notices).values()]));
+  const loaded = await mailboxOf(store).loadJobs([...byKeyText(notices).values()]);
+  const jobs = byKeyText(loaded.map(({ record }) => record));
   const now = store.now();
   const wakeUps: JobWrite[] = [];
   for (const job of jobs.values()) {
@@ -37,6 +43,7 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
   /** The Jobs whose notices are still needed. */
   const open = new Set(wakeUps.map(({ before }) => keyText(before)));
   if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
+  for (const key of await followUnread(runtime, loaded)) open.add(key);
   let hasMore = notices.length === PAGE || wakeUps.length > 0;
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
     const progress = await cancelChildren(runtime, parent, jobs.get(key));

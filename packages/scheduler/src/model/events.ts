@@ -49,7 +49,10 @@ export interface SchedulerEvent {
     | "store.reachable";
   readonly at: Instant;
   readonly message: string;
-  /** The stable name of the cause, on `worker.warning`, `store.warning` and `store.unreachable`. */
+  /**
+   * The stable name of the cause, on `worker.warning`, `store.warning` and `store.unreachable`.
+   * A `job.problem` about unread messages has `unreadMessages`.
+   */
   readonly code?: string | undefined;
   /** What a handler in this process threw, or the error of the store. Not enumerable. */
   readonly error?: unknown;

@@ -35,10 +35,35 @@ export interface WaitParts {
 
 /** What `WaitStore` lacks. Call it through `custom/`. */
 export interface InternalWaits {
+  readonly mailbox: Mailbox;
+  /** `WaitStore.children` without the attempts. */
+  children(parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries>;
+  /** The public methods that these stand in for, unless a wrapper has replaced them. */
+  readonly replaces: Pick<Store, "loadJobs"> & Pick<WaitStore, "send" | "children">;
+}
+
+export interface Mailbox {
+  /** A message is late if it is unread, and was not sent before its `deadlineNameOf` entry. */
+  send(...given: Parameters<WaitStore["send"]>): Promise<{
+    readonly status: Awaited<ReturnType<WaitStore["send"]>>;
+    readonly isLate?: boolean;
+  }>;
   /** Oldest first. */
   unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
-  /** `WaitStore.children` without the attempts. Absent where those are in memory anyway. */
-  readonly children?: (parent: JobKey, call: string, maxBytes: number) => Promise<ChildSummaries>;
+  /** `Store.loadJobs`, in as many statements. */
+  loadJobs(keys: readonly JobKey[]): Promise<readonly JobWithMail[]>;
+  /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */
+  watchEnds(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  /** Adds an empty entry of the kind `outcome`. False if it exists, or the Job does not. */
+  addMark(job: JobRecord, name: string): Promise<boolean>;
+}
+
+export interface JobWithMail {
+  readonly record: JobRecord;
+  /** False if it is known to have no unread message. */
+  readonly mayHaveUnread: boolean;
+  /** True if its end is known to add a notice. */
+  readonly isWatched: boolean;
 }
 
 /** What the built-in stores return from `countQueued`. */

@@ -6,18 +6,13 @@ import { internalOf } from "../internal.ts";
 import type { Store } from "../store.ts";
 import type { UnreadMessage } from "../waits.ts";
 import { partsOf } from "./fallbacks.ts";
+import { mailboxOf } from "./mailbox.ts";
 
 export type { ChildSummary } from "../child-summaries.ts";
 
 /** The unread messages of a Job without their values, oldest first. */
-export async function unreadMessages(
-  store: Store,
-  job: JobRecord,
-): Promise<readonly UnreadMessage[]> {
-  const own = internalOf(store).waits;
-  if (own !== undefined) return own.unread(job);
-  const names = await partsOf(store).waits.unreadNames(job);
-  return names.map((name) => ({ name, key: "", sentAt: -Infinity }));
+export function unreadMessages(store: Store, job: JobRecord): Promise<readonly UnreadMessage[]> {
+  return mailboxOf(store).unread(job);
 }
 
 /** The children of a call in any order, without results if those have over `maxBytes` in all. */
@@ -27,7 +22,8 @@ export async function readChildren(
   call: string,
   maxBytes: number,
 ): Promise<ChildSummaries> {
-  const own = internalOf(store).waits?.children;
-  if (own !== undefined) return own(parent, call, maxBytes);
-  return summarizeChildren(await partsOf(store).waits.children(parent, call, maxBytes), maxBytes);
+  const { waits } = partsOf(store);
+  const own = internalOf(store).waits;
+  if (own?.replaces.children === waits.children) return own.children(parent, call, maxBytes);
+  return summarizeChildren(await waits.children(parent, call, maxBytes), maxBytes);
 }

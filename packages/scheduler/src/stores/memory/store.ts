@@ -43,7 +43,9 @@ export function memoryStore(now: () => Instant): Store {
   };
   const { emit: notify, listen } = emitter<[Topic]>();
   const ofJobs = jobMethods(tables, now, notify);
-  const { waits, internal } = memoryWaits(tables, now, () => notify("jobs"));
+  const { waits, internal } = memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () =>
+    notify("jobs"),
+  );
   const store: Store = {
     open: async () => {},
     openWithin: async () => {},

@@ -1,12 +1,14 @@
-import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import type { InternalWaits, WaitParts } from "../internal.ts";
+import { summarizeChildren } from "../child-summaries.ts";
+import type { InternalWaits, Mailbox, WaitParts } from "../internal.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
+import type { Store } from "../store.ts";
 import {
+  deadlineNameOf,
   entryNameOf,
   MAX_UNREAD,
   messageNameOf,
@@ -21,7 +23,11 @@ const hasEnded = (job: JobRecord | undefined): boolean =>
   job === undefined || isTerminalJob(job.status as JobStatus);
 
 /** Children, messages and notices in memory. */
-export function memoryWaits(tables: Tables, now: () => Instant, notify: () => void): WaitParts {
+export function memoryWaits(
+  tables: Tables,
+  { now, loadJobs }: Pick<Store, "now" | "loadJobs">,
+  notify: () => void,
+): WaitParts {
   const { jobs, data, watched, notices } = tables;
   const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
     data.get(keyText(job))?.get(`${kind} ${name}`);
@@ -34,6 +40,39 @@ export function memoryWaits(tables: Tables, now: () => Instant, notify: () => vo
       const parent = parentOf(job);
       return job.namespace === namespace && parent?.id === id && has(parent.call);
     });
+  const mailbox: Mailbox = {
+    async send(key, message) {
+      const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
+      if (job === undefined) return { status: "unknown" };
+      const deadline = entryOf(job, "outcome", deadlineNameOf(message.name))?.at ?? Infinity;
+      const earlier = entryOf(job, "message", name);
+      if (earlier) {
+        return { status: "repeated", isLate: earlier.value !== "" && deadline <= earlier.at };
+      }
+      if (hasEnded(job)) return { status: "finished" };
+      if (unreadOf(job).length >= MAX_UNREAD) return { status: "full" };
+      const at = now();
+      writeEntry(tables, job, { kind: "message", name, value: message.value, at });
+      addNotice(tables, job, "changed");
+      notify();
+      return { status: "sent", isLate: deadline <= at };
+    },
+    unread: async (job) => unreadOf(job).map(unreadMessageOf),
+    loadJobs: async (keys) =>
+      (await loadJobs(keys)).map((record) => ({
+        record,
+        mayHaveUnread: unreadOf(record).length > 0,
+        isWatched: watched.has(keyText(record)),
+      })),
+    async watchEnds(given) {
+      const unfinished = given.filter((job) => !hasEnded(jobs.get(keyText(job))));
+      for (const job of unfinished) watched.add(keyText(job));
+      return unfinished;
+    },
+    addMark: async (job, name) =>
+      entryOf(job, "outcome", name) === undefined &&
+      writeEntry(tables, job, { kind: "outcome", name, value: "{}", at: now() }),
+  };
   const waits: WaitStore = {
     held: async (keys) => keys.filter((key) => isHeld(tables, key)),
     watch: async (job) => void watched.add(keyText(job)),
@@ -55,26 +94,18 @@ export function memoryWaits(tables: Tables, now: () => Instant, notify: () => vo
           return [call, { hasUnfinished: !all.every(hasEnded), hasFailed }];
         }),
       ),
-    async children(parent, call) {
-      const rows = childrenOf(parent, (own) => own === call);
-      return { rows, bytes: sumOf(rows, ({ result }) => result?.length ?? 0) };
+    async children(parent, call, maxBytes) {
+      const all = childrenOf(parent, (own) => own === call);
+      const bytes = sumOf(all, ({ result }) => result?.length ?? 0);
+      const rows = bytes <= maxBytes ? all : all.map((child) => ({ ...child, result: undefined }));
+      return { rows, bytes };
     },
     unfinished: async (parent, exceptPrefix, limit) =>
       childrenOf(parent, (call) => !call.startsWith(exceptPrefix))
         .filter((child) => !hasEnded(child))
         .slice(0, limit),
     outcome: async (parent, call) => entryOf(parent, "outcome", call)?.value,
-    async send(key, message) {
-      const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
-      if (job === undefined) return "unknown";
-      if (entryOf(job, "message", name)) return "repeated";
-      if (hasEnded(job)) return "finished";
-      if (unreadOf(job).length >= MAX_UNREAD) return "full";
-      writeEntry(tables, job, { kind: "message", name, value: message.value, at: now() });
-      addNotice(tables, job, "changed");
-      notify();
-      return "sent";
-    },
+    send: async (...given) => (await mailbox.send(...given)).status,
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });
       const entry = unreadOf(job).find((one) => one.name.startsWith(prefix));
@@ -92,10 +123,10 @@ export function memoryWaits(tables: Tables, now: () => Instant, notify: () => vo
     notices: async (limit) => [...notices].slice(0, limit),
     dismiss: async (found) => found.filter((notice) => notices.delete(notice)),
   };
-  const internal: InternalWaits = {
-    unread: async (job) => unreadOf(job).map(unreadMessageOf),
-  };
-  return { waits, internal };
+  const children: InternalWaits["children"] = async (parent, call, maxBytes) =>
+    summarizeChildren(await waits.children(parent, call, maxBytes), maxBytes);
+  const replaces = { loadJobs, send: waits.send, children: waits.children };
+  return { waits, internal: { mailbox, children, replaces } };
 }
 
 function firstTaken(

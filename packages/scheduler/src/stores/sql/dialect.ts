@@ -30,6 +30,11 @@ export interface SqlDialect extends Dialect {
   readonly bytewise: string;
   /** The function that returns where a string has a substring, or 0. */
   readonly strpos: string;
+  /**
+   * A JSON array of two fields in `j.history`: the Job's reason, and the message of its last
+   * attempt. Null if there is no history, or it is truncated.
+   */
+  readonly lastFailure: string;
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
   readonly lockName?: string;
   /** The locking clause, or nothing where no row is ever locked. */

@@ -31,6 +31,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     address: "ctid",
     bytewise: `collate "C"`,
     strpos: "strpos",
+    lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
@@ -70,6 +71,17 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
 const IS_ROW_LOCKED = `(select case when age(c.xmax) between 1 and least(id, 1 << 30) then
     pg_xact_status((id - (id - c.xmax::text::bigint)::bit(32)::int)::text::xid8) = 'in progress' end
   from (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint as id) recent)`;
+
+/**
+ * The JSON operators reject a document with the escape of a NUL or a lone surrogate. So escaped
+ * backslashes become Unicode escapes too, and all of those pass through as plain text.
+ */
+const LAST_FAILURE = `(select replace(
+    json_build_array(state #> '{job,reason}', state #> '{tasks,-1,message}')::text,
+    chr(92) || chr(92), chr(92))
+  from (select replace(replace(j.history, chr(92) || chr(92), chr(92) || 'u005c'),
+      chr(92) || 'u', chr(92) || chr(92) || 'u')::json as state
+    where j.history like '{%}]}' offset 0) parsed)`;
 
 function rows(columns: Columns): string {
   const types = columns.map(([field, , type]) => `"${field}" ${type}`).join(", ");

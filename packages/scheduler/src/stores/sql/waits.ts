@@ -1,34 +1,28 @@
-import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { factsOf } from "../../model/job-state.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
-import { type Columns, ignoreEnded, type Run } from "../database.ts";
-import type { InternalWaits, WaitParts } from "../internal.ts";
+import type { Columns, Run } from "../database.ts";
+import type { WaitParts } from "../internal.ts";
 import type { JobDataEntry } from "../job-data.ts";
-import { HAS_NOTICES, worksOf } from "../notifications.ts";
-import {
-  type ChildRow,
-  entryNameOf,
-  MAX_UNREAD,
-  messageNameOf,
-  type Notice,
-  unreadMessageOf,
-  type WaitStore,
-} from "../waits.ts";
+import { worksOf } from "../notifications.ts";
+import type { Store } from "../store.ts";
+import { type ChildRow, entryNameOf, type Notice, type WaitStore } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
+import { sqlChildSummaries } from "./child-summaries.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { entryValues } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows } from "./jobs.ts";
-import { GUARD } from "./postgres-dialect.ts";
+import { sqlMailbox } from "./mailbox.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
 
 /** Children, messages and notices on a SQL database. Triggers add the notices. */
-export function sqlWaits(database: SqlDatabase): WaitParts {
+export function sqlWaits(database: SqlDatabase, loadJobs: Store["loadJobs"]): WaitParts {
   const { run } = database;
+  const mailbox = sqlMailbox(database);
   const sql = waitStatements(database);
   const ofJobs = jobStatements(database);
   const { queueBehindStopping } = flowStatements(database);
@@ -87,27 +81,13 @@ export function sqlWaits(database: SqlDatabase): WaitParts {
       const [row] = await run(sql.entry, [...identity(parent), "outcome", call]);
       return row?.value as string | undefined;
     },
-    async send({ namespace, id }, message, transaction) {
-      const caller = transaction === undefined ? undefined : database.within(transaction);
-      const key = [namespace, id, entryNameOf(message)];
-      const sent = await (caller ?? run)(sql.send, [...key, message.value, database.now()]);
-      if (sent.length > 0) {
-        await database.notify("jobs", caller, [HAS_NOTICES]).catch(ignoreEnded);
-        return "sent";
-      }
-      const [job] = await (caller ?? run)(sql.whyNotSent, key);
-      if (job === undefined) return "unknown";
-      if (job.earlier === null) return isTerminalJob(job.status as JobStatus) ? "finished" : "full";
-      if (caller === undefined) await database.awaitStandby?.();
-      return "repeated";
-    },
+    send: async (...given) => (await mailbox.send(...given)).status,
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });
       const [row] = await select<JobDataEntry>(run, sql.oldestUnread, [...identity(job), prefix]);
       return row && { name, key: row.name.slice(prefix.length), value: row.value };
     },
-    unreadNames: async (job) =>
-      (await select<JobDataEntry>(run, sql.unread, identity(job))).map(messageNameOf),
+    unreadNames: async (job) => (await mailbox.unread(job)).map(({ name }) => name),
     markRead: (job, step, message) =>
       database.transact(async (send) => {
         if (!(await writeStep(send, job, step))) return false;
@@ -117,11 +97,8 @@ export function sqlWaits(database: SqlDatabase): WaitParts {
     notices: (limit) => select<Notice>(run, sql.notices, [limit]),
     dismiss: (items) => select<Notice>(run, sql.dismiss, [{ columns: TOKEN, items }]),
   };
-  const internal: InternalWaits = {
-    unread: async (job) =>
-      (await select<JobDataEntry>(run, sql.unread, identity(job))).map(unreadMessageOf),
-  };
-  return { waits, internal };
+  const replaces = { loadJobs, send: waits.send, children: waits.children };
+  return { waits, internal: { mailbox, children: sqlChildSummaries(database), replaces } };
 }
 
 /** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
@@ -133,8 +110,6 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       and status = '${status}' and parent_call between i."call" and i."call"
     order by parent_call limit 1)`;
   const entries = "namespace = $1 and id = $2 and created_at = $3";
-  const messages = `${data} m
-    where m.namespace = $1 and m.id = $2 and m.created_at = j.created_at and m.kind = 'message'`;
   return {
     watch: `update ${jobs} set has_waits = true
       where namespace = $1 and id = $2 and created_at + 0 = $3`,
@@ -166,25 +141,10 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       limit $4
       ${INDEX_ORDER}`,
 
-    /** $3 to $5 are the entry's name, value and time. It does not lock the Job. */
-    send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
-      select namespace, id, created_at, 'message', $3, $4, $5 from ${jobs} j
-      where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
-        and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
-        ${GUARD}
-      on conflict do nothing
-      returning id`,
-
-    whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier
-      from ${jobs} j where namespace = $1 and id = $2`,
-
     /** $4 is the start of the entry's name. */
     oldestUnread: `select name, value from ${data}
       where ${entries} and kind = 'message' and substr(name, 1, length($4)) = $4 and value <> ''
       order by ${seq} limit 1`,
-
-    unread: `select name, at from ${data}
-      where ${entries} and kind = 'message' and value <> '' order by ${seq}`,
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,
 

@@ -84,6 +84,8 @@ export const SQLITE_DIALECT: SqlDialect = {
   address: "rowid",
   bytewise: "",
   strpos: "instr",
+  lastFailure: `case when json_valid(j.history) then
+    json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,
   skipLocked: "",
   locked: "",
   impatient: "",

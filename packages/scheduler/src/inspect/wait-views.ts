@@ -1,0 +1,69 @@
+// What `job` and `waitFor` say about the messages and children of a Job.
+
+import { sumOf } from "../model/collections.ts";
+import type { JobRecord } from "../model/records.ts";
+import { decodeOutcome } from "../model/values.ts";
+import { callPrefixOf } from "../model/waits.ts";
+import { unreadMessages } from "../stores/custom/wait-reads.ts";
+import type { JobWithMail } from "../stores/internal.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
+import type { Store } from "../stores/store.ts";
+
+/** The part of `job` and `waitFor` about messages. */
+export interface UnreadView {
+  /** The messages that no `receive` has returned, oldest first. Absent if there are none. */
+  readonly unreadMessages?: readonly { readonly name: string; readonly sentAt: Date }[];
+}
+
+/** The children of all calls of a Job. The other fields add up to `total`. */
+export interface ChildCounts {
+  readonly total: number;
+  readonly succeeded: number;
+  readonly failed: number;
+  readonly cancelled: number;
+  readonly unfinished: number;
+  /** Those that no longer exist, so that their status is unknown. Absent if there are none. */
+  readonly deleted?: number;
+}
+
+export async function unreadView(
+  store: Store,
+  { record, mayHaveUnread }: Pick<JobWithMail, "record" | "mayHaveUnread">,
+): Promise<UnreadView> {
+  const unread = mayHaveUnread ? await unreadMessages(store, record) : [];
+  if (unread.length === 0) return {};
+  // A caller's own store does not say when a message was sent.
+  const dateOf = (at: number): Date => new Date(Number.isFinite(at) ? at : record.createdAt);
+  return { unreadMessages: unread.map(({ name, sentAt }) => ({ name, sentAt: dateOf(sentAt) })) };
+}
+
+/** Undefined, without a statement, unless the Job's entries show that it has created children. */
+export async function childCounts(
+  { manage }: Store,
+  job: JobRecord,
+  entries: readonly JobDataEntry[],
+): Promise<ChildCounts | undefined> {
+  const callPrefix = callPrefixOf(job);
+  const created = sumOf([...callsOf(entries, callPrefix).values()], (count) => count);
+  if (created === 0 || manage === undefined) return undefined;
+  const parent = { id: job.id, callPrefix };
+  const { counts } = await manage.tally({ namespace: job.namespace, parent, order: "asc" });
+  const { succeeded = 0, failed = 0, cancelled = 0, pending = 0, running = 0 } = counts;
+  const unfinished = pending + running;
+  const found = succeeded + failed + cancelled + unfinished;
+  // The Job may have made another call since its entries were read.
+  const total = Math.max(created, found);
+  const deleted = total - found;
+  return { total, succeeded, failed, cancelled, unfinished, ...(deleted > 0 && { deleted }) };
+}
+
+/** The number of children of each call, from the steps that were stored with them. */
+function callsOf(entries: readonly JobDataEntry[], prefix: string): ReadonlyMap<string, number> {
+  const calls = new Map<string, number>();
+  for (const { kind, name, value } of entries) {
+    if (kind !== "step" || !name.includes(" (children)")) continue;
+    const { call, count }: Record<string, unknown> = Object(decodeOutcome(value).value);
+    if (typeof call === "string" && call.startsWith(prefix)) calls.set(call, Number(count));
+  }
+  return calls;
+}

@@ -1,0 +1,37 @@
+// `Mailbox` for any store. A caller's own store, or a method that a wrapper has replaced, is called
+// through `Store`, which knows neither when a message was sent nor whether it is late.
+
+import { internalOf, type Mailbox } from "../internal.ts";
+import type { Store } from "../store.ts";
+import { partsOf } from "./fallbacks.ts";
+
+export function mailboxOf(store: Store): Mailbox {
+  const own = internalOf(store).waits;
+  const fallback = publicMailbox(store);
+  if (own === undefined || store.waits === undefined) return fallback;
+  const { mailbox, replaces } = own;
+  return {
+    ...mailbox,
+    send: (store.waits.send === replaces.send ? mailbox : fallback).send,
+    loadJobs: (store.loadJobs === replaces.loadJobs ? mailbox : fallback).loadJobs,
+  };
+}
+
+function publicMailbox(store: Store): Mailbox {
+  const { waits, jobData } = partsOf(store);
+  const mayHaveUnread = store.waits !== undefined;
+  return {
+    send: async (...given) => ({ status: await waits.send(...given) }),
+    unread: async (job) =>
+      (await waits.unreadNames(job)).map((name) => ({ name, key: "", sentAt: -Infinity })),
+    loadJobs: async (keys) =>
+      (await store.loadJobs(keys)).map((record) => ({ record, mayHaveUnread, isWatched: false })),
+    async watchEnds(jobs) {
+      for (const job of jobs) await waits.watch(job);
+      return jobs;
+    },
+    addMark: async (job, name) =>
+      (await waits.outcome(job, name)) === undefined &&
+      jobData.writeStep(job, { kind: "outcome", name, value: "{}", at: store.now() }),
+  };
+}

@@ -1,0 +1,87 @@
+import type { JobReason } from "@mesh/jobs";
+import type { JobKey } from "../../model/records.ts";
+import { type ChildSummary, childErrorOf, hasFailed } from "../child-summaries.ts";
+import type { Row } from "../database.ts";
+import type { InternalWaits } from "../internal.ts";
+import { INDEX_ORDER } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import { JOB_KEY, keyRows } from "./job-rows.ts";
+
+/** The errors that one statement reads. Each is shortened before the next page is read. */
+const ERRORS_PER_PAGE = 250;
+
+/** Reads the children of a call. Of their `run` and `history`, only single fields leave SQL. */
+export function sqlChildSummaries(database: SqlDatabase): InternalWaits["children"] {
+  const { run } = database;
+  const sql = summaryStatements(database);
+  const withErrors = async ({ namespace }: JobKey, children: readonly ChildSummary[]) => {
+    const found = await run(sql.errors, [keyRows(children.map(({ id }) => ({ namespace, id })))]);
+    const byId = new Map(found.map((row) => [row.id, row]));
+    return children.flatMap((child) => {
+      const row = byId.get(child.id);
+      return row === undefined ? [] : withError(child, row);
+    });
+  };
+  return async (parent, call, maxBytes) => {
+    const found = await run(sql.summaries, [parent.namespace, parent.id, call, maxBytes]);
+    const all = found.map(summaryOf);
+    const failed = all.filter(hasFailed);
+    const rows = all.filter((child) => !hasFailed(child));
+    for (let from = 0; from < failed.length; from += ERRORS_PER_PAGE) {
+      rows.push(...(await withErrors(parent, failed.slice(from, from + ERRORS_PER_PAGE))));
+    }
+    return { rows, bytes: Number(found[0]?.bytes ?? 0) };
+  };
+}
+
+function summaryOf(row: Row): ChildSummary {
+  return {
+    index: numberAtStart(row.place) as number,
+    id: row.id as string,
+    status: row.status as string,
+    endedAt: (row.ended_at as number | null) ?? numberAtStart(row.completed),
+    result: (row.result as string | null) ?? undefined,
+    error: undefined,
+  };
+}
+
+/** A child that has changed since the first statement was retried. Its end adds a notice. */
+function withError(child: ChildSummary, row: Row): ChildSummary {
+  if (row.status !== child.status) return { ...child, status: "pending", endedAt: undefined };
+  const [reason, message]: unknown[] = JSON.parse((row.failure as string | null) ?? "[]");
+  const error = childErrorOf(
+    typeof reason === "string" ? (reason as JobReason) : undefined,
+    typeof message === "string" ? message : undefined,
+  );
+  return { ...child, error };
+}
+
+function numberAtStart(text: unknown): number | undefined {
+  const number = Number.parseFloat(text as string);
+  return Number.isNaN(number) ? undefined : number;
+}
+
+function summaryStatements({ table, rows, indexedBy, strpos, lastFailure }: SqlDialect) {
+  const jobs = table("jobs");
+  /** What follows the first such field in JSON. No string can match: its quotes are escaped. */
+  const after = (column: string, field: string, length: number): string => `substr(${column},
+    nullif(${strpos}(${column}, '"${field}":'), 0) + ${field.length + 3}, ${length})`;
+  return {
+    /** $1 and $2 are the namespace and id of the parent, $3 is the call, $4 the most bytes. */
+    summaries: `select id, status, ended_at, place, completed, bytes,
+        case when bytes <= $4 then result end as result
+      from (select *, sum(length(result)) over () as bytes
+        from (select id, status, ended_at, result,
+            ${after("run", "index", 8)} as place,
+            ${after("history", "completedAt", 20)} as completed
+          from ${jobs} j ${indexedBy("jobs_children")}
+          where parent_id = $2 and namespace = $1 and parent_call = $3
+            and status in ('cancelled', 'failed', 'pending', 'running', 'succeeded')
+          order by status) found) sized
+      ${INDEX_ORDER}`,
+
+    errors: `select j.id, j.status, ${lastFailure} as failure
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+  };
+}

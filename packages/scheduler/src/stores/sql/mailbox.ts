@@ -1,0 +1,98 @@
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import type { JobKey } from "../../model/records.ts";
+import { ignoreEnded } from "../database.ts";
+import type { Mailbox } from "../internal.ts";
+import type { JobDataEntry } from "../job-data.ts";
+import { HAS_NOTICES } from "../notifications.ts";
+import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
+import { nameWithin, select } from "./builder.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
+import { GUARD } from "./postgres-dialect.ts";
+
+/** Sends messages, and finds the unread ones, on a SQL database. */
+export function sqlMailbox(database: SqlDatabase): Mailbox {
+  const { run, now } = database;
+  const sql = mailboxStatements(database);
+  return {
+    async send({ namespace, id }, message, transaction) {
+      const caller = transaction === undefined ? undefined : database.within(transaction);
+      const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
+      const [sent] = await (caller ?? run)(sql.send, [...key, message.value, now()]);
+      if (sent !== undefined) {
+        await database.notify("jobs", caller, [HAS_NOTICES]).catch(ignoreEnded);
+        return { status: "sent", isLate: Boolean(sent.late) };
+      }
+      const [job] = await (caller ?? run)(sql.whyNotSent, key);
+      if (job === undefined) return { status: "unknown" };
+      if (job.earlier === null) {
+        return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
+      }
+      if (caller === undefined) await database.awaitStandby?.();
+      return { status: "repeated", isLate: Boolean(job.late) };
+    },
+    unread: async ({ namespace, id, createdAt }) =>
+      (await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt])).map(
+        unreadMessageOf,
+      ),
+    loadJobs: async (keys) =>
+      (await run(sql.load, [keyRows(keys)])).map((row) => ({
+        record: jobOf(row),
+        mayHaveUnread: row.unread !== null,
+        isWatched: Boolean(row.has_waits),
+      })),
+    watchEnds: (jobs) => select<JobKey>(run, sql.watchEnds, [keyRows(jobs)]),
+    addMark: async ({ namespace, id, createdAt }, name) =>
+      (await run(sql.addMark, [namespace, id, createdAt, name, now()])).length > 0,
+  };
+}
+
+/** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
+function mailboxStatements({ table, rows, seq, rowLock }: SqlDialect) {
+  const [jobs, data] = [table("jobs"), table("job_data")];
+  const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
+    and m.created_at = j.created_at and m.kind = 'message'`;
+  /** 1 if this message was sent at or after the deadline whose entry has the name $4. */
+  const late = (message: string): string => `(select 1 from ${data} d
+    where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
+      and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
+  return {
+    /** $3 is the entry's name, $5 its value and $6 its time. It does not lock the Job. */
+    send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
+      select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
+      where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
+        and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
+        ${GUARD}
+      on conflict do nothing
+      returning ${late(nameWithin(data))} as late`,
+
+    whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier,
+        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late
+      from ${jobs} j where namespace = $1 and id = $2`,
+
+    unread: `select name, at from ${data}
+      where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
+      order by ${seq}`,
+
+    /** The order keeps the planner on the primary key. */
+    load: `select ${JOB_COLUMNS}, j.has_waits,
+        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread
+      from ${rows(JOB_KEY)} i
+      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+
+    watchEnds: `update ${jobs} set has_waits = true
+      where (namespace, id) in (
+        select j.namespace, j.id from ${rows(JOB_KEY)} i
+        join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+        where j.status || '' in ('pending', 'running')
+        ${rowLock("for no key update of j skip locked")})
+      returning namespace, id`,
+
+    /** $3 is the Job's creation time, $4 the name and $5 the time. */
+    addMark: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
+      select namespace, id, created_at, 'outcome', $4, '{}', $5 from ${jobs}
+      where namespace = $1 and id = $2 and created_at + 0 = $3
+      on conflict do nothing
+      returning id`,
+  };
+}
