@@ -5,13 +5,19 @@
 import type { Instant } from "@mesh/input";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
+import type { ExchangeRequest } from "./exchange.ts";
 import type { QueuedCount } from "./monitor.ts";
 import type { Store } from "./store.ts";
 import type { UnreadMessage, WaitStore } from "./waits.ts";
 
-/** What only the built-in stores provide. The memory store has `waits` alone. */
+/** What only the built-in stores provide. The memory store has `waits` and `beginRound`. */
 export interface InternalStore {
   readonly waits: InternalWaits;
+  /**
+   * The Jobs that a claim would take now, without taking them. They then go before other Jobs of
+   * their priority and due time: a virtual clock cannot tell that a retry became due after them.
+   */
+  readonly beginRound?: ((request: ExchangeRequest) => Promise<readonly JobKey[]>) | undefined;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
   readonly sweeps: SweepStore;

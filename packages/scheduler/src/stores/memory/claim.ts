@@ -1,94 +1,102 @@
-import { compareQueued } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { earliest, groupBy } from "../../model/collections.ts";
+import { earliest } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import type { ReservedJob } from "../exchange.ts";
 import type { QueueTransaction } from "../local-claim.ts";
 import type { Candidate, Search } from "../local-picks.ts";
-import type { Tables } from "./tables.ts";
-
-export const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
-
-/** A function that finds, for one of these Jobs, another with its key that runs or is earlier. */
-export function sameKeyAheadIn(
-  unfinished: readonly JobRecord[],
-): (job: JobRecord) => JobRecord | undefined {
-  const keyOf = ({ work, flow }: JobRecord): string => {
-    const key = flow?.debounceKey ?? flow?.uniqueKey;
-    return key ? `${work}\n${key}` : "";
-  };
-  const byKey = groupBy(unfinished.filter(keyOf), keyOf);
-  return (job) =>
-    byKey.get(keyOf(job))?.find((other, i) => other !== job && (i === 0 || isLeased(other)));
-}
+import {
+  bySerial,
+  byStart,
+  dueRows,
+  type JobTable,
+  nextDelayedAt,
+  type Row,
+  sameKeyAhead,
+  type WorkIndex,
+} from "./job-table.ts";
 
 interface MemoryQueue {
   readonly members: readonly string[];
   /** Its groups in the order of their turns, which the exchange updates. */
   readonly turns: Set<string>;
+  /** Returns the picked Jobs without leasing them. */
+  readonly isPreview?: boolean;
 }
 
-/** Picks and holds for one exchange. No trigger wakes a group, so each exchange tries them all. */
+export const indexesOf = (jobs: JobTable, works: readonly string[]): readonly WorkIndex[] =>
+  works.flatMap((work) => jobs.indexes.get(work) ?? []);
+
+/** The queued Job of a group that was enqueued first. */
+export const headOf = (indexes: readonly WorkIndex[], groupKey: string): Row | undefined =>
+  indexes.flatMap(({ groups }) => groups.get(groupKey)?.bySerial[0] ?? []).sort(bySerial)[0];
+
+export const hasDueRow = (indexes: readonly WorkIndex[], groupKey: string, now: Instant): boolean =>
+  indexes.some((index) => !dueRows(index, groupKey, now).next().done);
+
+/** Picks and holds for one exchange. No trigger wakes a group, so it may try them all. */
 export function pickOperations(
-  jobs: Tables["jobs"],
-  { members, turns }: MemoryQueue,
+  jobs: JobTable,
+  { members, turns, isPreview }: MemoryQueue,
   now: Instant,
 ) {
-  const all = [...jobs.values()];
-  // A Map keeps the enqueue order. Finished Jobs count, so that an end changes no number.
-  const seqs = new Map<JobRecord, number>();
-  all.forEach((job, seq) => {
-    if (isActive(job) && members.includes(job.work)) seqs.set(job, seq);
-  });
-  const unfinished = [...seqs.keys()];
-  const sameKeyAhead = sameKeyAheadIn(unfinished);
-  const queued = unfinished.filter(isQueued);
-  const byGroup = groupBy(queued, groupOf);
+  const indexes = indexesOf(jobs, members);
+  /** By `seq`. */
+  const offered = new Map<number, JobRecord>();
   const held = new Set<JobRecord>();
   /** The groups that this exchange has found blocked, and until when. */
   const blocked = new Map<string, Instant>();
-  const startable = (groupKey: string, { works, isOrdered }: Search): readonly JobRecord[] =>
-    (byGroup.get(groupKey) ?? [])
-      .slice(0, isOrdered && groupKey !== NO_GROUP ? 1 : undefined)
-      .filter((job) => works.includes(job.work) && isDue(job, now))
-      .filter((job) => !held.has(job) && sameKeyAhead(job) === undefined);
-  const candidateOf = (job: JobRecord): Candidate => ({
-    work: job.work,
-    groupKey: groupOf(job),
-    priority: job.flow?.priority ?? 0,
-    dueAt: job.dueAt as Instant,
-    seq: seqs.get(job) as number,
-    bytes: 0,
-  });
+  const isFree = ({ job }: Row): boolean => !held.has(job) && !sameKeyAhead(jobs, job);
+  const startable = (groupKey: string, { works, isOrdered }: Search, limit: number): Row[] => {
+    if (isOrdered && groupKey !== NO_GROUP) {
+      const head = headOf(indexes, groupKey);
+      return head && works.includes(head.job.work) && head.dueAt <= now && isFree(head)
+        ? [head]
+        : [];
+    }
+    const found: Row[] = [];
+    for (const work of works) {
+      const index = jobs.indexes.get(work);
+      let count = 0;
+      for (const row of index ? dueRows(index, groupKey, now) : []) {
+        if (!isFree(row)) continue;
+        found.push(row);
+        if (++count >= limit) break;
+      }
+    }
+    return found.sort(byStart).slice(0, limit);
+  };
   return {
     members,
     canReserve: false,
-    async promoteTurns() {
-      const due = new Set(queued.filter((job) => isDue(job, now)).map(groupOf));
-      for (const key of turns) if (!due.has(key)) turns.delete(key);
-      for (const key of due) if (key !== NO_GROUP) turns.add(key);
-      if (due.has(NO_GROUP)) turns.add(NO_GROUP);
-    },
+    promoteTurns: async () => promoteTurns(indexes, turns, now),
     addUngroupedTurn: async () => void turns.add(NO_GROUP),
-    turns: async (search) => ({
-      groups: [...turns].filter((key) => !blocked.has(key) && startable(key, search).length > 0),
-      isPartial: false,
-    }),
+    async turns(search) {
+      // An exchange has few rounds, so it reads all turns once it has met a blocked group.
+      const limit = blocked.size === 0 ? search.limit : Infinity;
+      const groups: string[] = [];
+      for (const key of turns) {
+        if (groups.length >= limit) break;
+        if (!blocked.has(key) && startable(key, search, 1).length > 0) groups.push(key);
+      }
+      return { groups, isPartial: false };
+    },
     firstJobs: async (groupKey, search) =>
-      startable(groupKey, search).map(candidateOf).sort(compareQueued).slice(0, search.limit),
+      startable(groupKey, search, search.limit).map(({ job, priority, dueAt, seq }): Candidate => {
+        offered.set(seq, job);
+        return { work: job.work, groupKey, priority, dueAt, seq, bytes: 0 };
+      }),
     async hold(picked, { worker, at, until }) {
       const leased = new Map<number, ReservedJob>();
       for (const { seq } of picked) {
-        const job = all[seq] as JobRecord;
+        const job = offered.get(seq) as JobRecord;
         held.add(job);
         // Writes do not wait for a claim.
         if (jobs.get(keyText(job)) !== job) continue;
         const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
         const lease = { status: "running", worker, claimedAt: at, dueAt: until };
-        const record = { ...job, ...lease, flow, version: job.version + 1 };
-        jobs.set(keyText(job), record);
+        const record = isPreview ? job : { ...job, ...lease, flow, version: job.version + 1 };
+        if (!isPreview) jobs.set(keyText(job), record);
         leased.set(seq, { record, wasAbandoned: false });
       }
       return leased;
@@ -101,9 +109,40 @@ export function pickOperations(
       }
     },
     async outlook() {
-      const delays = queued.filter((job) => !isDue(job, now)).map(({ dueAt }) => dueAt);
+      const nextAt = earliest([nextDelayedAt(indexes, now), ...blocked.values()]) ?? Infinity;
       // Every end of an attempt notifies here, so waiting groups need no poll.
-      return { nextAt: earliest([...delays, ...blocked.values()]) ?? Infinity, hasGroups: false };
+      return { nextAt, hasGroups: false };
     },
   } satisfies Partial<QueueTransaction>;
+}
+
+/**
+ * Leaves a turn to exactly the groups with a due Job. New ones follow in the order of those Jobs,
+ * and the Jobs without a group last. While the clock stands still, only a write changes a group.
+ */
+export function promoteTurns(
+  indexes: readonly WorkIndex[],
+  turns: Set<string>,
+  now: Instant,
+): void {
+  const isCurrent = indexes.every(
+    ({ promoted }) => promoted?.turns === turns && promoted.at === now,
+  );
+  const keys = isCurrent
+    ? indexes.flatMap(({ changedGroups }) => [...changedGroups])
+    : [...turns, ...indexes.flatMap(({ groups }) => [...groups.keys()])];
+  const firstDue = ({ groups }: WorkIndex, key: string): number =>
+    groups.get(key)?.bySerial.find(({ dueAt }) => dueAt <= now)?.serial ?? Infinity;
+  const added = new Map<string, number>();
+  for (const key of keys) {
+    if (!hasDueRow(indexes, key, now)) turns.delete(key);
+    else if (turns.has(key)) continue;
+    else if (key === NO_GROUP) added.set(key, Infinity);
+    else added.set(key, Math.min(...indexes.map((index) => firstDue(index, key))));
+  }
+  for (const [key] of [...added].sort(([, a], [, b]) => a - b)) turns.add(key);
+  for (const index of indexes) {
+    index.changedGroups.clear();
+    index.promoted = { turns, at: now };
+  }
 }

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";
-import { isActive, isDue, isLeased, isQueued } from "../../model/phase.ts";
+import { isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { ExchangeRequest, ExchangeResult, ServedQueue } from "../exchange.ts";
 import type {
@@ -26,7 +26,8 @@ import {
   withOverride,
 } from "../queue-directory.ts";
 import type { Store } from "../store.ts";
-import { groupOf, pickOperations, sameKeyAheadIn } from "./claim.ts";
+import { hasDueRow, headOf, indexesOf, pickOperations, promoteTurns } from "./claim.ts";
+import { bySerial, groupOf, nextDelayedAt, sameKeyAhead, type WorkIndex } from "./job-table.ts";
 import type { Tables } from "./tables.ts";
 import { addEdge, isHeld } from "./waits.ts";
 
@@ -34,13 +35,16 @@ import { addEdge, isHeld } from "./waits.ts";
 export interface MemoryFlow extends Pick<Store, "insertJobs"> {
   readonly flow: FlowStore;
   claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
+  /** The Jobs that `claim` would lease. It uses up no turn, and no start of a rate limit. */
+  preview(request: ExchangeRequest): Promise<readonly JobRecord[]>;
 }
 
 interface FlowTables {
   readonly jobs: Tables["jobs"];
   readonly handlers: Map<string, HandlerRecord>;
   readonly pauses: Map<string, Scope & WorkPause>;
-  readonly starts: Set<Scope & RateStarts>;
+  /** By queue, then by group. */
+  readonly starts: Map<string, Map<string, readonly (Scope & RateStarts)[]>>;
 }
 
 export function memoryFlow(
@@ -50,7 +54,7 @@ export function memoryFlow(
   save: Store["saveJobs"],
 ): MemoryFlow {
   const { jobs } = all;
-  const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Set() };
+  const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Map() };
   const { handlers, pauses, starts } = tables;
   const workers = new Map<string, WorkerRecord>();
   const tx: FlowTransaction = {
@@ -73,14 +77,24 @@ export function memoryFlow(
   const liveWorkers: FlowStore["workers"] = async () =>
     [...workers.values()].filter(({ expiresAt }) => expiresAt > now());
   const leases: FlowStore["leases"] = async () =>
-    [...jobs.values()]
-      .filter(isLeased)
-      .map((job) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob);
+    [...jobs.indexes.values()]
+      .flatMap(({ leased }) => [...leased])
+      .sort(bySerial)
+      .map(({ job }) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob);
+  /** A prototype, because copying its methods would be a large part of a claim. */
+  const shared = { ...tx, workers: liveWorkers, leases };
   const transactionOf = ({ name, works }: ServedQueue, at: Instant): QueueTransaction => {
     const members = works ? membersOf(tables, name) : [name];
     const queue = { members, turns: turns.get(name) ?? new Set<string>() };
     turns.set(name, queue.turns);
-    return { ...tx, ...pickOperations(jobs, queue, at), workers: liveWorkers, leases };
+    return Object.assign(Object.create(shared) as typeof shared, pickOperations(jobs, queue, at));
+  };
+  const previewOf = (served: ServedQueue, at: Instant): QueueTransaction => {
+    const { members } = transactionOf(served, at);
+    const own = turns.get(served.name) as Set<string>;
+    promoteTurns(indexesOf(jobs, members), own, at);
+    const picks = pickOperations(jobs, { members, turns: new Set(own), isPreview: true }, at);
+    return { ...shared, ...picks, promoteTurns: async () => {}, addStarts: async () => {} };
   };
   const saveRecords = async (change: RecordChange): Promise<void> => {
     await transact(async () => saveHandlers(tables, change(handlers), now()));
@@ -93,6 +107,12 @@ export function memoryFlow(
       transact(() => {
         const at = now();
         return claimQueues(async (queue) => transactionOf(queue, at), request, at);
+      }),
+    preview: (request) =>
+      transact(async () => {
+        const at = now();
+        const picked = await claimQueues(async (queue) => previewOf(queue, at), request, at);
+        return picked.jobs.map(({ record }) => record);
       }),
     flow: {
       transact,
@@ -113,8 +133,7 @@ export function memoryFlow(
         notify("jobs");
       },
       pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),
-      starts: async (work) =>
-        [...starts].filter((one) => one.work === work && one.expiresAt > now()),
+      starts: async (work) => startsOf(tables, work).filter(({ expiresAt }) => expiresAt > now()),
       leases,
       workers: liveWorkers,
       async saveWorker(worker) {
@@ -124,7 +143,13 @@ export function memoryFlow(
       async prune() {
         for (const [id, { expiresAt }] of workers) if (expiresAt <= now()) workers.delete(id);
         for (const [key, { until }] of pauses) if (until <= now()) pauses.delete(key);
-        for (const entry of starts) if (entry.expiresAt <= now()) starts.delete(entry);
+        for (const groups of starts.values()) {
+          for (const [key, entries] of groups) {
+            const kept = entries.filter(({ expiresAt }) => expiresAt > now());
+            if (kept.length > 0) groups.set(key, kept);
+            else groups.delete(key);
+          }
+        }
       },
     },
   };
@@ -136,16 +161,32 @@ const membersOf = ({ handlers }: FlowTables, name: string): readonly string[] =>
 const queueOf = ({ handlers }: FlowTables, work: string): string =>
   handlers.get(work)?.queue ?? work;
 
-function saveHandlers(
-  { handlers, starts }: FlowTables,
-  records: readonly HandlerRecord[],
-  at: Instant,
+const startsOf = ({ starts }: FlowTables, queue: string): readonly (Scope & RateStarts)[] =>
+  [...(starts.get(queue)?.values() ?? [])].flat();
+
+/** The starts of a group that expire together share an entry. */
+function addStarts(
+  { starts }: FlowTables,
+  work: string,
+  added: readonly (RateStarts & Pick<Scope, "groupKey">)[],
 ): void {
+  const groups = starts.get(work) ?? new Map<string, readonly (Scope & RateStarts)[]>();
+  starts.set(work, groups);
+  for (const entry of added) {
+    const entries = groups.get(entry.groupKey) ?? [];
+    const same = entries.find(({ expiresAt }) => expiresAt === entry.expiresAt);
+    const merged = { ...entry, work, count: entry.count + (same?.count ?? 0) };
+    groups.set(entry.groupKey, [...entries.filter((other) => other !== same), merged]);
+  }
+}
+
+function saveHandlers(tables: FlowTables, records: readonly HandlerRecord[], at: Instant): void {
+  const { handlers, starts } = tables;
   const changes = rateChanges({ before: [...handlers.values()], after: records });
   for (const { work, ...change } of changes) {
-    const own = [...starts].filter((entry) => entry.work === work);
-    for (const entry of own) starts.delete(entry);
-    for (const entry of carryStarts(own, change, at)) starts.add({ ...entry, work });
+    const own = startsOf(tables, work);
+    starts.delete(work);
+    addStarts(tables, work, carryStarts(own, change, at));
   }
   for (const record of records) handlers.set(record.work, record);
 }
@@ -160,38 +201,35 @@ function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Sco
 /** `work` names a queue of either kind here. */
 function claimOperations(tables: FlowTables, now: () => Instant) {
   const { jobs, handlers, starts } = tables;
-  /** In enqueue order, which a Map keeps. */
-  const unfinished = (queue: string): readonly JobRecord[] =>
-    [...jobs.values()].filter((job) => queueOf(tables, job.work) === queue && isActive(job));
+  const indexesIn = (queue: string): readonly WorkIndex[] => {
+    const own = handlers.get(queue)?.queue === undefined ? [queue] : [];
+    return indexesOf(jobs, [...own, ...membersOf(tables, queue)]);
+  };
   return {
     tryLock: async () => true,
     promote: async () => undefined,
     saveTurn: async () => undefined,
-    handler: async (work) => ({
-      limits: limitsInForce(handlers.get(work) ?? { work }),
-      isShared: handlers.get(work)?.queue !== undefined,
-      hasPauses: pausesOf(tables, work, now()).length > 0,
-      hasUngroupedJobs: unfinished(work).some(
-        (job) => isDue(job, now()) && groupOf(job) === NO_GROUP,
-      ),
-      hasDebouncedJobs: unfinished(work).some(({ flow }) => flow?.debounceKey !== undefined),
-      nextDelayedAt: unfinished(work)
-        .filter((job) => isQueued(job) && !isDue(job, now()))
-        .reduce((min, { dueAt = min }) => Math.min(min, dueAt), Infinity),
-    }),
+    async handler(work) {
+      const indexes = indexesIn(work);
+      return {
+        limits: limitsInForce(handlers.get(work) ?? { work }),
+        isShared: handlers.get(work)?.queue !== undefined,
+        hasPauses: pausesOf(tables, work, now()).length > 0,
+        hasUngroupedJobs: hasDueRow(indexes, NO_GROUP, now()),
+        hasDebouncedJobs: indexes.some(({ debounced }) => debounced.size > 0),
+        nextDelayedAt: nextDelayedAt(indexes, now()),
+      };
+    },
     async groups(work, after, limit) {
-      const keys = new Set(
-        unfinished(work)
-          .filter((job) => isDue(job, now()))
-          .map(groupOf),
-      );
-      return [...keys]
-        .filter((key) => key > after)
+      const indexes = indexesIn(work);
+      return [...new Set(indexes.flatMap(({ groups }) => [...groups.keys()]))]
+        .filter((key) => key > after && hasDueRow(indexes, key, now()))
         .sort()
         .slice(0, limit);
     },
     async countLeases(work) {
-      const byGroup = groupBy(unfinished(work).filter(isLeased), groupOf);
+      const rows = indexesIn(work).flatMap(({ leased }) => [...leased]);
+      const byGroup = groupBy(rows, ({ job }) => groupOf(job));
       return new Map(Array.from(byGroup, ([key, { length }]) => [key, length]));
     },
     async pauses(work, keys) {
@@ -199,20 +237,17 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       return new Map(found.map((pause) => [pause.groupKey, pause]));
     },
     async stalledGroups(work, keys) {
-      const waiting = groupBy(unfinished(work).filter(isQueued), groupOf);
-      return keys.filter((key) => key !== NO_GROUP && (waiting.get(key)?.[0]?.dueAt ?? 0) > now());
+      const indexes = indexesIn(work);
+      return keys.filter((key) => key !== NO_GROUP && (headOf(indexes, key)?.dueAt ?? 0) > now());
     },
     starts: async (work, keys, { through }) =>
-      [...starts].filter(
-        (entry) =>
-          entry.work === work && entry.expiresAt <= through && keys.includes(entry.groupKey),
-      ),
-    async addStarts(work, added) {
-      for (const entry of added) starts.add({ ...entry, work });
-    },
+      [...new Set(keys)]
+        .flatMap((key) => starts.get(work)?.get(key) ?? [])
+        .filter(({ expiresAt }) => expiresAt <= through),
+    addStarts: async (work, added) => addStarts(tables, work, added),
     async claim({ work, quotas, isOrdered, worker, leaseMs }) {
       const at = now();
-      const works = [work, ...membersOf(tables, work)];
+      const works = [...new Set([work, ...membersOf(tables, work)])];
       const { firstJobs, hold } = pickOperations(jobs, { members: works, turns: new Set() }, at);
       const claimed = new Map<string, readonly JobRecord[]>();
       for (const [groupKey, limit] of quotas) {
@@ -226,9 +261,8 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
     async predecessors(key) {
       const job = jobs.get(keyText(key));
       if (job === undefined) return {};
-      const others = unfinished(queueOf(tables, job.work));
-      const sameKey = sameKeyAheadIn(others)(job)?.id;
-      const first = others.find((other) => isQueued(other) && groupOf(other) === groupOf(job));
+      const sameKey = sameKeyAhead(jobs, job)?.id;
+      const first = headOf(indexesIn(queueOf(tables, job.work)), groupOf(job))?.job;
       return { inGroup: first === job ? undefined : first?.id, sameKey };
     },
   } satisfies Partial<FlowTransaction>;
@@ -251,7 +285,12 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
     records: readonly JobRecord[],
     accepts: (job: JobRecord) => boolean,
   ): Promise<readonly JobKey[]> => {
-    const written = records.filter((job) => accepts(job) && jobs.set(keyText(job), job));
+    const written: JobRecord[] = [];
+    for (const job of records) {
+      if (!accepts(job)) continue;
+      jobs.set(keyText(job), job);
+      written.push(job);
+    }
     if (written.some(isQueued)) notify("jobs");
     return written.map(({ namespace, id }) => ({ namespace, id }));
   };

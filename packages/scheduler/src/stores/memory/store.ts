@@ -2,7 +2,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { earliest } from "../../model/collections.ts";
 import { storedState } from "../../model/job-state.ts";
-import { isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
+import { isActive, isFinished, leaseEndOf } from "../../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -18,12 +18,13 @@ import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claim-methods.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
-import { INTERNAL } from "../internal.ts";
+import { INTERNAL, type InternalStore } from "../internal.ts";
 import { emitter, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
+import { jobTable } from "./job-table.ts";
 import { listMethods, memoryManage } from "./lists.ts";
 import { memoryMonitor } from "./monitor.ts";
 import type { Tables } from "./tables.ts";
@@ -32,7 +33,7 @@ import { memoryWaits, noticeWrite } from "./waits.ts";
 /** An in-memory store for tests. It ignores a caller's transaction. */
 export function memoryStore(now: () => Instant): Store {
   const tables: Tables = {
-    jobs: new Map(),
+    jobs: jobTable(),
     data: new Map(),
     edges: new Map(),
     watched: new Set(),
@@ -42,7 +43,7 @@ export function memoryStore(now: () => Instant): Store {
     evidence: new Map(),
   };
   const { emit: notify, listen } = emitter<[Topic]>();
-  const ofJobs = jobMethods(tables, now, notify);
+  const { beginRound, ...ofJobs } = jobMethods(tables, now, notify);
   const { waits, internal } = memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () =>
     notify("jobs"),
   );
@@ -64,7 +65,7 @@ export function memoryStore(now: () => Instant): Store {
     ...listMethods(tables),
     ...retentionMethods(tables, now),
   };
-  return Object.assign(store, { [INTERNAL]: { waits: internal } });
+  return Object.assign(store, { [INTERNAL]: { waits: internal, beginRound } });
 }
 
 function jobMethods(
@@ -75,8 +76,9 @@ function jobMethods(
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const jobsWith = (only?: "deadlines" | "expiries") =>
     [...jobs.values()].filter(
-      ({ status }) =>
-        only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries"),
+      ({ status, wakeAt }) =>
+        wakeAt !== undefined &&
+        (only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries")),
     );
   const saveJobs: Store["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
@@ -93,22 +95,25 @@ function jobMethods(
     for (const topic of notificationsOf(written)) notify(topic);
     return written.map(({ before }) => keyOf(before));
   };
-  const { flow, insertJobs, claim } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
-  const waitingWorks: Store["waitingWorks"] = async () => {
-    const waiting = [...jobs.values()].filter(isQueued);
-    return [...new Set(waiting.map(({ work }) => work))].flatMap((work) => {
-      const since = earliest(waiting.map((job) => (job.work === work ? job.dueAt : undefined)));
-      return since === undefined ? [] : [{ work, since }];
-    });
+  const { flow, insertJobs, ...claims } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
+  const waitingWorks: Store["waitingWorks"] = async () =>
+    [...jobs.indexes].flatMap(([work, { byDueAt }]) =>
+      byDueAt[0] === undefined ? [] : [{ work, since: byDueAt[0].dueAt }],
+    );
+  const beginRound: InternalStore["beginRound"] = async (request) => {
+    const next = await claims.preview(request);
+    for (const job of next) jobs.favor(keyText(job));
+    return next;
   };
   const exchange: Exchange = async (request) => {
     const stored = storedFlags(request.writes, await saveJobs(request.writes));
-    const claimed = await claim(request);
+    const claimed = await claims.claim(request);
     if (claimed.queues.some(({ wakes = [] }) => wakes.length > 0)) notify("jobs");
     return { stored, ...claimed };
   };
   const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
+    beginRound,
     flow,
     monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
@@ -141,7 +146,7 @@ function jobMethods(
     },
     wakingJobs: async (limit, only) => dueBy(jobsWith(only), now(), limit, ({ wakeAt }) => wakeAt),
     nextWakeAt: async (only) => earliest(jobsWith(only).map(({ wakeAt }) => wakeAt)),
-  } satisfies Partial<Store>;
+  } satisfies Partial<Store> & Pick<InternalStore, "beginRound">;
 }
 
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
@@ -272,12 +277,12 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     const isAhead = (one.wakeAt ?? at) > at && one.baseAt > at;
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
-  for (const [key, job] of jobs) {
+  for (const job of jobs.values()) {
     // Only a Job that was written in the future proves a step.
     const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;
     const next = isAhead && rewoundDelay(job, at, 0)?.next;
     if (!next) continue;
-    jobs.set(key, next);
+    jobs.set(keyText(job), next);
     notify("jobs");
   }
 }

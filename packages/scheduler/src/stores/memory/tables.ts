@@ -1,10 +1,11 @@
 import type { Instant } from "@mesh/input";
-import type { JobRecord, LedgerRecord, ScheduleRecord } from "../../model/records.ts";
+import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry } from "../job-data.ts";
 import type { Notice } from "../waits.ts";
+import type { JobTable } from "./job-table.ts";
 
 export interface Tables {
-  readonly jobs: Map<string, JobRecord>;
+  readonly jobs: JobTable;
   /** By Job, then by kind and name. */
   readonly data: Map<string, Map<string, JobDataEntry>>;
   readonly edges: Map<string, Edge & { finalStatus?: EdgeState["status"] }>;

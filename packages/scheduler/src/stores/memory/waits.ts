@@ -35,11 +35,8 @@ export function memoryWaits(
     [...(data.get(keyText(job))?.values() ?? [])].filter(
       ({ kind, value }) => kind === "message" && value !== "",
     );
-  const childrenOf = ({ namespace, id }: JobKey, has: (call: string) => boolean): JobRecord[] =>
-    [...jobs.values()].filter((job) => {
-      const parent = parentOf(job);
-      return job.namespace === namespace && parent?.id === id && has(parent.call);
-    });
+  const childrenOf = (parent: JobKey, has: (call: string) => boolean): JobRecord[] =>
+    jobs.childrenOf(parent).filter((job) => has(parentOf(job)?.call ?? ""));
   const mailbox: Mailbox = {
     async send(key, message) {
       const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];

@@ -1,0 +1,197 @@
+// The Jobs of the memory store, with the indexes that let a claim of one Job avoid a scan.
+
+import type { QueuePosition } from "@mesh/concurrency";
+import type { Instant } from "@mesh/input";
+import { NO_GROUP } from "../../model/flow-keys.ts";
+import { parentOf } from "../../model/job-state.ts";
+import { isActive, isLeased, isQueued } from "../../model/phase.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+
+/** The Jobs by `keyText`, in enqueue order. */
+export interface JobTable {
+  get(key: string): JobRecord | undefined;
+  has(key: string): boolean;
+  values(): Iterable<JobRecord>;
+  set(key: string, job: JobRecord): void;
+  delete(key: string): void;
+  /** Until its next write, the Job goes before the others of its priority and due time. */
+  favor(key: string): void;
+  /** In enqueue order. */
+  childrenOf(parent: JobKey): readonly JobRecord[];
+  /** By handler. */
+  readonly indexes: ReadonlyMap<string, WorkIndex>;
+}
+
+export interface Row extends QueuePosition {
+  readonly job: JobRecord;
+  /** Its place in the enqueue order. */
+  readonly serial: number;
+  /** The same, unless the Job is favored. */
+  seq: number;
+}
+
+/** The Jobs of one handler that are queued or on a worker. */
+export interface WorkIndex {
+  readonly leased: Set<Row>;
+  readonly debounced: Set<Row>;
+  /** By debounce or unique key, in enqueue order. */
+  readonly byKey: Map<string, Row[]>;
+  /** The queued ones. */
+  readonly byDueAt: Row[];
+  /** The queued ones of each group. */
+  readonly groups: Map<string, { readonly bySerial: Row[]; readonly byStart: Row[] }>;
+  /** The groups that were written since a claim has updated its turns. */
+  readonly changedGroups: Set<string>;
+  /** Which turns those were, and when. */
+  promoted?: { readonly turns: ReadonlySet<string>; readonly at: Instant };
+}
+
+type Order = (a: Row, b: Row) => number;
+
+export const bySerial: Order = (a, b) => a.serial - b.serial;
+const byDueAt: Order = (a, b) => a.dueAt - b.dueAt || a.serial - b.serial;
+/** `compareQueued` without its validation. */
+export const byStart: Order = (a, b) =>
+  b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
+
+/** The numbers below it are for favored Jobs. */
+const FIRST_SERIAL = 2 ** 40;
+
+export function jobTable(): JobTable {
+  const jobs = new Map<string, JobRecord>();
+  const rows = new Map<string, Row>();
+  const indexes = new Map<string, WorkIndex>();
+  /** By parent, the keys of its children. */
+  const families = new Map<string, Set<string>>();
+  let nextSerial = FIRST_SERIAL;
+  const indexOf = ({ job: { work } }: Row): WorkIndex => {
+    const index = indexes.get(work) ?? emptyIndex();
+    indexes.set(work, index);
+    return index;
+  };
+  const replace = (key: string, row: Row | undefined): void => {
+    const before = rows.get(key);
+    if (before !== undefined) updateIndex(indexOf(before), before, "delete");
+    if (row === undefined) rows.delete(key);
+    else {
+      rows.set(key, row);
+      updateIndex(indexOf(row), row, "add");
+    }
+  };
+  return {
+    indexes,
+    get: (key) => jobs.get(key),
+    has: (key) => jobs.has(key),
+    values: () => jobs.values(),
+    childrenOf: (parent) =>
+      Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
+    set(key, job) {
+      const parent = jobs.has(key) ? undefined : parentKeyOf(job);
+      if (parent) families.set(parent, (families.get(parent) ?? new Set<string>()).add(key));
+      const serial = rows.get(key)?.serial ?? nextSerial++;
+      const priority = job.flow?.priority ?? 0;
+      replace(key, { job, serial, seq: serial, priority, dueAt: job.dueAt ?? Infinity });
+      jobs.set(key, job);
+    },
+    delete(key) {
+      const parent = parentKeyOf(jobs.get(key)) ?? "";
+      const family = families.get(parent);
+      if (family?.delete(key) && family.size === 0) families.delete(parent);
+      replace(key, undefined);
+      jobs.delete(key);
+    },
+    favor(key) {
+      const row = rows.get(key);
+      const line = row && indexOf(row).groups.get(groupOf(row.job))?.byStart;
+      if (row === undefined || line === undefined || !isQueued(row.job)) return;
+      const from = countLeading(line, (other) => byStart(other, row) < 0);
+      row.seq = row.serial - FIRST_SERIAL;
+      for (let i = from; i > 0 && byStart(row, line[i - 1] as Row) < 0; i -= 1) {
+        [line[i - 1], line[i]] = [row, line[i - 1] as Row];
+      }
+    },
+  };
+}
+
+export const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
+
+/** Another Job of its handler with this one's key, which runs or was enqueued earlier. */
+export function sameKeyAhead({ indexes }: JobTable, job: JobRecord): JobRecord | undefined {
+  const rows = indexes.get(job.work)?.byKey.get(keyOf(job));
+  return rows?.find((other, i) => other.job !== job && (i === 0 || isLeased(other.job)))?.job;
+}
+
+/** When the first of these handlers' Jobs that are not due yet will be, or `Infinity`. */
+export const nextDelayedAt = (indexes: readonly WorkIndex[], now: Instant): Instant =>
+  Math.min(
+    ...indexes.map(
+      ({ byDueAt: rows }) => rows[countLeading(rows, (row) => row.dueAt <= now)]?.dueAt ?? Infinity,
+    ),
+  );
+
+/** The due Jobs of a group, in start order. */
+export function* dueRows(index: WorkIndex, groupKey: string, now: Instant): Generator<Row> {
+  const rows = index.groups.get(groupKey)?.byStart ?? [];
+  for (let i = 0; i < rows.length; ) {
+    const row = rows[i] as Row;
+    if (row.dueAt <= now) yield row;
+    i = row.dueAt <= now ? i + 1 : countLeading(rows, (other) => other.priority >= row.priority);
+  }
+}
+
+function parentKeyOf(job: JobRecord | undefined): string | undefined {
+  const parent = job && parentOf(job);
+  return job && parent && keyText({ namespace: job.namespace, id: parent.id });
+}
+
+const keyOf = ({ flow }: JobRecord): string => flow?.debounceKey ?? flow?.uniqueKey ?? "";
+
+const emptyIndex = (): WorkIndex => ({
+  leased: new Set(),
+  debounced: new Set(),
+  byKey: new Map(),
+  byDueAt: [],
+  groups: new Map(),
+  changedGroups: new Set(),
+});
+
+function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void {
+  const { job } = row;
+  if (!isActive(job)) return;
+  const updateList = (rows: Row[], order: Order): void => {
+    const position = countLeading(rows, (other) => order(other, row) < 0);
+    if (action === "add") rows.splice(position, 0, row);
+    // Most claims take the first row, and unlike `splice`, `shift` does not move the others.
+    else if (position === 0) rows.shift();
+    else rows.splice(position, 1);
+  };
+  if (isLeased(job)) index.leased[action](row);
+  if (job.flow?.debounceKey !== undefined) index.debounced[action](row);
+  const key = keyOf(job);
+  if (key !== "") {
+    const rows = index.byKey.get(key) ?? [];
+    updateList(rows, bySerial);
+    if (rows.length > 0) index.byKey.set(key, rows);
+    else index.byKey.delete(key);
+  }
+  if (!isQueued(job)) return;
+  const groupKey = groupOf(job);
+  const group = index.groups.get(groupKey) ?? { bySerial: [], byStart: [] };
+  updateList(index.byDueAt, byDueAt);
+  updateList(group.bySerial, bySerial);
+  updateList(group.byStart, byStart);
+  if (group.bySerial.length > 0) index.groups.set(groupKey, group);
+  else index.groups.delete(groupKey);
+  if (index.promoted !== undefined) index.changedGroups.add(groupKey);
+}
+
+/** A binary search: `isLeading` must hold for the rows up to some position, and for no others. */
+function countLeading(rows: readonly Row[], isLeading: (row: Row) => boolean): number {
+  let [low, high] = [0, rows.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isLeading(rows[middle] as Row)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
