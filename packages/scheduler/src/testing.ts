@@ -44,7 +44,7 @@ const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds"
 /** A scheduler with a virtual clock. */
 export interface TestScheduler<W extends JobHandlers> extends SchedulerCalls<W> {
   readonly now: Date;
-  /** All emitted events, oldest first. */
+  /** All events, oldest first. An error in `onError` or `onSucceeded` is a `job.problem`. */
   readonly events: readonly SchedulerEvent[];
   /**
    * Advances the clock up to and including an instant, evaluating schedules and running Jobs in
@@ -61,7 +61,9 @@ type TestOptions<W extends JobHandlers> = Pick<
 > & { readonly now: When };
 
 /**
- * A scheduler in memory, with a clock of its own that begins at `now`.
+ * A scheduler in memory, with a clock of its own that begins at `now`. It runs Jobs like a worker
+ * with one slot, and aborts a handler's signal only if its Job or an ancestor is cancelled. It has
+ * no leases, `start`, `stop` or dashboard, and warns about options such as `store`.
  *
  * @example
  * const test = createTestScheduler({ now: "2026-10-24T12:00Z", work });

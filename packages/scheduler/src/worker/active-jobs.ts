@@ -262,6 +262,10 @@ const REASONS = {
 
 type AbortCause = keyof typeof REASONS;
 
+/** The `reason` of an aborted signal. */
+export const abortReasonOf = (cause: AbortCause): Error =>
+  Object.assign(new Error(REASONS[cause].text), { code: REASONS[cause].code });
+
 /** Aborts the handler's signal and starts its grace period. Repeating a cause changes nothing. */
 export function abort(worker: WorkerState, attempt: Running, cause: AbortCause): void {
   if (attempt.ending !== undefined || attempt.isReleased) return;
@@ -277,7 +281,7 @@ export function abort(worker: WorkerState, attempt: Running, cause: AbortCause):
     worker.graceMs,
     () => void endGrace(worker, attempt, text),
   );
-  attempt.abortReason ??= Object.assign(new Error(text), { code });
+  attempt.abortReason ??= abortReasonOf(cause);
   inNeutralContext(() => attempt.controller?.abort(attempt.abortReason));
 }
 
