@@ -23,7 +23,7 @@ const sections: readonly Section[] = [
     order: `quickstart tutorial jobs job-states handlers children flow-control schedules
       transactions
       workers postgres sqlite managing-jobs sql dashboard nestjs
-      observability retention testing bundlers-and-tests production migrating`,
+      observability retention testing production migrating`,
   },
   {
     text: "Fleet",

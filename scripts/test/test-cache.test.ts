@@ -52,7 +52,7 @@ function rerunAfterEditing(path: string): string[] {
 it.each([
   ["README.md", []],
   ["docs/internals/architecture.md", []],
-  ["docs/library/handlers.md", []],
+  ["docs/library/workers.md", []],
   ["docs/pure/cron.md", ["cron"]],
   ["docs/library/sql.md", ["scheduler"]],
   ["docs/reference/cli.md", ["cli"]],

@@ -28,7 +28,13 @@ export interface FinishedJob<Result = unknown> extends JobDetails, UnreadView {
 }
 
 export interface WaitCalls {
-  /** Resolves when the Job has finished in any way and in any process; rejects at the timeout. */
+  /**
+   * Resolves when the Job has finished in any way and in any process. It rejects with `timeout`,
+   * with `notFound` if the Job does not exist or is deleted, and with `notOpen` if this scheduler
+   * stops. All waits share one poll, every 10 to 200 ms. The id that `enqueue` returns types the
+   * result; for any other id, write `waitFor<Result>(id)`. The first call from a handler emits a
+   * `worker.warning`, if its async stack trace reaches that handler.
+   */
   waitFor<Result = unknown>(
     jobId: JobId<Result>,
     options?: WaitOptions,

@@ -5,7 +5,10 @@ import { anyValue, check } from "../validation/input.ts";
 const RETRY_AFTER_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/RetryAfterError");
 const optionsShape = /* @__PURE__ */ mapOf({ seconds: duration }, { cause: anyValue });
 
-/** Thrown by a handler, fails its attempt like any error, and sets the delay before the retry. */
+/**
+ * Thrown by a handler or a step, fails its attempt like any error, and sets the delay before the
+ * retry. If the Job's deadline comes first, it fails then.
+ */
 export class RetryAfterError extends Error {
   override name = "RetryAfterError";
   /** Replaces the backoff. 0 or less means now. */

@@ -32,9 +32,17 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly unique?: string | undefined;
   /** Replaces the waiting Job of this handler with the same key, and postpones it. */
   readonly debounce?: Debounce | undefined;
-  /** The ids of up to 1000 existing Jobs of this namespace that must succeed first. */
+  /**
+   * The ids of up to 1000 existing Jobs of this namespace that must succeed first. Until then, the
+   * Job's deadline does not run, and it does not hold back an `ordered` group. An expired id that
+   * the call reuses means the new Job. A request that repeats an `id` or `unique` key returns the
+   * existing Job, even if these have been deleted since.
+   */
   readonly after?: readonly string[] | undefined;
-  /** If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. */
+  /**
+   * If one of `after` fails: `Wait` for its retry (the default), `Fail` too, or `Continue`. `Fail`
+   * runs `onFailed`, and a `retry` waits for the dependencies again, so retry those first.
+   */
   readonly onDependencyFailure?: DependencyFailurePolicy | undefined;
 }
 

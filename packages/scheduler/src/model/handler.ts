@@ -4,7 +4,10 @@ import type { WorkSpec } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 import type { Stored } from "./values.ts";
 
-/** The argument of a handler. */
+/**
+ * The argument of a handler. In a plain function, `{ ...context }` does not copy calls such as
+ * `step` and `log`: pass on the context itself, or use a definition.
+ */
 export interface WorkContext<Input = unknown> {
   readonly input: Input;
   /** The id of the Job, with its namespace unless that is `default`. A later Job can reuse it. */
@@ -46,18 +49,26 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
     run: () => T,
     options?: StepOptions,
   ) => Promise<Stored<Exclude<Awaited<T>, Snoozed>>>;
-  /** Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`. */
+  /**
+   * Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`, and throws for
+   * any other. Like the log, it is written at most every 250 ms and when the attempt ends.
+   */
   readonly progress: (value: unknown) => void;
-  /** Appends a line to the Job's log. */
+  /** Appends a line to the Job's log, which `job(id)` returns as `logs` and `droppedLogs`. */
   readonly log: (text: string) => void;
-  /** Return this to free the slot and start again later, without using an attempt. */
+  /**
+   * Return this to free the slot and start again later, with the same `attempt` number. `whyJob`
+   * and the dashboard show the `reason`.
+   */
   readonly snooze: (options: {
     readonly seconds: number;
     readonly reason?: string | undefined;
   }) => Snoozed;
   /**
    * Makes the Job succeed if and only if `transaction` commits, and resolves to `result`. It
-   * rejects if the attempt no longer has the Job: then roll back.
+   * rejects with the code `leaseLost` if the attempt no longer has the Job: then roll back. What
+   * the handler then returns or throws has no effect, and without a commit the attempt fails. The
+   * memory store ignores the transaction, and completes the Job at once.
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
 }
@@ -86,18 +97,30 @@ export interface Snoozed {
   readonly [SNOOZED]: true;
 }
 
-/** Wraps each attempt. `next` runs the rest, and resolves to the handler's result. */
+/**
+ * Wraps each attempt. `next` runs the rest, and resolves to the handler's result. If it throws, the
+ * attempt fails, and any return value but `undefined` replaces the result of a definition.
+ */
 export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
 
 /** Values for the fields that a Job or a schedule's template leaves out. */
 export type JobDefaults = Omit<WorkSpec, "name" | "work" | "input" | "group">;
 
-/** A handler with its limits and the defaults of its Jobs. */
+/**
+ * A handler with its limits and the defaults of its Jobs. In place of its name, it types a call's
+ * input and result. It must then be in that scheduler's `work`; for another service, pass the name.
+ */
 export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input>
   extends FlowLimits {
-  /** Checks what `enqueue` is given. The handler gets its output. */
+  /**
+   * Checks the input in `enqueue`, `enqueueMany` and `apply`, and again in the worker. The handler
+   * gets its output.
+   */
   readonly input?: InputSchema<Given, Input> | undefined;
-  /** Its return value is stored as the Job's result. */
+  /**
+   * Its return value is stored as the Job's result. If that is too large or not JSON, the Job
+   * succeeds with `resultError`, and the worker emits `job.problem`.
+   */
   readonly handler: (context: JobContext<Input>) => Result;
   /**
    * A name in the option `queues`, or of another handler. The handlers of a queue share its limits,
@@ -107,11 +130,25 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   readonly defaults?: JobDefaults | undefined;
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
-  /** Runs in the worker once the Job's success is stored. A crash can prevent it. */
+  /**
+   * Runs in the worker once the Job's success is stored. A crash can prevent it. If it throws, it
+   * is not repeated, and the worker emits `job.problem`. `stop` waits for it during the drain and
+   * the grace period.
+   */
   onSucceeded?(attempt: SucceededAttempt<Given>): unknown;
-  /** Runs in the worker after each failed attempt, before its retry. A crash can prevent it. */
+  /**
+   * Runs in the worker after each failed attempt, also one with invalid input or one that was
+   * abandoned, but not after a snooze, a cancellation or the loss of a worker. The slot and the
+   * retry wait for it, for at most `leaseSeconds` and not into a deadline. Otherwise it is treated
+   * like `onSucceeded`.
+   */
   onError?(attempt: FailedAttempt<Given>): unknown;
-  /** Runs at least once after a Job has failed for good, also at a deadline or after a crash. */
+  /**
+   * Runs at least once after a Job has failed for good, also at a deadline or after a crash. The
+   * scheduler's middleware wraps it, but this definition's middleware, limits and pauses do not
+   * apply. After a timeout it waits until the attempt has stopped. For a Job that expired before
+   * any worker had its handler, it runs when the first one starts, if the Job is still retained.
+   */
   onFailed?(job: FailedJob<Given>): unknown;
 }
 
@@ -135,10 +172,16 @@ export interface SucceededAttempt<Input = unknown> extends EndedAttempt<Input> {
 
 /** The argument of `onError`. */
 export interface FailedAttempt<Input = unknown> extends EndedAttempt<Input> {
-  /** What the handler threw, or the reason of its signal after a deadline. */
+  /**
+   * What the handler threw, or the reason of its signal after a deadline. A value that is not an
+   * `Error` becomes the `cause` of one with the same `code`.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: stays assignable to errors with a typed code
   readonly error: Error & { readonly code?: any };
-  /** False if this attempt fails the Job, or its deadline comes before the backoff ends. */
+  /**
+   * False if this attempt fails the Job, or its deadline comes before the backoff ends. It cannot
+   * foresee a cancellation, a `promote`, or a retry that waits for a slot until the deadline.
+   */
   readonly willRetry: boolean;
 }
 
@@ -149,9 +192,14 @@ export interface FailedJob<Input = unknown> {
   readonly work: string;
   /** As it was enqueued: the schema may have refused it. */
   readonly input: Input;
-  /** A copy of the last error with its stored fields, and the stored text as its `stack`. */
+  /**
+   * A copy of the last error with its stored fields, and the stored text as its `stack`. Its `code`
+   * is `deadline` after a timeout and `leaseLost` after the loss of a worker; `cause` then has the
+   * last stored error.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: stays assignable to errors with a typed code
   readonly error: Error & { readonly code?: any; readonly [field: string]: any };
+  /** `backoffLimit`, `failurePolicy` (also for a `PermanentError`) or `deadlineExceeded`. */
   readonly reason: JobReason;
   /** How many attempts have started. */
   readonly attempts: number;

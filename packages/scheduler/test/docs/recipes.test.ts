@@ -8,9 +8,10 @@ import { memoryStore } from "../../src/testing.ts";
 import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
 import { waitUntil } from "../support/time.ts";
 
-const recipes = {
+const externalTasks = "External tasks";
+const recipes: Readonly<Record<string, string>> = {
   ...recipesOf("docs/library/transactions.md"),
-  ...recipesOf("docs/library/external-tasks.md"),
+  [externalTasks]: recipesOf("docs/library/handlers.md")[externalTasks] as string,
 };
 const { Transactions: shared = "", ...others } = recipes;
 
@@ -19,8 +20,6 @@ const { Transactions: shared = "", ...others } = recipes;
 const installed = Object.entries(others).filter(
   ([name]) => !/Prisma|postgres\.js|TypeORM|Sequelize|SQLite/.test(name),
 );
-
-const externalTasks = "External tasks";
 
 describe("the recipes", () => {
   it("compile unchanged", () => {
