@@ -2,12 +2,12 @@
 
 import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
-import { decodeOutcome } from "../model/values.ts";
 import { callPrefixOf } from "../model/waits.ts";
 import { unreadMessages } from "../stores/custom/wait-reads.ts";
 import type { JobWithMail } from "../stores/internal.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
+import { callsOf } from "./step-entries.ts";
 
 /** The part of `job` and `waitFor` about messages. */
 export interface UnreadView {
@@ -43,10 +43,10 @@ export async function childCounts(
   job: JobRecord,
   entries: readonly JobDataEntry[],
 ): Promise<ChildCounts | undefined> {
-  const callPrefix = callPrefixOf(job);
-  const created = sumOf([...callsOf(entries, callPrefix).values()], (count) => count);
+  const calls = callsOf(entries).filter(({ kind }) => kind === "children");
+  const created = sumOf(calls, ({ result }) => Number(Object(result).count) || 0);
   if (created === 0 || manage === undefined) return undefined;
-  const parent = { id: job.id, callPrefix };
+  const parent = { id: job.id, callPrefix: callPrefixOf(job) };
   const { counts } = await manage.tally({ namespace: job.namespace, parent, order: "asc" });
   const { succeeded = 0, failed = 0, cancelled = 0, pending = 0, running = 0 } = counts;
   const unfinished = pending + running;
@@ -55,15 +55,4 @@ export async function childCounts(
   const total = Math.max(created, found);
   const deleted = total - found;
   return { total, succeeded, failed, cancelled, unfinished, ...(deleted > 0 && { deleted }) };
-}
-
-/** The number of children of each call, from the steps that were stored with them. */
-function callsOf(entries: readonly JobDataEntry[], prefix: string): ReadonlyMap<string, number> {
-  const calls = new Map<string, number>();
-  for (const { kind, name, value } of entries) {
-    if (kind !== "step" || !name.includes(" (children)")) continue;
-    const { call, count }: Record<string, unknown> = Object(decodeOutcome(value).value);
-    if (typeof call === "string" && call.startsWith(prefix)) calls.set(call, Number(count));
-  }
-  return calls;
 }

@@ -40,7 +40,11 @@ export function releasedWaitsContract(released: ReleasedStore): void {
       const scheduler = createScheduler({
         store: database.store(() => now),
         work: workOf("test", (id) => void parts.push(id)) as JobHandlers,
-        onEvent: ({ type, message }) => void (/problem/.test(type) && problems.push(message)),
+        onEvent({ type, code, jobId, message }) {
+          // The message that has lost the race stays unread.
+          const isExpected = code === "unreadMessages" && jobId === "race";
+          if (/problem/.test(type) && !isExpected) problems.push(message);
+        },
       });
       onTestFinished(() => scheduler.stop());
       return scheduler;

@@ -73,14 +73,14 @@ const IS_ROW_LOCKED = `(select case when age(c.xmax) between 1 and least(id, 1 <
   from (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint as id) recent)`;
 
 /**
- * The JSON operators reject a document with the escape of a NUL or a lone surrogate. So escaped
+ * `jsonb` rejects a document with the escape of a NUL or a lone surrogate. So escaped
  * backslashes become Unicode escapes too, and all of those pass through as plain text.
  */
 const LAST_FAILURE = `(select replace(
-    json_build_array(state #> '{job,reason}', state #> '{tasks,-1,message}')::text,
+    jsonb_build_array(state #> '{job,reason}', state #> '{tasks,-1,message}')::text,
     chr(92) || chr(92), chr(92))
   from (select replace(replace(j.history, chr(92) || chr(92), chr(92) || 'u005c'),
-      chr(92) || 'u', chr(92) || chr(92) || 'u')::json as state
+      chr(92) || 'u', chr(92) || chr(92) || 'u')::jsonb as state
     where j.history like '{%}]}' offset 0) parsed)`;
 
 function rows(columns: Columns): string {
