@@ -246,9 +246,7 @@ export interface QueueJobPage extends JobPage {
   /** Oldest first. */
   readonly waits: readonly WaitRow[];
   /** The messages that its handler has not received, oldest first; absent if there are none. */
-  readonly unreadMessages?:
-    | readonly { readonly name: string; readonly sentAt?: At | undefined }[]
-    | undefined;
+  readonly unreadMessages?: readonly { readonly name: string; readonly sentAt: At }[] | undefined;
   readonly parentLink?: JobLink | undefined;
   /** The Jobs that must succeed first. */
   readonly after: readonly JobLink[];

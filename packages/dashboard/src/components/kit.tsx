@@ -29,11 +29,12 @@ export const to = {
     })}`,
 };
 
-const INSTANT = /\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
+const QUOTE_OR_INSTANT = /"(?:[^"\\]|\\.)*"|\d{4}-\d\d-\d\dT[\d:.]+Z(?: \([^)]*\))?/g;
 
-/** Rewrites the instants in a string as local times. */
+/** Rewrites the instants in a string as local times, except within a quoted name. */
 export const readable = (text: string, now: number): string =>
-  text.replace(INSTANT, (found) => {
+  text.replace(QUOTE_OR_INSTANT, (found) => {
+    if (found.startsWith('"')) return found;
     const at = Date.parse(found.split(" ")[0] as string);
     return occurrenceTime(at, now, at % MINUTE >= 1_000);
   });

@@ -8,15 +8,15 @@ export function describeWait(wait: WaitRow, now: number): string {
   const verb = isCurrent ? "It is waiting" : "It waited";
   switch (kind) {
     case "children": {
-      const noun = count === 1 ? "child" : "children";
-      return `${verb} for ${formatCount(count)} ${noun} of “${label}”.`;
+      const children = count === 1 ? "child" : `${formatCount(count)} children`;
+      return `${verb} for the ${children} of "${label}".`;
     }
     case "step":
       return isCurrent
-        ? `${verb} until ${time(until ?? wait.since)} to run the step “${label}”.`
-        : `It delayed the step “${label}” until ${time(until ?? wait.since)}.`;
+        ? `${verb} until ${time(until ?? wait.since)} to run the step "${label}".`
+        : `It delayed the step "${label}" until ${time(until ?? wait.since)}.`;
     case "message": {
-      const start = `${verb} for the message “${label}”`;
+      const start = `${verb} for the message "${label}"`;
       if (wait.hasTimedOut) return `${start}, which timed out at ${time(until ?? wait.since)}.`;
       if (endedAt !== undefined) return `${start}, and received it at ${time(endedAt)}.`;
       return until === undefined ? `${start}.` : `${start}, until ${time(until)} at the latest.`;

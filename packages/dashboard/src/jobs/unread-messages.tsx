@@ -27,11 +27,10 @@ export function UnreadMessages({ messages, isFinished }: Props & { readonly isFi
         {messages.slice(0, SHOWN).map(({ name, sentAt }, i) => (
           <li key={i} class="job-link">
             <strong>{name}</strong>
-            {sentAt && (
-              <span class="quiet job-moment">
-                sent <ExactTime at={sentAt} />
-              </span>
-            )}
+
+            <span class="quiet job-moment">
+              sent <ExactTime at={sentAt} />
+            </span>
           </li>
         ))}
         {messages.length > SHOWN && (

@@ -34,11 +34,12 @@ export function Totals(props: {
 }) {
   const { backlog, oldestAge, work } = props;
   const counts = { ...props.counts, pending: queuedOf(backlog) };
+  const format = backlog.isEstimate && backlog.waiting > 0 ? formatEstimate : formatCount;
   const [queued, ...others] = (Object.keys(STATUS_LABELS) as JobStatus[]).map((status) => (
     <a key={status} class="card" href={to.jobList({ status, work })}>
       {STATUS_LABELS[status]}{" "}
       <strong class={status === "failed" && counts.failed > 0 ? "bad" : ""}>
-        {formatCount(counts[status])}
+        {(status === "pending" ? format : formatCount)(counts[status])}
       </strong>
     </a>
   ));
@@ -53,7 +54,7 @@ export function Totals(props: {
         href={to.jobList({ ...WAITING, work })}
         title="For children, a message, a delayed step or the end of a snooze"
       >
-        Waiting <strong>{formatCount(backlog.waiting)}</strong>
+        Waiting <strong>{format(backlog.waiting)}</strong>
       </a>
       {others}
     </section>

@@ -5,6 +5,7 @@ import {
   type JobLink,
   type JobPage,
   type QueueJobPage,
+  type WaitRow,
 } from "@mesh/views";
 import type { ComponentChildren } from "preact";
 import { cancel, deleteJob, promote, retry, runAgain } from "../api/actions.ts";
@@ -40,6 +41,10 @@ interface Props {
 
 const isUnfinished = ({ status }: Pick<Job, "status">): boolean =>
   status === "pending" || status === "running";
+
+/** The delayed step that alone holds the Job. `promote` does not shorten its delay. */
+const awaitedStep = ({ waiting, waits }: Job): WaitRow | undefined =>
+  waiting ? undefined : waits?.find(({ isCurrent }) => isCurrent);
 
 export function JobView(props: {
   readonly namespace: string;
@@ -96,7 +101,9 @@ function Header({ job, about }: Props) {
           </ActionButton>
         )}
         {verbs.includes("retry") && <ActionButton kind="main" action={retry(job)} />}
-        {verbs.includes("promote") && <ActionButton kind="main" action={promote(job)} />}
+        {verbs.includes("promote") && !awaitedStep(job) && (
+          <ActionButton kind="main" action={promote(job)} />
+        )}
       </div>
     </header>
   );
@@ -215,8 +222,11 @@ const STATUS_ORDER = ["failed", "running", "pending", "succeeded", "cancelled"];
 function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["children"]> }) {
   const filter = { namespace: props.job.namespace, parent: props.job.id };
   const counts = STATUS_ORDER.flatMap((one) => props.counts.filter(({ status }) => status === one));
-  const sum = (some: typeof counts) => some.reduce((total, { count }) => total + count, 0);
-  const total = sum(counts);
+  const sum = (some: readonly Pick<WaitRow, "count">[]) =>
+    some.reduce((total, { count = 0 }) => total + count, 0);
+  const total = Math.max(sum(counts), sum(props.job.waits ?? []));
+  const deleted = total - sum(counts);
+  const children = (count: number) => `${formatCount(count)} ${count === 1 ? "child" : "children"}`;
   return (
     <Section name="Children">
       <ul class="card job-items">
@@ -225,12 +235,16 @@ function Children(props: { readonly job: Job; readonly counts: NonNullable<Job["
         </li>
         {counts.map(({ status, count }) => (
           <li key={status} class="job-link">
-            <a href={to.jobList({ ...filter, status })}>
-              {formatCount(count)} {count === 1 ? "child" : "children"}
-            </a>
+            <a href={to.jobList({ ...filter, status })}>{children(count)}</a>
             <Status of={stateOfMany(status)} />
           </li>
         ))}
+        {deleted > 0 && (
+          <li class="job-link">
+            {children(deleted)}
+            <span class="quiet">no longer stored</span>
+          </li>
+        )}
         <li>
           <a href={to.jobList(filter)}>Show all children</a>
         </li>
@@ -246,7 +260,7 @@ function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job
   const { reason, message, blockedBy } = wait;
   const text = message.startsWith(`${job.id} `) ? `It${message.slice(job.id.length)}` : message;
   // `whyJob` reads no steps, and so takes a delayed step for a snooze.
-  const step = job.waiting ? undefined : job.waits?.find(({ isCurrent }) => isCurrent);
+  const step = awaitedStep(job);
   return (
     <Section name="Why it waits">
       <div class="card job-wait">

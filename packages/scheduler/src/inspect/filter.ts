@@ -119,8 +119,12 @@ function refuseUndefinedFields(call: FilterCall, filter: JobsFilter): void {
   throw typeError("invalidArgument", `${what}: pass a value, or ${alternative}`);
 }
 
-/** A field of the stored attempts, by which the store skips the Jobs that have never started. */
-const RETRY_HINT = "restartcount";
+/** Fields of the stored attempts, by which the store skips the Jobs that have never started. */
+const WAITING_HINTS: Readonly<Record<string, string>> = {
+  retry: "restartcount",
+  backoff: "restartcount",
+  snoozed: "snoozedat",
+};
 
 export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
   const { work, status, group, unique, error, waiting, asOf } = filter;
@@ -157,7 +161,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       status,
       createdSince: usesFailureTime ? undefined : since,
       createdUntil: asOf === undefined ? until : Math.min(asOf, until ?? asOf),
-      hint: searchHint ?? (waiting === "retry" || waiting === "backoff" ? RETRY_HINT : undefined),
+      hint: searchHint ?? WAITING_HINTS[waiting ?? ""],
     },
     matches: (record) =>
       // A custom store may ignore this field of the scan.

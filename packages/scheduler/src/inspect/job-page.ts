@@ -17,6 +17,7 @@ import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
 import { reportsOf, summaryOf } from "./views.ts";
+import { unreadView } from "./wait-views.ts";
 import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
 
@@ -84,6 +85,7 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const { progress, logs = [], droppedLogs = 0 } = reportsOf(entries);
   const steps = callsOf(entries);
   const parent = parentOf(record);
+  const unread = await unreadView(store, { record, mayHaveUnread: store.waits !== undefined });
   const { value: result, error: resultError } = decodeOutcome(record.result);
   const wait = await explainJobWait(store, record);
   const relationsOf = await readRelations(store, [record]);
@@ -97,6 +99,10 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
     droppedLogs,
     steps: steps.map((step) => ({ ...step, at: isoText(step.at) })),
     waits: waitRowsOf(record, entries, store.now()),
+    unreadMessages: unread.unreadMessages?.map(({ name, sentAt }) => ({
+      name,
+      sentAt: sentAt.toISOString(),
+    })),
     parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
     after: await linksTo(store, key.namespace, factsOf(record).after),
     children: steps.length > 0 ? await countChildren(store, record) : undefined,

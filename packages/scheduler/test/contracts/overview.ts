@@ -107,7 +107,9 @@ function overview(make: MakeStore): void {
     expect(Object.fromEntries(backlog.causes.map(({ reason, count }) => [reason, count]))).toEqual(
       expected,
     );
-    expect(backlog.summary).toMatch(/^36 queued: 6 paused in group acme, .* 16 for other reasons$/);
+    expect(backlog.summary).toMatch(
+      /^35 queued: 6 paused in group acme, .* 15 for other reasons; 1 waiting$/,
+    );
     expect(handlers.at(-1)?.pauses).toEqual([{ group: acme, reason: "unpaid" }]);
     expect(handlers.find(({ work }) => work === "metered")?.limits).toEqual([
       { kind: "ratePerGroup", limit: 2, used: 2, perSeconds: 600 },

@@ -155,6 +155,17 @@ function states(make: MakeStore): void {
     });
     expect(parent.oldestDueAt).toBeUndefined();
     expect(await get("attention")).toEqual([]);
+    const waiting = await get("queue/jobs", { status: "pending", waiting: "snoozed" });
+    expect(waiting.items).toMatchObject([{ id: "p" }]);
+  });
+
+  it("lists the messages that a finished Job has not read", async () => {
+    const { scheduler, get, clock } = await worldOf(make, approval);
+    expect((await get("queue/jobs/p")).unreadMessages).toBeUndefined();
+    clock.now += 5_000;
+    await scheduler.send("p", "refund", 1);
+    await scheduler.cancel("p");
+    expect((await get("queue/jobs/p")).unreadMessages).toEqual([{ name: "refund", sentAt: at(5) }]);
   });
 
   it("marks a waiting Job where another links to it", async () => {
