@@ -30,8 +30,12 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     file: "jobs/src/policy/retry.ts",
     edit: ["if (at >= deadline) return", "if (now >= deadline) return"],
   },
-  "sibling-step-repeats": inScheduler("handlers/context", "await steps.close()", "false"),
-  "wrapped-snooze-fails": inScheduler("handlers/context", " && !steps.hasSnoozed()"),
+  "sibling-step-repeats": inScheduler(
+    "handlers/context",
+    "calls.close(willRunAgain)",
+    "calls.close(false)",
+  ),
+  "wrapped-snooze-fails": inScheduler("handlers/context", " && !calls.hasSnoozed()"),
   "run-due-holds-dependents": inScheduler(
     "service/run-due",
     "await idle();",

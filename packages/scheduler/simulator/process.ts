@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { type HookCallbacks, promiseHooks } from "node:v8";
 import { compileFunction } from "node:vm";
 import * as dashboard from "@mesh/dashboard";
 import { build, type Plugin } from "esbuild";
@@ -96,10 +97,19 @@ export function startProcess(program: Program, timeline: Timeline, now: () => nu
   };
   const { timers, promises } = timersOf(after);
   const performance = { now: timeline.now };
+  const stops = new Set<() => void>();
+  // The handlers of a killed process never end, and would leave their hooks on.
+  const createHook = (hooks: HookCallbacks): (() => void) => {
+    const stop = promiseHooks.createHook(hooks);
+    const stopOnce = (): void => void (stops.delete(stopOnce) && stop());
+    stops.add(stopOnce);
+    return stopOnce;
+  };
   const modules: Readonly<Record<string, unknown>> = {
     "node:timers": timers,
     "node:timers/promises": promises,
     "node:perf_hooks": { performance },
+    "node:v8": { promiseHooks: { createHook } },
   };
   const module = { exports: {} };
   program(module, (name: string) => modules[name] ?? requireShared(name), {
@@ -118,6 +128,7 @@ export function startProcess(program: Program, timeline: Timeline, now: () => nu
       isAlive = false;
       for (const task of tasks) timeline.remove(task);
       tasks.clear();
+      for (const stop of stops) stop();
     },
   };
 }

@@ -1,8 +1,12 @@
 import { postgresStore } from "../src/postgres.ts";
+import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
-waitsContract("PostgreSQL", (now) => {
+const storeAt = (now: () => number) => {
   const { newPool, schema } = postgresFixture();
   return postgresStore(newPool(), { schema, now });
-});
+};
+
+waitsContract("PostgreSQL", storeAt);
+resumptionContract("PostgreSQL", storeAt);

@@ -1,39 +1,31 @@
-import { mapOf, oneOf, quote } from "@mesh/input";
-import { type ChildrenFacts, decideChildren, explainJobReason } from "@mesh/jobs";
-import { checkKeysFree, childIdOf, childRecords, takenError } from "../jobs/child-records.ts";
-import { checkNoCycle } from "../jobs/ordered-children.ts";
+// A call of `children` is one step, which is stored together with its children, and one entry for
+// its outcome. Its condition is that they have ended.
+
+import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
+import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
+import { fingerprintsOf, firstIndexesOf } from "../jobs/child-lists.ts";
+import { childIdOf } from "../jobs/child-records.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { ChildFailedError, PermanentError } from "../model/errors.ts";
-import { reopenedEvent } from "../model/events.ts";
 import type { ChildOutcome, ChildrenOptions } from "../model/handler-context.ts";
-import { readJob, requestedDeadlineOf, storedState } from "../model/job-state.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
+import { readJob } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { decodeOutcome } from "../model/values.ts";
-import { callPrefixOf, NO_TIMEOUT } from "../model/waits.ts";
-import { retryWrite } from "../model/writes.ts";
+import { NO_TIMEOUT } from "../model/waits.ts";
+import { hasFailed } from "../stores/child-summaries.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { ChildRow } from "../stores/waits.ts";
-import { check } from "../validation/input.ts";
+import type { ChildSummary } from "../stores/custom/wait-reads.ts";
+import { anyValue, check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";
+import type { Call, Condition, Met, Poll, Replayed, Unmet, Warn } from "./call.ts";
+import { checkCallName, perPoll } from "./call.ts";
+import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
+import { dueTime, type Journal, keyedName, type Place, saveEntry } from "./journal.ts";
 import { duringOutage } from "./outage.ts";
-import { checkStepName, type Steps, saveEntry, type WriteEntry } from "./steps.ts";
-import type { Checked } from "./waits.ts";
-
-// A call is one step, which is stored together with its children, and one entry for its outcome.
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
-const MAX_ERROR_LENGTH = 1_000;
-/** When to poll a cancelled child that must run again, but has not stopped yet. */
-const STOPPING_MS = 1_000;
-
-/** The result of the step. */
-interface Created {
-  readonly call: string;
-  readonly count: number;
-  /** Changes with each `retry` of the parent. */
-  readonly budget: number;
-}
+/** While children cannot be created or reopened, each delay is a part of the time so far. */
+const RETRY_MS = { min: 1_000, max: 60_000, part: 0.25 };
 
 interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
   readonly result: unknown;
@@ -45,155 +37,209 @@ interface Decided {
   readonly budget: number;
   readonly failed?: StoredChild & { readonly index: number };
   readonly all?: readonly StoredChild[];
+  readonly place?: Place;
 }
 
-interface Call {
+/** What the calls of `children` in one run share. */
+export interface Family {
   readonly handle: AttemptHandle;
-  readonly name: string;
-  readonly jobs: readonly EnqueuedJob[];
+  readonly warn: Warn;
+  /** The calls whose children have not ended. */
+  readonly open: Set<string>;
+  progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
+}
+
+export function familyOf(handle: AttemptHandle, warn: Warn): Family {
+  const { waits } = partsOf(handle.runtime.store);
+  const open = new Set<string>();
+  const read = () => duringOutage(handle, () => waits.progress(handle.attempt.record, [...open]));
+  return { handle, warn, open, progress: perPoll(read) };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(
   {},
-  { onFailure: /* @__PURE__ */ oneOf(["Fail", "Continue"]) },
+  { onFailure: /* @__PURE__ */ oneOf(["Fail", "Continue"]), key: anyValue },
 );
 
-/** Creates the children of a call unless they exist, and returns their outcomes if it is over. */
-export async function checkChildren(
-  steps: Steps,
-  given: Call,
+export function childrenCall(
+  family: Family,
+  name: string,
+  jobs: readonly EnqueuedJob[],
   options: ChildrenOptions = {},
-): Promise<Checked<readonly ChildOutcome[]>> {
-  const { handle, name } = given;
+): Call {
+  checkCallName("call of children", name, options);
+  const { handle, warn } = family;
+  const { definitions, telemetry } = handle.runtime;
+  const { key, onFailure = "Fail" } = options;
+  const stored = `${keyedName(name, key)} (children)`;
+  const label = `children ${quote(name)}`;
+  return {
+    kind: "children",
+    name,
+    key,
+    stored,
+    mayWait: true,
+    async open(journal) {
+      await asPermanent(label, () => check(options, optionsShape, "invalid options"));
+      const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
+      const budget = readJob(handle.attempt.record).job.budget?.earlierTasks ?? 0;
+      const list = { handle, warn, journal, label, stored, jobs, items, budget };
+      const given = { ...list, trace: telemetry?.trace(), name, onFailure, family };
+      return open({ ...given, indexes: indexesOf(given) });
+    },
+  };
+}
+
+interface Given extends List {
+  readonly family: Family;
+  readonly name: string;
+  readonly onFailure: "Fail" | "Continue";
+}
+
+/** Warns if the list is another than that of the first run. */
+function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
+  const { journal, stored, jobs, items, label, handle } = list;
+  const entry = journal.get(stored);
+  if (entry === undefined) return undefined;
+  const indexes = entry.items === undefined ? undefined : firstIndexesOf(items, entry.items);
+  const { call, count } = entry.value as Created;
+  // An earlier release stored only the length.
+  if (entry.items === undefined ? jobs?.length !== count : indexes === undefined) {
+    const what = `${label} got another list than in the first run, and returns that run's outcomes`;
+    const fix = 'build the list from the result of a step, as in await step("list", () => query())';
+    list.warn("childrenChanged", `${what}: ${fix}`, `${handle.attempt.record.id} ${call}`);
+  }
+  return indexes;
+}
+
+async function open(given: Given): Promise<Replayed | Condition> {
+  const { handle, journal, stored, budget } = given;
   const { store } = handle.runtime;
-  const { waits } = partsOf(store);
-  const parent = handle.attempt.record;
-  checkStepName(name, options, "call of children");
-  await asPermanent(labelOf(given), () => check(options, optionsShape, "invalid options"));
-  const { onFailure = "Fail" } = options;
-  const budget = readJob(parent).job.budget?.earlierTasks ?? 0;
-  const { isNew, ...created } = await create(steps, given, budget);
-  const { call, count } = created;
-  const wait = { kind: "children", name, call, count, onFailure } as const;
-  if (count === 0) return { value: [] };
-  if (isNew) return { wait, until: NO_TIMEOUT };
-
-  const stored = await duringOutage(handle, () => waits.outcome(parent, call));
-  let decided: Decided = stored === undefined ? created : JSON.parse(stored);
+  const entry = journal.get(stored);
+  if (entry === undefined) return conditionOf(given, () => create(given));
+  const created = entry.value as Created;
+  const place = entry.place;
+  if (created.count === 0) return { place, read: () => [] };
+  const read = () => partsOf(store).waits.outcome(handle.attempt.record, created.call);
+  const json = await duringOutage(handle, read);
+  const decided: Decided = json === undefined ? created : JSON.parse(json);
   if (decided.all === undefined && decided.budget !== budget) {
-    if (!(await runAgain(given, created, budget))) {
-      return { wait: undefined, until: store.now() + STOPPING_MS };
-    }
-    decided = { budget };
+    return conditionOf(given, () => runAgain(given, created));
   }
-  if ((decided.all ?? decided.failed) === undefined) {
-    const facts = await duringOutage(handle, () => waits.progress(parent, [call]));
-    const isOver = decideChildren(facts.get(call) as ChildrenFacts, onFailure) !== "wait";
-    const found = isOver ? await readOutcomes(given, created, onFailure) : undefined;
-    if (found === undefined) return { wait, until: NO_TIMEOUT };
-    decided = { budget, ...found };
-    await saveEntry(handle, { kind: "outcome", name: call, value: JSON.stringify(decided) });
-  }
-  if (decided.failed) throw failureOf(given, decided.failed);
-  return { value: (decided.all ?? []).map(withError) };
+  if ((decided.all ?? decided.failed) === undefined) return conditionOf(given);
+  return { place: decided.place ?? place, read: () => resultOf(given, decided) };
 }
 
-const labelOf = ({ name }: Call): string => `children ${quote(name)}`;
-
-async function create(
-  steps: Steps,
-  given: Call,
-  budget: number,
-): Promise<Created & { readonly isNew: boolean }> {
-  const { runtime, attempt } = given.handle;
-  let records: readonly JobRecord[] | undefined;
-  const prepare = async (): Promise<Created> => {
-    const call = callPrefixOf(attempt.record) + runtime.newId();
-    records = await recordsOf(given, call);
-    return { call, count: records.length, budget };
+/** `prepare` returns why the children cannot be started yet. */
+async function conditionOf(
+  given: Given,
+  prepare?: () => Promise<string | undefined>,
+): Promise<Condition> {
+  const { handle, journal, stored, family, name, onFailure } = given;
+  const { store } = handle.runtime;
+  const now = store.now();
+  const created = (): Created => journal.get(stored)?.value as Created;
+  let obstacle: Unmet | undefined;
+  const tryPrepare = async (): Promise<void> => {
+    const reason = await prepare?.();
+    obstacle =
+      reason === undefined ? undefined : await retryOf(journal, stored, store.now(), reason);
+    if (obstacle === undefined) family.open.add(created().call);
   };
-  const created = await steps.runPlain(`${given.name} (children)`, prepare, (...entry) =>
-    withChildren(given, records ?? [])(...entry),
-  );
-  const checkCycles = (): Promise<void> =>
-    checkNoCycle(runtime.store, attempt.record, records ?? []);
-  await asPermanent(labelOf(given), () => duringOutage(given.handle, checkCycles));
-  return { ...(created as Created), isNew: records !== undefined };
-}
-
-function recordsOf(given: Call, call: string): Promise<readonly JobRecord[]> {
-  const { runtime, attempt } = given.handle;
-  const trace = runtime.telemetry?.trace();
-  return asPermanent(labelOf(given), () =>
-    duringOutage(given.handle, () =>
-      childRecords(runtime, attempt.record, { call, trace }, given.jobs),
-    ),
-  );
-}
-
-/** Writes an entry together with these children. */
-function withChildren(given: Call, records: readonly JobRecord[]): WriteEntry {
-  const { waits, jobData } = partsOf(given.handle.runtime.store);
-  return async (parent, entry) => {
-    if (records.length === 0) return jobData.writeStep(parent, entry);
-    const result = await waits.addChildren(parent, entry, records);
-    if (typeof result === "boolean") return result;
-    return asPermanent(labelOf(given), () => Promise.reject(takenError(result)));
+  await tryPrepare();
+  let isNew = prepare !== undefined;
+  let met: Met | undefined;
+  return {
+    since: journal.get(stored)?.at ?? now,
+    async check(poll) {
+      if (obstacle && obstacle.until <= poll.now) await tryPrepare();
+      if (obstacle) return obstacle;
+      const { call, count } = created();
+      // A notice reports the children that have ended already.
+      const facts = isNew || met ? undefined : (await family.progress(poll)).get(call);
+      isNew = false;
+      if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {
+        met = await readOutcomes(given, created(), poll.now);
+      }
+      if (met) family.open.delete(call);
+      return met ?? { until: NO_TIMEOUT, wait: { kind: "children", name, call, count, onFailure } };
+    },
   };
 }
 
-/** The children in their order, with `undefined` for one that was deleted. */
-async function loadChildren(
-  { handle }: Call,
-  { call, count }: Created,
-  maxBytes: number,
-): Promise<{ readonly children: readonly (ChildRow | undefined)[]; readonly bytes: number }> {
-  const { waits } = partsOf(handle.runtime.store);
-  const { rows, bytes } = await duringOutage(handle, () =>
-    waits.children(handle.attempt.record, call, maxBytes),
-  );
-  const children = new Array<ChildRow | undefined>(count).fill(undefined);
-  for (const row of rows) children[JSON.parse(row.run as string).parent.index] = row;
-  return { children, bytes };
+async function retryOf(journal: Journal, stored: string, now: Instant, reason: string) {
+  const first = dueTime(journal, stored, now, () => now);
+  await first.keep();
+  const { min, max, part } = RETRY_MS;
+  const delayMs = Math.round(Math.min(Math.max((now - first.at) * part, min), max));
+  return { until: now + delayMs, reason } satisfies Unmet;
 }
-
-const hasFailed = (child: Pick<ChildRow, "status"> | undefined): boolean =>
-  child?.status === "failed" || child?.status === "cancelled";
 
 /** Undefined if a child was retried meanwhile, so that the wait goes on. */
 async function readOutcomes(
-  given: Call,
+  given: Given,
   created: Created,
-  onFailure: "Fail" | "Continue",
-): Promise<Omit<Decided, "budget"> | undefined> {
+  now: Instant,
+): Promise<Met | undefined> {
+  const { handle, journal, stored, label, budget, onFailure } = given;
+  if (created.count === 0) {
+    const { items = "" } = journal.get(stored) ?? {};
+    const run: Met["run"] = async ({ end }) => {
+      await journal.save(stored, JSON.stringify({ value: created }), { items, place: end() });
+      return [];
+    };
+    return { at: now, rank: 0, run };
+  }
   const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES);
   const all = children.map((child, index): StoredChild => {
     if (child !== undefined) return outcomeOf(child);
-    const id = given.jobs[index]?.id ?? childIdOf(created.call, index);
+    const id = given.jobs?.[currentIndexOf(given, index)]?.id ?? childIdOf(created.call, index);
     return { id, status: "cancelled", result: undefined, error: "it was deleted" };
   });
-  const index = all.findIndex(({ error }) => error !== undefined);
+  const ends = children.map((child) => child?.endedAt ?? now);
+  const [index] = all
+    .flatMap(({ error }, i) => (error === undefined ? [] : i))
+    .sort((a, b) => (ends[a] as Instant) - (ends[b] as Instant));
   const hasUnfinished = all.some((child) => child.status !== "succeeded" && !hasFailed(child));
-  const decision = decideChildren({ hasUnfinished, hasFailed: index >= 0 }, onFailure);
+  const decision = decideChildren({ hasUnfinished, hasFailed: index !== undefined }, onFailure);
   if (decision === "wait") return undefined;
-  if (decision === "fail") return { failed: { ...(all[index] as StoredChild), index } };
-  if (bytes <= MAX_RESULT_BYTES) return { all };
-  const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, at most ${MAX_RESULT_BYTES / 2 ** 20} MiB`;
-  const fix = "let the children store them elsewhere and return keys";
-  throw new PermanentError(`${labelOf(given)}: the results have ${sizes} are allowed: ${fix}`);
+  const isFailure = decision === "fail" && index !== undefined;
+  const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
+  const run: Met["run"] = async ({ end }) => {
+    if (!isFailure && bytes > MAX_RESULT_BYTES) throw tooLarge(label, bytes);
+    const decided: Decided = { budget, ...found, place: end() };
+    await saveEntry(handle, {
+      kind: "outcome",
+      name: created.call,
+      value: JSON.stringify(decided),
+    });
+    return resultOf(given, decided);
+  };
+  return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: Infinity, run };
 }
 
-function outcomeOf(child: ChildRow): StoredChild {
-  const { id, status } = child as StoredChild;
+function tooLarge(label: string, bytes: number): Error {
+  const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, at most ${MAX_RESULT_BYTES / 2 ** 20} MiB`;
+  const fix = "let the children store them elsewhere and return keys";
+  return new PermanentError(`${label}: the results have ${sizes} are allowed: ${fix}`);
+}
+
+function outcomeOf(child: ChildSummary): StoredChild {
+  const { id, status } = child as Pick<StoredChild, "id" | "status">;
   const { value: result, error } = decodeOutcome(child.result);
-  if (!hasFailed(child)) {
-    if (error === undefined) return { id, status, result };
-    return { id, status: "failed", result, error: `its result was not stored: ${error}` };
+  if (child.error !== undefined || error === undefined) {
+    return { id, status, result, error: child.error };
   }
-  const { job, tasks } = storedState(child);
-  const reason = job?.reason ? explainJobReason(job.reason) : "it was cancelled";
-  const text = (tasks?.at(-1)?.message ?? reason).replace(/\n +at .*/g, "");
-  return { id, status, result, error: text.slice(0, MAX_ERROR_LENGTH) };
+  return { id, status: "failed", result, error: `its result was not stored: ${error}` };
+}
+
+const currentIndexOf = ({ indexes }: Given, index: number): number =>
+  indexes?.indexOf(index) ?? index;
+
+/** Each outcome follows its item. */
+function resultOf(given: Given, { failed, all = [] }: Decided): readonly ChildOutcome[] {
+  if (failed) throw failureOf(given, { ...failed, index: currentIndexOf(given, failed.index) });
+  return (given.indexes?.map((index) => all[index] as StoredChild) ?? all).map(withError);
 }
 
 /** The message is enumerable, so that it survives when a handler returns the outcomes. */
@@ -202,45 +248,12 @@ function withError({ id, status, result, error }: StoredChild): ChildOutcome {
   return { id, status, result, error: copy } as ChildOutcome;
 }
 
-function failureOf(given: Call, failed: NonNullable<Decided["failed"]>): Error {
+function failureOf({ label }: Given, failed: NonNullable<Decided["failed"]>): Error {
   const { id, status, index, error = "" } = failed;
   const ending = status === "cancelled" ? "was cancelled" : "failed";
   // Of a failure further down the tree, only the first cause is repeated.
   const [line] = error.replace(/^ChildFailedError: .*?\]\) failed: /, "").split("\n", 1);
   const cause = error === "it was cancelled" ? "" : `: ${line}`;
-  const message = `${labelOf(given)}: the child ${id} (jobs[${index}]) ${ending}${cause}`;
+  const message = `${label}: the child ${id} (jobs[${index}]) ${ending}${cause}`;
   return new ChildFailedError(message, { childId: id, index, cause: errorFrom(error) });
-}
-
-/**
- * After a retry of the parent, reopens the children that did not succeed, with their own steps and
- * children, and creates the deleted ones again. False if one cannot be reopened yet.
- */
-async function runAgain(given: Call, created: Created, budget: number): Promise<boolean> {
-  const { handle } = given;
-  const { store, retention, emit } = handle.runtime;
-  const { namespace } = handle.attempt.record;
-  const { children } = await loadChildren(given, created, 0);
-  const keys = children.flatMap((child) =>
-    child && hasFailed(child) ? { ...child, namespace } : [],
-  );
-  const at = store.now();
-  const failed = await duringOutage(handle, () => store.loadJobs(keys));
-  await asPermanent(labelOf(given), () => duringOutage(handle, () => checkKeysFree(store, failed)));
-  const writes = failed.flatMap((child) => {
-    const deadlineSeconds = requestedDeadlineOf(child);
-    const event = { type: "retryRequested", at, deadlineSeconds, includesCancelled: true } as const;
-    return retryWrite(child, event, retention) ?? [];
-  });
-  if (writes.length < keys.length) return false;
-  const saved = new Set((await duringOutage(handle, () => store.saveJobs(writes))).map(keyText));
-  for (const { before } of writes) if (saved.has(keyText(before))) emit(reopenedEvent(before, at));
-  if (saved.size < keys.length) return false;
-  // In a list of another length, an index may stand for another Job.
-  const isMissing = children.includes(undefined) && given.jobs.length === created.count;
-  const all = isMissing ? await recordsOf(given, created.call) : [];
-  const deleted = all.filter((_, index) => children[index] === undefined);
-  const entry = { kind: "outcome", name: created.call, value: JSON.stringify({ budget }) } as const;
-  await saveEntry(handle, entry, withChildren(given, deleted));
-  return true;
 }

@@ -13,16 +13,18 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
-import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt.ts";
-import { checkChildren } from "./children.ts";
+import { completeWithin, SNOOZE } from "./attempt.ts";
+import type { WatchedAttempt } from "./call-state.ts";
+import { type Calls, callsOf } from "./calls.ts";
+import { childrenCall, familyOf } from "./children.ts";
 import { duringFailover } from "./outage.ts";
 import { reporterOf } from "./progress.ts";
-import { receiverOf } from "./receive.ts";
-import { type Steps, stepsOf } from "./steps.ts";
-import { attemptWaits } from "./waits.ts";
+import { mailboxOf, receiveCall } from "./receive.ts";
+import { stepCall } from "./steps.ts";
+import { warnerOf } from "./warnings.ts";
 
 /** What an attempt's context is made of. */
-export interface AttemptSource extends AttemptHandle {
+export interface AttemptSource extends WatchedAttempt {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
 }
@@ -83,7 +85,7 @@ function enqueueFrom<Result>(
   options: EnqueueOptions = {},
 ): Promise<Result> {
   const { runtime, attempt, tools } = source;
-  if (tools?.steps.isSuspended()) return tools.steps.refuse();
+  if (tools?.calls.isSuspended()) return tools.calls.refuse();
   const namespace = options?.namespace ?? attempt.record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   const send = (given: EnqueueOptions) =>
@@ -163,6 +165,12 @@ export function contextOf(source: AttemptSource, ownsFunctions: boolean): Handle
 export const recordOf = (context: JobContext): JobRecord =>
   (context as JobContext & WithSource)[SOURCE].attempt.record;
 
+/** Runs the user's own function of a context that `contextOf` made, with its awaits watched. */
+export function enterHandler(context: object, run: () => unknown): unknown {
+  const awaits = (context as Partial<WithSource>)[SOURCE]?.awaits;
+  return awaits === undefined ? run() : awaits.enter(run);
+}
+
 /** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
 function runIdOf({ namespace, id }: JobRecord): string {
   return namespace === DEFAULT_NAMESPACE && !id.includes("/") ? id : `${namespace}/${id}`;
@@ -181,7 +189,7 @@ function idempotencyKeyOf(record: JobRecord): string {
 
 /** The functions of a handler's context, which are built when it first calls one. */
 export interface Tools extends Omit<Functions, keyof HandlerCalls> {
-  readonly steps: Steps;
+  readonly calls: Calls;
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(
     ending: AttemptEnding,
@@ -196,7 +204,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
   { reason: /* @__PURE__ */ nameUpTo(200) },
 );
 
-function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
+function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
@@ -204,32 +212,21 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
   let repeatSnooze: (() => void) | undefined;
   let requested: AttemptEnding["snooze"];
   let completing: Promise<JobWrite | undefined> | undefined;
-  const steps = stepsOf(handle, {
-    isCompleting: () => completing !== undefined,
-    snoozeUntil(at) {
-      snoozeUntil = Math.min(snoozeUntil ?? at, at);
-    },
-  });
-  const waits = attemptWaits(handle, steps);
-  const receive = receiverOf(handle, steps);
+  const warn = warnerOf(handle, reporter.log);
+  const host = { handle, warn, isCompleting: (): boolean => completing !== undefined };
+  const calls = callsOf(host);
+  const [family, mailbox] = [familyOf(handle, warn), mailboxOf(handle)];
   return {
-    step: steps.step as Tools["step"],
-    children(name, jobs, options) {
-      const call = { handle, name, jobs: jobs as readonly EnqueuedJob[] };
-      return waits.run({ kind: "children", name }, () =>
-        checkChildren(steps, call, options),
-      ) as never;
-    },
-    receive: (name, options) =>
-      waits.run({ kind: "message", name, key: options?.key }, () =>
-        receive(name, options),
-      ) as never,
-    steps,
+    step: (name, run, options) => calls.run(() => stepCall(host, name, run, options)) as never,
+    children: (name, jobs, options) =>
+      calls.run(() => childrenCall(family, name, jobs as readonly EnqueuedJob[], options)) as never,
+    receive: (name, options) => calls.run(() => receiveCall(mailbox, name, options)) as never,
+    calls,
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
-      if (steps.isSuspended()) return SNOOZE as Snoozed;
+      if (calls.isSuspended()) return SNOOZE as Snoozed;
       requested = { isCounted: true, reason: options.reason };
       const { store } = handle.runtime;
       const delayMs = durationMs(options.seconds);
@@ -241,7 +238,7 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       return SNOOZE as Snoozed;
     },
     async complete(options) {
-      if (steps.isSuspended()) return steps.refuse();
+      if (calls.isSuspended()) return calls.refuse();
       const [earlier, write] = [completing, completeWithin(handle, options)];
       completing = write.catch(() => earlier);
       await write;
@@ -251,17 +248,22 @@ function toolsOf(handle: AttemptHandle, attemptNumber: number): Tools {
       repeatSnooze?.();
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
-        ending.status !== "stopped" && ending.error !== SNOOZE && !steps.hasSnoozed();
-      const mayWait = snoozeUntil !== undefined || steps.isSuspended() || waits.hasUnawaited();
+        ending.status !== "stopped" && ending.error !== SNOOZE && !calls.hasSnoozed();
+      if (!hasFailed) await calls.settle();
       // Another attempt may follow, and must not repeat a step that is still running.
-      const lateError = (hasFailed || mayWait) && (await steps.close());
+      const willRunAgain = hasFailed || snoozeUntil !== undefined || calls.isSuspended();
+      let lateError = await calls.close(willRunAgain);
+      const unmet = await calls.suspension().catch((error: unknown) => {
+        lateError ??= error;
+        return [];
+      });
       await reporter.close();
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
-      const unmet = mayWait ? waits.unmet() : [];
       const until = earliest([snoozeUntil, ...unmet.map((one) => one.until)]);
-      const snooze = { ...requested, waits: unmet.flatMap(({ wait }) => wait ?? []) };
+      const reason = requested?.reason ?? unmet.find((one) => one.reason)?.reason;
+      const snooze = { ...requested, reason, waits: unmet.flatMap(({ wait }) => wait ?? []) };
       // As a failure, it can never count as a late success.
       if (until !== undefined) return { status: "failed", snoozeUntil: until, snooze, completion };
       // Returning must not complete a Job whose writes were rolled back.

@@ -8,7 +8,8 @@ import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { parseInput } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt.ts";
-import { type AttemptSource, contextOf } from "./context.ts";
+import { watchAwaits } from "./awaits.ts";
+import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 import { retryAfterMsOf } from "./retry-after.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
@@ -23,13 +24,22 @@ export function runHandler(
   const around = source.runtime.telemetry?.around;
   const isOfDefinition = isDefinition(handler);
   const context = contextOf(source, isOfDefinition);
-  const run = (): unknown => (handler as Handler<unknown>)(context);
+  source.handler = handler;
+  source.awaits = watchAwaits(handler);
+  const call = (): unknown => (handler as Handler<unknown>)(context);
+  // Middleware is not watched: its timers and the like are no branches of the handler.
+  const run =
+    source.awaits && !composedHandlers.has(handler) ? () => enterHandler(context, call) : call;
   const traced =
     around && (() => around(context, record, () => asMeshHandler(run), source.attempt));
   // This also starts a lazy thenable, such as an ORM query, in the neutral context.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
+  const report = (ending: AttemptEnding): void => {
+    source.awaits?.close();
+    onEnd(ending);
+  };
   const finish = (ending: AttemptEnding): unknown =>
-    source.tools === undefined ? onEnd(ending) : source.tools.finish(ending, failureOf).then(onEnd);
+    source.tools ? source.tools.finish(ending, failureOf).then(report) : report(ending);
   const { remoteClock } = source.runtime.store;
   let hasEnded = false;
   // A backoff, a snooze and a TTL count from this moment.
@@ -65,6 +75,7 @@ function failureOf(error: unknown): AttemptEnding {
   };
 }
 
+const composedHandlers = /* @__PURE__ */ new WeakSet<Handler>();
 const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 
 /** Whether the handler was composed from a definition, whose return value is the Job's result. */
@@ -77,12 +88,14 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const definition: WorkDefinition = isPlain ? { handler: given } : given;
   const { input: schema, middleware = [] } = definition;
   const chain = [...shared, ...middleware];
+  const enter = (context: JobContext): unknown =>
+    enterHandler(context, () => definition.handler(context));
   const handle = async (context: JobContext): Promise<unknown> => {
     if (schema !== undefined) {
       const input = await parseInput(schema, context, (message) => new PermanentError(message));
       Object.assign(context, { input });
     }
-    return asMeshHandler(() => definition.handler(context));
+    return asMeshHandler(() => enter(context));
   };
   const runFrom = async (index: number, context: JobContext): Promise<unknown> => {
     const wrap = chain[index];
@@ -106,7 +119,8 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   };
   const isDirect = schema === undefined && chain.length === 0;
   const composed: Handler<unknown> = (context) =>
-    isDirect ? definition.handler(context as JobContext) : runFrom(0, context as JobContext);
+    isDirect ? enter(context as JobContext) : runFrom(0, context as JobContext);
+  composedHandlers.add(composed);
   if (!isPlain) ofDefinitions.add(composed);
   return composed;
 }

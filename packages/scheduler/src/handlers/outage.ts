@@ -2,6 +2,7 @@
 // lease ends first, they reject, and the attempt is released without counting as a failure.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Instant } from "@mesh/input";
 import { isStoreError, StoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { AttemptHandle } from "./attempt.ts";
@@ -43,4 +44,12 @@ async function repeatWhile<T>(
       await sleep(RETRY_MS);
     }
   }
+}
+
+/** The store's time, which is read again if it may have drifted. */
+export async function currentTime(handle: AttemptHandle): Promise<Instant> {
+  const { store } = handle.runtime;
+  const { remoteClock } = store;
+  if (remoteClock?.isStale()) await duringOutage(handle, () => remoteClock.refresh());
+  return store.now();
 }

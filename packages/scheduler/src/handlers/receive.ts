@@ -1,81 +1,135 @@
-import { mapOf, quote } from "@mesh/input";
+import { type Instant, mapOf, quote } from "@mesh/input";
 import type { ReceiveOptions } from "../model/handler-context.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
-import { turns } from "../runtime/turns.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { Message } from "../stores/waits.ts";
+import { unreadMessages } from "../stores/custom/wait-reads.ts";
+import { deadlineNameOf, type Message } from "../stores/waits.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";
-import { type AttemptHandle, asPermanent, SNOOZE } from "./attempt.ts";
-import { duringOutage } from "./outage.ts";
-import { checkStepName, type Steps, storedName } from "./steps.ts";
-import type { Checked } from "./waits.ts";
-
-type Receive = (name: string, options: ReceiveOptions) => Promise<Checked<unknown>>;
+import { type AttemptHandle, asPermanent } from "./attempt.ts";
+import { type Call, type Condition, checkCallName, type Poll, perPoll, type Turn } from "./call.ts";
+import { dueTime, type Journal, keyedName, saveEntry, storedName } from "./journal.ts";
+import { currentTime, duringOutage } from "./outage.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
-/** A step whose result is a message. Like a delay, its timeout is stored as a step of its own. */
-export function receiverOf(handle: AttemptHandle, steps: Steps): Receive {
-  /** Two calls at once would read the same message. */
-  const inTurn = turns();
-  const byKey = new Map<string, Promise<Checked<unknown>>>();
-  return (name, options = {} as ReceiveOptions) => {
-    checkStepName(name, options, "call of receive");
-    const { key } = options;
-    const stored = `${key === undefined ? name : storedName("key", name, key)} (message)`;
-    const result =
-      byKey.get(stored) ?? inTurn(() => receive(handle, steps, { name, stored, options }));
-    if (key !== undefined) byKey.set(stored, result);
-    return result;
+/** What the calls of `receive` in one run share. */
+export interface Mailbox {
+  readonly handle: AttemptHandle;
+  /** The oldest unread message of each name. */
+  oldest(poll: Poll): Promise<ReadonlyMap<string, { sentAt: Instant; rank: number }>>;
+  /** Turns on the Job's notices. */
+  watch(): Promise<void>;
+  /** By name, when each open call stops waiting. */
+  readonly ends: Map<string, Map<string, Instant>>;
+}
+
+export function mailboxOf(handle: AttemptHandle): Mailbox {
+  const { store } = handle.runtime;
+  let isWatched = false;
+  return {
+    handle,
+    oldest: perPoll(async () => {
+      const all = await duringOutage(handle, () => unreadMessages(store, handle.attempt.record));
+      const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
+      return new Map(ranked.reverse());
+    }),
+    async watch() {
+      if (isWatched) return;
+      await duringOutage(handle, () => partsOf(store).waits.watch(handle.attempt.record));
+      isWatched = true;
+    },
+    ends: new Map(),
   };
 }
 
-interface Call {
+/** A call whose condition is a message or its timeout, whichever came first. */
+export function receiveCall(mailbox: Mailbox, name: string, options = {} as ReceiveOptions): Call {
+  checkCallName("call of receive", name, options);
+  const { key } = options;
+  const stored = `${keyedName(name, key)} (message)`;
+  return {
+    kind: "message",
+    name,
+    key,
+    stored,
+    mayWait: true,
+    async open(journal) {
+      const entry = journal.get(stored);
+      if (entry) return { place: entry.place, read: () => entry.value };
+      if (!journal.get(storedName("due", stored))) {
+        const checkOptions = (): void => check(options, optionsShape, "invalid options");
+        await asPermanent(`receive ${quote(name)}`, checkOptions);
+      }
+      const now = await currentTime(mailbox.handle);
+      return conditionOf(mailbox, journal, { name, stored, options, now });
+    },
+  };
+}
+
+interface Receiving {
   readonly name: string;
-  /** The name of its step. */
   readonly stored: string;
   readonly options: ReceiveOptions;
+  readonly now: Instant;
 }
 
-async function receive(
-  handle: AttemptHandle,
-  steps: Steps,
-  { name, stored, options }: Call,
-): Promise<Checked<unknown>> {
-  const { store } = handle.runtime;
-  const { waits, jobData } = partsOf(store);
-  const dueName = storedName("due", stored);
-  let message: Message | undefined;
-  let until = NO_TIMEOUT;
-  const begin = async (): Promise<Date> => {
-    await duringOutage(handle, () => waits.watch(handle.attempt.record));
-    return new Date(Math.min(store.now() + durationMs(options.timeoutSeconds), NO_TIMEOUT));
+function conditionOf(mailbox: Mailbox, journal: Journal, given: Receiving): Condition {
+  const { name, stored, options, now } = given;
+  const { handle } = mailbox;
+  const { waits } = partsOf(handle.runtime.store);
+  const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
+  const due = dueTime(journal, stored, now, timeout);
+  const { at: until, since } = due;
+  const ends = mailbox.ends.get(name) ?? new Map<string, Instant>();
+  mailbox.ends.set(name, ends);
+  let hasWaited = !due.isNew;
+  let lastEnd: Instant | undefined;
+
+  /** Tells `send` from when on a message with this name is late. */
+  const publishDeadline = (): Promise<void> => {
+    const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
+    return saveEntry(handle, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
   };
-  const read = async (isStored: (name: string) => boolean): Promise<unknown> => {
-    if (!isStored(dueName)) {
-      await asPermanent(`receive ${quote(name)}`, () =>
-        check(options, optionsShape, "invalid options"),
-      );
-    }
-    const { remoteClock } = store;
-    if (remoteClock?.isStale()) await duringOutage(handle, () => remoteClock.refresh());
-    // A timeout counts only if no message had come when it had passed.
-    const readAt = store.now();
-    message = await duringOutage(handle, () => waits.oldestUnread(handle.attempt.record, name));
-    if (message) return decodeOutcome(message.value).value;
-    if (!isStored(dueName) && options.timeoutSeconds <= 0) return undefined;
-    until = Date.parse((await steps.runPlain(dueName, begin)) as string);
-    return until <= readAt ? undefined : SNOOZE;
+  const timeOut = async ({ end }: Turn): Promise<undefined> => {
+    await journal.save(stored, "{}", { place: end() });
+    ends.delete(stored);
+    return undefined;
   };
-  try {
-    const value = await steps.runPlain(stored, read, (job, step) =>
-      message ? waits.markRead(job, step, message) : jobData.writeStep(job, step),
+  const read = async ({ end }: Turn): Promise<unknown> => {
+    const place = end();
+    const oldest = () => waits.oldestUnread(handle.attempt.record, name);
+    const message = await duringOutage(handle, oldest);
+    // If it is gone, another worker has taken over, and the write is refused.
+    await journal.save(stored, message?.value ?? "{}", { place }, (job, step) =>
+      message ? waits.markRead(job, step, message) : Promise.resolve(false),
     );
-    return { value };
-  } catch (error) {
-    if (error !== SNOOZE) throw error;
-    return { wait: { kind: "message", name, until }, until };
-  }
+    for (const [other, at] of ends) if (other === stored || at === 0) ends.delete(other);
+    await publishDeadline();
+    return decodeOutcome((message as Message).value).value;
+  };
+  return {
+    since,
+    until,
+    async check(poll) {
+      const message = (await mailbox.oldest(poll)).get(name);
+      // What is there when the call begins is in time, whatever its sender's clock said.
+      if (message && (message.sentAt < until || !hasWaited)) {
+        return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
+      }
+      if (until > poll.now) return { until, wait: { kind: "message", name, until } };
+      return { at: until, rank: hasWaited ? -1 : Infinity, run: timeOut };
+    },
+    async keep(endsAt, isKnown) {
+      if (endsAt === lastEnd) return;
+      const isNews = !hasWaited || !isKnown;
+      lastEnd = endsAt;
+      ends.set(stored, endsAt);
+      if (!hasWaited) await mailbox.watch();
+      await due.keep();
+      hasWaited = true;
+      if (isNews) await publishDeadline();
+    },
+  };
 }

@@ -3,6 +3,7 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
+import { BOOKKEEPING } from "../handlers/journal.ts";
 import { groupBy } from "../model/collections.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -10,7 +11,6 @@ import { decodeOutcome } from "../model/values.ts";
 import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 
-const BOOKKEEPING = / \((?:due|race|error) [\w-]{16}\)$/;
 const DUE = / \(due [\w-]{16}\)$/;
 const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
 /** The name of a due time repeats this many characters of the name of its call. */

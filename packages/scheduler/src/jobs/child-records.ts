@@ -1,9 +1,13 @@
+import type { FlowLimits } from "@mesh/concurrency";
 import { quote } from "@mesh/input";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
 import { keyHolders } from "./insert.ts";
@@ -72,22 +76,64 @@ export function takenError(child: JobRecord): Error {
   const { unique, uid, parent } = factsOf(child);
   const what = [uid && `id ${quote(child.id)}`, unique && `unique key ${quote(unique)}`];
   const cause = `its ${what.filter(Boolean).join(" or ")} is in use`;
-  const fix = "a child must be a new Job, so it cannot share that with its parent or any other";
+  const fix =
+    "a child needs a new id, and a key that no ancestor and no other item of its list has";
   return rangeError("conflict", `jobs[${parent?.index}]: ${cause}: ${fix}`);
 }
 
-/** Throws if another Job has taken the unique key of a finished child that must run again. */
-export async function checkKeysFree(store: Store, children: readonly JobRecord[]): Promise<void> {
-  const holders = (await keyHolders(store, children)).filter(
-    (holder) => !children.some(({ id }) => id === holder.id),
-  );
-  const [holder] = holders;
-  if (holder === undefined) return;
-  const { uniqueKey } = flowOf(holder);
-  const child = children.find(
-    (one) => one.work === holder.work && flowOf(one).uniqueKey === uniqueKey,
-  );
-  const { unique, parent } = factsOf(child as JobRecord);
-  const cause = `its unique key ${quote(unique)} is in use by the Job ${holder.id}`;
-  throw rangeError("conflict", `jobs[${parent?.index}]: ${cause}: retry when that has finished`);
+/** Whether waiting cannot help: a Job has the child's id, or its list repeats its id or key. */
+export async function isTakenForGood(
+  store: Store,
+  child: JobRecord,
+  list: readonly JobRecord[],
+): Promise<boolean> {
+  if (flowOf(child).uniqueKey === undefined) return true;
+  const repeats = list.filter((other) => other.id === child.id || hasSameKey(other, child));
+  return repeats.length > 1 || (await store.loadJobs([child])).length > 0;
+}
+
+const hasSameKey = (a: JobRecord, b: JobRecord): boolean =>
+  a.work === b.work && flowOf(a).uniqueKey === flowOf(b).uniqueKey;
+
+/**
+ * Says which unique key of these children another Job has, which frees it when it ends. Throws if
+ * that Job is the parent or an ancestor, because it would not end.
+ */
+export async function describeTakenKey(
+  store: Store,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+): Promise<string | undefined> {
+  const holders = await keyHolders(store, children);
+  const holder = holders.find((one) => !children.some(({ id }) => id === one.id));
+  if (holder === undefined) return undefined;
+  const child = children.find((one) => hasSameKey(one, holder)) as JobRecord;
+  let ancestor: JobRecord | undefined = parent;
+  for (let left = MAX_DEPTH; ancestor && left >= 0; left -= 1) {
+    if (ancestor.id === holder.id) throw takenError(child);
+    const id: string | undefined = factsOf(ancestor).parent?.id;
+    [ancestor] = id === undefined ? [] : await store.loadJobs([{ ...parent, id }]);
+  }
+  const key = quote(factsOf(child).unique);
+  return `the unique key ${key} of a child is in use by the Job ${holder.id}`.slice(0, 200);
+}
+
+/** Says so if the parent has a group, and a child without one has a limit per group. */
+export async function describeEscape(
+  { store, definitions }: Runtime,
+  parent: JobRecord,
+  children: readonly JobRecord[],
+): Promise<string | undefined> {
+  const isGrouped = (job: JobRecord): boolean => flowOf(job).groupKey !== NO_GROUP;
+  const ungrouped = isGrouped(parent) ? children.filter((child) => !isGrouped(child)) : [];
+  if (ungrouped.length === 0) return undefined;
+  const stored = await partsOf(store).flow.handlers();
+  const { find } = queueDirectory(definitions?.complete(stored) ?? stored);
+  const work = [...new Set(ungrouped.map((child) => child.work))].find((name) => {
+    const { concurrency, rateLimit }: FlowLimits = JSON.parse(find(name).limits ?? "{}");
+    return concurrency?.perGroup !== undefined || rateLimit?.perGroup === true;
+  });
+  if (work === undefined) return undefined;
+  const what = `a child does not inherit its parent's group, so the limit per group of ${work}`;
+  return `${what} does not apply to these: give each the group from the handler's context`;
 }

@@ -40,7 +40,7 @@ export interface HandlerContext<Input = unknown> extends JobContext<Input> {
     jobs: CheckedJobs<Jobs>,
     options?: ChildrenOptions<Policy>,
   ) => Promise<Outcomes<Jobs, Policy>>;
-  /** Returns the oldest unread value of `send` with this name, or `undefined` after the timeout. */
+  /** The oldest unread value of `send` with this name, or `undefined` if none is sent in time. */
   readonly receive: <T = unknown>(
     name: string,
     options: ReceiveOptions,
@@ -60,6 +60,8 @@ type ChildFailurePolicy = "Fail" | "Continue";
 export interface ChildrenOptions<Policy extends ChildFailurePolicy = ChildFailurePolicy> {
   /** `Fail`, the default, rejects at the first failure. `Continue` returns every outcome. */
   readonly onFailure?: Policy | undefined;
+  /** Tells calls of one name apart, as in a loop. A repeated key gets the first result. */
+  readonly key?: string | undefined;
 }
 
 /** How a child has ended. One whose result could not be stored counts as failed. */

@@ -7,31 +7,37 @@ const MAX_FRAMES = 200;
  * Calls `run` below that frame. An async trace ends at a promise with several reactions, so code
  * that shares one calls this again. The name is a property's, which minifiers keep.
  */
-export const { asMeshHandler, asMeshStep } = {
+export const { asMeshHandler } = {
   async asMeshHandler(run: () => unknown): Promise<unknown> {
-    return await run();
-  },
-  async asMeshStep(run: () => unknown): Promise<unknown> {
     return await run();
   },
 };
 
+export const isHandlerFrame = (frame: NodeJS.CallSite): boolean =>
+  frame.getFunctionName() === "asMeshHandler";
+
 /** Whether a handler has called, or awaits, the running code. False if the trace does not tell. */
-export const isInHandler = (): boolean => innermostFrame()?.startsWith("asMesh") === true;
+export function isInHandler(): boolean {
+  // A listener runs in a scope of its own, and no handler waits for it.
+  const innermost = framesBelow(isInHandler, MAX_FRAMES).find(
+    (frame) => isHandlerFrame(frame) || frame.getFunctionName() === "runInAsyncScope",
+  );
+  return innermost !== undefined && isHandlerFrame(innermost);
+}
 
-/** The same for the function of a step. */
-export const isInStep = (): boolean => innermostFrame() === "asMeshStep";
-
-function innermostFrame(): string | undefined {
+/** The callers of the running function `top`, innermost first. Empty if the engine hides them. */
+export function framesBelow(
+  top: (...values: never[]) => unknown,
+  limit: number,
+): readonly NodeJS.CallSite[] {
   const { stackTraceLimit, prepareStackTrace } = Error;
   // Unlike an assignment, this does not throw if `Error` is frozen.
-  Reflect.set(Error, "stackTraceLimit", MAX_FRAMES);
-  Reflect.set(Error, "prepareStackTrace", (_: Error, frames: NodeJS.CallSite[]) =>
-    frames.map((frame) => frame.getFunctionName()).join(),
-  );
-  const { stack = "" } = new Error();
+  Reflect.set(Error, "stackTraceLimit", limit);
+  Reflect.set(Error, "prepareStackTrace", (_: Error, frames: NodeJS.CallSite[]) => frames);
+  const holder: { stack?: unknown } = {};
+  Error.captureStackTrace(holder, top);
+  const { stack } = holder;
   Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   Reflect.set(Error, "prepareStackTrace", prepareStackTrace);
-  // A listener runs in a scope of its own, and no handler waits for it.
-  return /asMeshHandler|asMeshStep|runInAsyncScope/.exec(stack)?.[0];
+  return Array.isArray(stack) ? stack : [];
 }

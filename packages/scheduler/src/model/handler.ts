@@ -131,6 +131,11 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
   /**
+   * The classes of errors that steps throw and the handler catches. After a wait, such a step
+   * throws a copy instead of running again. The classes of JavaScript and Mesh need no entry.
+   */
+  readonly errors?: readonly (abstract new (...values: never[]) => unknown)[] | undefined;
+  /**
    * Runs in the worker once the Job's success is stored. A crash can prevent it. If it throws, it
    * is not repeated, and the worker emits `job.problem`. `stop` waits for it during the drain and
    * the grace period.

@@ -5,12 +5,26 @@ const STORE_SYMBOLS = ["kResourceStore", "context_frame"];
 
 const root = /* @__PURE__ */ emptyResource();
 
+/** Whose code is running, for `handlers/awaits.ts`. It is a context too. */
+export const running: { scope: object | undefined } = { scope: undefined };
+
+/** Calls `run` with this as `running.scope`. */
+export function inScope<T>(scope: object | undefined, run: () => T): T {
+  const outer = running.scope;
+  running.scope = scope;
+  try {
+    return run();
+  } finally {
+    running.scope = outer;
+  }
+}
+
 /**
  * Calls `run` with no `AsyncLocalStorage` store set. Each call gets a resource of its own, so that
  * `enterWith` in one call does not reach the next.
  */
 export function inNeutralContext<T>(run: () => T): T {
-  return root.runInAsyncScope(() => newResource().runInAsyncScope(run));
+  return inScope(undefined, () => root.runInAsyncScope(() => newResource().runInAsyncScope(run)));
 }
 
 /**

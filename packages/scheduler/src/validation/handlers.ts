@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkFlowLimits } from "@mesh/concurrency";
 import type { Check, Diagnostic } from "@mesh/input";
-import { isPlainMap, listOf, mapOf, problem } from "@mesh/input";
+import { isPlainMap, listOf, mapOf, problem, quote } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { RegisterOptions, WorkDefinition } from "../model/handler.ts";
@@ -78,6 +78,7 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
       queue: workName,
       input: schema,
       middleware: listOf(callable),
+      errors: errorClasses,
       onSucceeded: callable,
       onError: callable,
       onFailed: callable,
@@ -100,3 +101,16 @@ const schema = satisfying(
   (value) => hasCall("validate")(Object(value)["~standard"]),
   "a Standard Schema, as from zod or valibot",
 );
+
+/** A stored error names its class. */
+function errorClasses(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  const isClass = (item: unknown): boolean => typeof item === "function" && "prototype" in item;
+  const before = problems.length;
+  listOf(satisfying(isClass, "a class"))(value, pointer, problems);
+  if (problems.length > before) return;
+  const names = [...new Set(value as WorkDefinition["errors"])].map(({ name }) => name);
+  const repeated = names.find((name, index) => names.indexOf(name) < index);
+  if (repeated === undefined) return;
+  const message = `has two classes with the name ${quote(repeated)}`;
+  problems.push(problem("name.invalid", pointer, message, { help: "rename one" }));
+}

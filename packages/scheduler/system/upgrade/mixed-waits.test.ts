@@ -49,7 +49,9 @@ describe.each([
       const scheduler = release.createScheduler({
         store: storeOf(release, isRealTime ? {} : { now: () => now }),
         work,
-        onEvent: ({ type, message }) => void (/problem/.test(type) && problems.push(message)),
+        onEvent({ type, code, message }) {
+          if (/problem/.test(type) && code !== "unreadMessages") problems.push(message);
+        },
       }) as Scheduler;
       onTestFinished(() => scheduler.stop());
       await scheduler.counts();
@@ -131,6 +133,28 @@ describe.each([
       result: [0, "yes"],
     });
     expect(ran).toHaveLength(1);
+  });
+
+  it("a race keeps its winner on the other release", async () => {
+    const { parents, parts, open, run } = await setUp();
+    const day = { timeoutSeconds: 86_400 };
+    const racer = {
+      async handler({ children, receive }: HandlerContext) {
+        const slow = children("parts", [{ work: "part", input: 0, delaySeconds: 60 }]);
+        const winner = await Promise.race([slow, receive("no", day), receive("yes", day)]);
+        await slow;
+        await receive("close", day);
+        return winner;
+      },
+    };
+    await parents.enqueue({ work: "racer", id: "p" });
+    const first = await open(releases[ofParents], { racer });
+    await parts.send("p", "yes", "yes");
+    await run(first);
+    await run(parts, 60);
+    await run(first);
+    for (const name of ["no", "close"]) await parts.send("p", name, name);
+    expect(await run(await open(releases[ofParts], { racer }))).toMatchObject({ result: "yes" });
   });
 
   it("a child outlives its TTL until its parent has ended", async () => {

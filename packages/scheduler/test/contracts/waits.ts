@@ -250,14 +250,18 @@ function failures(storeAt: StoreAt): void {
     expect((await run())?.result).toMatchObject([{ result: "b" }]);
   });
 
-  it("fail their parent's retry with the reason if another Job has taken their key", async () => {
-    const { run, scheduler } = await worldOf(storeAt, ({ children }) =>
+  it("wait after their parent's retry until another Job has freed their key", async () => {
+    const { run, scheduler, broken } = await worldOf(storeAt, ({ children }) =>
       children("parts", [part("bad", { unique: "key" })]),
     );
     await run();
-    await scheduler.enqueue(part("other", { unique: "key", delaySeconds: 60 }));
+    broken.clear();
+    await scheduler.enqueue(part("other", { id: "other", unique: "key", delaySeconds: 60 }));
     await scheduler.retry("p");
-    expect((await run())?.message).toContain('jobs[0]: its unique key "key" is in use');
+    await run();
+    expect((await scheduler.whyJob("p"))?.message).toContain("in use by the Job other");
+    await run(60);
+    expect((await run(60))?.result).toMatchObject([{ result: "bad" }]);
   });
 
   it("include one whose result could not be stored", async () => {

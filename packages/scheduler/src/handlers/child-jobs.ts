@@ -1,0 +1,167 @@
+// Creates the Jobs of a call of `children`, and reopens them after a retry of their parent.
+
+import {
+  childRecords,
+  describeEscape,
+  describeTakenKey,
+  isTakenForGood,
+  takenError,
+} from "../jobs/child-records.ts";
+import { checkNoCycle } from "../jobs/ordered-children.ts";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
+import { reopenedEvent } from "../model/events.ts";
+import { requestedDeadlineOf } from "../model/job-state.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import { callPrefixOf } from "../model/waits.ts";
+import { retryWrite } from "../model/writes.ts";
+import { hasFailed } from "../stores/child-summaries.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
+import { type ChildSummary, readChildren } from "../stores/custom/wait-reads.ts";
+import { type AttemptHandle, asPermanent } from "./attempt.ts";
+import type { Warn } from "./call.ts";
+import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
+import { duringOutage } from "./outage.ts";
+
+/** The result of the step. */
+export interface Created {
+  readonly call: string;
+  readonly count: number;
+  /** Changes with each `retry` of the parent. */
+  readonly budget: number;
+}
+
+/** A call of `children` in one run. */
+export interface List {
+  readonly handle: AttemptHandle;
+  readonly warn: Warn;
+  readonly journal: Journal;
+  /** What its errors begin with. */
+  readonly label: string;
+  readonly stored: string;
+  readonly jobs: readonly EnqueuedJob[];
+  /** Their fingerprints. */
+  readonly items: string;
+  /** For each, its index in the first run. Undefined in that run, and for another list. */
+  readonly indexes: readonly number[] | undefined;
+  readonly budget: number;
+  readonly trace: string | undefined;
+}
+
+/** Stores the step and the children. Otherwise returns which key is taken for the moment. */
+export async function create(list: List): Promise<string | undefined> {
+  const { handle, journal, stored, budget, items } = list;
+  const { runtime, attempt } = handle;
+  handle.signal().throwIfAborted();
+  const call = callPrefixOf(attempt.record) + runtime.newId();
+  const records = await recordsOf(list, call, list.jobs);
+  const json = JSON.stringify({ value: { call, count: records.length, budget } satisfies Created });
+  const obstacle = await withChildren(list, records, (write) =>
+    journal.save(stored, json, { items }, write),
+  );
+  if (obstacle !== undefined) return obstacle;
+  await checked(list, () => checkNoCycle(runtime.store, attempt.record, records));
+  const mistake = await checked(list, () => describeEscape(runtime, attempt.record, records));
+  if (mistake) list.warn("childrenWithoutGroup", `${list.label}: ${mistake}`);
+  return undefined;
+}
+
+/**
+ * Reopens the children that did not succeed, with their own steps and children, and creates the
+ * deleted ones again. Otherwise returns why that is not possible yet.
+ */
+export async function runAgain(list: List, created: Created): Promise<string | undefined> {
+  const { handle, budget, indexes } = list;
+  const { store, retention, emit } = handle.runtime;
+  const parent = handle.attempt.record;
+  const { children } = await loadChildren(list, created, 0);
+  const keys = children.flatMap((child) =>
+    child && hasFailed(child) ? { id: child.id, namespace: parent.namespace } : [],
+  );
+  // A Job holds all its attempts, so only a few are in memory at a time.
+  for (let from = 0; from < keys.length; from += PAGE) {
+    const page = keys.slice(from, from + PAGE);
+    const at = store.now();
+    const failed = await duringOutage(handle, () => store.loadJobs(page));
+    const taken = await checked(list, () => describeTakenKey(store, parent, failed));
+    if (taken !== undefined) return taken;
+    const writes = failed.flatMap((child) => {
+      const deadlineSeconds = requestedDeadlineOf(child);
+      const event = {
+        type: "retryRequested",
+        at,
+        deadlineSeconds,
+        includesCancelled: true,
+      } as const;
+      return retryWrite(child, event, retention) ?? [];
+    });
+    if (writes.length < page.length) return STOPPING;
+    const saved = new Set((await duringOutage(handle, () => store.saveJobs(writes))).map(keyText));
+    for (const { before } of writes)
+      if (saved.has(keyText(before))) emit(reopenedEvent(before, at));
+    if (saved.size < page.length) return STOPPING;
+  }
+  // In a list of another length, an index may stand for another Job.
+  const isMissing = children.includes(undefined) && list.jobs.length === created.count;
+  const jobs = isMissing ? [...list.jobs] : [];
+  for (const [i, first] of (isMissing && indexes?.entries()) || []) {
+    jobs[first] = list.jobs[i] as EnqueuedJob;
+  }
+  const all = isMissing ? await recordsOf(list, created.call, jobs) : [];
+  const deleted = all.filter((_, index) => children[index] === undefined);
+  const entry = { kind: "outcome", name: created.call, value: JSON.stringify({ budget }) } as const;
+  return withChildren(list, deleted, (write) => saveEntry(handle, entry, write));
+}
+
+const PAGE = 100;
+const STOPPING = "a cancelled child must run again, and has not stopped yet";
+
+/** The children in their first order, with `undefined` for one that was deleted. */
+export async function loadChildren(
+  { handle }: List,
+  { call, count }: Created,
+  maxBytes: number,
+): Promise<{ readonly children: readonly (ChildSummary | undefined)[]; readonly bytes: number }> {
+  const { rows, bytes } = await duringOutage(handle, () =>
+    readChildren(handle.runtime.store, handle.attempt.record, call, maxBytes),
+  );
+  const children = new Array<ChildSummary | undefined>(count).fill(undefined);
+  for (const row of rows) children[row.index] = row;
+  return { children, bytes };
+}
+
+const checked = <T>({ label, handle }: List, run: () => Promise<T>): Promise<T> =>
+  asPermanent(label, () => duringOutage(handle, run));
+
+function recordsOf(list: List, call: string, jobs: List["jobs"]): Promise<readonly JobRecord[]> {
+  const { runtime, attempt } = list.handle;
+  const { trace } = list;
+  return checked(list, () => childRecords(runtime, attempt.record, { call, trace }, jobs));
+}
+
+/** Lets `save` write an entry together with these children. Returns what `create` returns. */
+async function withChildren(
+  list: List,
+  records: readonly JobRecord[],
+  save: (write: WriteEntry) => Promise<void>,
+): Promise<string | undefined> {
+  const { runtime, attempt } = list.handle;
+  const { waits, jobData } = partsOf(runtime.store);
+  let taken: JobRecord | undefined;
+  try {
+    await save(async (parent, entry) => {
+      if (records.length === 0) return jobData.writeStep(parent, entry);
+      const result = await waits.addChildren(parent, entry, records);
+      if (typeof result === "boolean") return result;
+      taken = result;
+      throw takenError(result);
+    });
+    return undefined;
+  } catch (error) {
+    if (taken === undefined) throw error;
+  }
+  const child = taken;
+  return checked(list, async () => {
+    if (await isTakenForGood(runtime.store, child, records)) throw takenError(child);
+    return (await describeTakenKey(runtime.store, attempt.record, [child])) ?? "a key was in use";
+  });
+}

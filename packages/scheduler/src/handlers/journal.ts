@@ -1,0 +1,149 @@
+// What a Job's calls have stored: entries of the kind `step`, which one statement reads. Earlier
+// releases read the field `value` of an entry and ignore the others.
+
+import { createHash } from "node:crypto";
+import { type Instant, quote } from "@mesh/input";
+import { currentTask } from "@mesh/jobs";
+import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
+import { PermanentError } from "../model/errors.ts";
+import { readJob } from "../model/job-state.ts";
+import { isActive } from "../model/phase.ts";
+import type { JobRecord } from "../model/records.ts";
+import type { Outcome } from "../model/values.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
+import type { JobDataEntry } from "../stores/job-data.ts";
+import { type AttemptHandle, leaseLost } from "./attempt.ts";
+import { duringOutage } from "./outage.ts";
+
+const MAX_CALLS = 1_000;
+/** The characters of a name and key that the stored name repeats, to be read by people. */
+const LABEL_LENGTH = 160;
+/** The entries that are no call of the handler. */
+export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
+
+/** When the handler saw the outcome of a call, relative to all else. */
+export interface Place {
+  /** Counts the outcomes of the Job. */
+  readonly order: number;
+  /** Set if no branch was in a plain await then. */
+  readonly isIdle?: true | undefined;
+}
+
+/** A stored entry. One of an earlier release gets its place from the order of the writes. */
+export interface Entry extends Outcome {
+  readonly at: Instant;
+  readonly place: Place;
+  /** Identifies each item of a list of children. */
+  readonly items?: string;
+}
+
+/** Stores an entry, and what must be stored with it. False if the Job has changed. */
+export type WriteEntry = (job: JobRecord, entry: JobDataEntry) => Promise<boolean>;
+
+export interface Journal {
+  /** As it was stored before this run, or by `save`. */
+  get(name: string): Entry | undefined;
+  /** Counts a call of the handler, and throws beyond the limit. */
+  admit(name: string): void;
+  /** `json` is that of an `Outcome`. */
+  save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
+  /** The highest order among the entries of earlier runs. */
+  readonly lastOrder: number;
+}
+
+export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
+  const { store } = handle.runtime;
+  const { jobData } = partsOf(store);
+  const stored = await duringOutage(handle, () => jobData.read(handle.attempt.record, "step"));
+  const entries = new Map<string, Entry>();
+  const calls = new Set<string>();
+  let lastOrder = 0;
+  for (const { name, value, at } of stored) {
+    const entry: Partial<Entry> = JSON.parse(value);
+    const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
+    const place = entry.place ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
+    if (isOutcome) lastOrder = Math.max(lastOrder, place.order);
+    if (!BOOKKEEPING.test(name)) calls.add(name);
+    entries.set(name, { ...entry, at, place });
+  }
+  return {
+    lastOrder,
+    get: (name) => entries.get(name),
+    admit(name) {
+      if (calls.has(name) || calls.size < MAX_CALLS) return void calls.add(name);
+      const limit = `a Job can have ${MAX_CALLS} steps, including calls of children and receive`;
+      throw new PermanentError(`${limit}: do more in each, or split the Job`);
+    },
+    async save(name, json, fields = {}, write = undefined) {
+      const entry = { ...JSON.parse(json), ...fields };
+      await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
+      // An outcome is read once, so only what later calls look up is kept.
+      if (!fields.place) entries.set(name, { ...entry, at: store.now(), place: { order: 0 } });
+    },
+  };
+}
+
+/** A readable name that only these parts have. It is stored, so its derivation must not change. */
+export function storedName(
+  kind: "key" | "due" | "race" | "error",
+  ...parts: readonly string[]
+): string {
+  const label = parts
+    .join(" ")
+    .slice(0, LABEL_LENGTH)
+    .replace(/[\p{Cc}\p{Cs}]/gu, " ");
+  const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
+  return `${label} (${kind} ${hash.slice(0, 16)})`;
+}
+
+/** The stored name of a call, without the suffix of its kind. */
+export const keyedName = (name: string, key: string | undefined): string =>
+  key === undefined ? name : storedName("key", name, key);
+
+/** The time that a call waits for. It holds whatever a later run computes. */
+export interface DueTime {
+  readonly at: Instant;
+  /** When the call was first reached. */
+  readonly since: Instant;
+  readonly isNew: boolean;
+  /** Stores it, unless it is stored. */
+  keep(): Promise<void>;
+}
+
+export function dueTime(
+  journal: Journal,
+  stored: string,
+  now: Instant,
+  first: () => Instant,
+): DueTime {
+  const name = storedName("due", stored);
+  const entry = journal.get(name);
+  const at = entry ? Date.parse(entry.value as string) : first();
+  const keep = async (): Promise<void> => {
+    if (!journal.get(name)) await journal.save(name, JSON.stringify({ value: new Date(at) }));
+  };
+  return { at, since: entry?.at ?? now, isNew: entry === undefined, keep };
+}
+
+/** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */
+export async function saveEntry(
+  handle: AttemptHandle,
+  given: Omit<JobDataEntry, "at"> & { readonly at?: Instant },
+  write: WriteEntry = (...entry) => partsOf(handle.runtime.store).jobData.writeStep(...entry),
+): Promise<void> {
+  const { store } = handle.runtime;
+  const entry = { at: store.now(), ...given };
+  let { record } = handle.attempt;
+  while (!(await duringOutage(handle, () => write(record, entry)))) {
+    const [stored] = await duringOutage(handle, () => store.loadJobs([record]));
+    const isOwn =
+      stored !== undefined &&
+      stored.version > record.version &&
+      isActive(stored) &&
+      isSameJob(stored, record) &&
+      currentTask(readJob(stored)).id === currentTask(readJob(record)).id &&
+      !isStartedAnew(readJob(record), readJob(stored));
+    if (!isOwn) throw leaseLost(`the step ${quote(entry.name)} was not stored`);
+    record = stored;
+  }
+}

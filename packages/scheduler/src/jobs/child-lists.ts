@@ -1,0 +1,44 @@
+// A parent builds its list of children again in each run, and pairs the outcomes with that list.
+
+import { createHash } from "node:crypto";
+import { groupBy } from "../model/collections.ts";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
+
+const PRINT_LENGTH = 8;
+
+/** A short hash of each item, without its options: a time among those changes from run to run. */
+export function fingerprintsOf(
+  jobs: readonly EnqueuedJob[],
+  nameOf: (work: unknown) => unknown,
+): string {
+  const printOf = (job: EnqueuedJob): string => {
+    const json = JSON.stringify(
+      [nameOf(job.work), job.input, job.id, job.unique, job.group],
+      sorted,
+    );
+    return createHash("sha1").update(json).digest("base64url").slice(0, PRINT_LENGTH);
+  };
+  try {
+    return jobs.map(printOf).join("");
+  } catch {
+    // Only a later run can pass an invalid list.
+    return "?";
+  }
+}
+
+const sorted = (_: string, value: unknown): unknown =>
+  typeof value === "object" && value !== null && !Array.isArray(value)
+    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+    : value;
+
+/** For each item of this list, its index in the first one. Undefined if it is another list. */
+export function firstIndexesOf(current: string, first: string): readonly number[] | undefined {
+  if (current.length !== first.length) return undefined;
+  const indexes = Array.from({ length: first.length / PRINT_LENGTH }, (_, index) => index);
+  if (current === first) return indexes;
+  const printAt = (all: string, index: number): string =>
+    all.slice(index * PRINT_LENGTH, (index + 1) * PRINT_LENGTH);
+  const unmatched = groupBy(indexes.toReversed(), (index) => printAt(first, index));
+  const found = indexes.flatMap((index) => unmatched.get(printAt(current, index))?.pop() ?? []);
+  return found.length === indexes.length ? found : undefined;
+}

@@ -1,0 +1,166 @@
+// A handler tests a caught error with `instanceof` and reads its fields, so a replayed one must
+// have the same class and fields. `thrown.ts` stores errors for people, as text.
+
+import { JobSpecError } from "@mesh/jobs";
+import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
+
+export type ErrorClass = abstract new (...values: never[]) => unknown;
+
+/** JSON. An array is a value with its type; a field is its key, value and enumerability. */
+export type Encoded =
+  | null
+  | boolean
+  | number
+  | string
+  | readonly ["undefined"]
+  | readonly ["number" | "bigint" | "date" | "buffer", string]
+  | readonly ["array" | "set" | "map", readonly Encoded[]]
+  | readonly ["instance", string, readonly Field[]];
+
+type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
+
+const MAX_DEPTH = 8;
+/** An error can lead to a socket, and from there to much of the process. */
+const MAX_VALUES = 5_000;
+
+const BUILT_IN: readonly ErrorClass[] = [
+  Object,
+  Error,
+  AggregateError,
+  DOMException,
+  EvalError,
+  RangeError,
+  ReferenceError,
+  SyntaxError,
+  TypeError,
+  URIError,
+];
+/** By the names that are stored, because a minifier changes those of the classes. */
+const OWN = { ChildFailedError, JobSpecError, PermanentError, StoreError };
+
+/** The classes that can be replayed, by their stored names. */
+export type ErrorClasses = ReadonlyMap<string, ErrorClass>;
+
+export function errorClasses(
+  own: Readonly<Record<string, ErrorClass>>,
+  listed: readonly ErrorClass[] = [],
+): ErrorClasses {
+  return new Map([
+    ...BUILT_IN.map((type) => [type.name, type] as const),
+    ...Object.entries({ ...OWN, ...own }),
+    ...listed.map((type) => [`listed ${type.name}`, type] as const),
+  ]);
+}
+
+/** The name of the thrown value's class, if that cannot be replayed. */
+export function unknownClassOf(thrown: unknown, classes: ErrorClasses): string | undefined {
+  if (typeof thrown !== "object" || thrown === null || Array.isArray(thrown)) return undefined;
+  const type = classOf(thrown);
+  // Node.js does not export its `AbortError`, so nobody tests for that class.
+  const isHidden = (thrown as { code?: unknown }).code === "ABORT_ERR";
+  return isHidden || storedNameOf(type, classes) ? undefined : type.name || "without a name";
+}
+
+/** A nested instance of an unknown class gets its nearest known class. Cycles are cut. */
+export function encodeError(thrown: unknown, classes: ErrorClasses): Encoded {
+  let count = 0;
+  const encode = (value: unknown, path: readonly unknown[]): Encoded => {
+    if (value === null || typeof value === "string" || typeof value === "boolean") return value;
+    if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
+    if (typeof value === "bigint") return ["bigint", `${value}`];
+    const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
+    if (typeof value !== "object" || isCut) return ["undefined"];
+    const inner = (item: unknown): Encoded => encode(item, [...path, value]);
+    if (value instanceof Date) return ["date", `${value.getTime()}`];
+    if (Buffer.isBuffer(value)) return ["buffer", value.toString("base64")];
+    if (Array.isArray(value)) return ["array", value.map(inner)];
+    if (value instanceof Set) return ["set", [...value].map(inner)];
+    if (value instanceof Map) return ["map", [...value].map(inner)];
+    const name = nearestKnown(classOf(value), classes);
+    const fields = fieldsOf(value, name).map(
+      ([key, field, isEnumerable]): Field => [key, inner(field), isEnumerable],
+    );
+    return ["instance", name, fields];
+  };
+  return encode(thrown, []);
+}
+
+/** Throws if a class is no longer known. No constructor of the caller's is run. */
+export function decodeError(encoded: Encoded, classes: ErrorClasses): unknown {
+  if (typeof encoded !== "object" || encoded === null) return encoded;
+  const decode = (item: Encoded): unknown => decodeError(item, classes);
+  switch (encoded[0]) {
+    case "undefined":
+      return undefined;
+    case "number":
+      return Number(encoded[1]);
+    case "bigint":
+      return BigInt(encoded[1]);
+    case "date":
+      return new Date(Number(encoded[1]));
+    case "buffer":
+      return Buffer.from(encoded[1], "base64");
+    case "array":
+      return encoded[1].map(decode);
+    case "set":
+      return new Set(encoded[1].map(decode));
+    case "map":
+      return new Map(encoded[1].map(decode) as [unknown, unknown][]);
+    case "instance": {
+      const instance = emptyInstance(encoded[1], encoded[2], classes);
+      for (const [key, field, enumerable] of encoded[2]) {
+        const own = { value: decode(field), enumerable, writable: true, configurable: true };
+        Object.defineProperty(instance, typeof key === "string" ? key : Symbol.for(key[0]), own);
+      }
+      return instance;
+    }
+  }
+}
+
+function emptyInstance(name: string, fields: readonly Field[], classes: ErrorClasses): object {
+  const type = classes.get(name);
+  if (type === undefined) throw new RangeError(`the class ${name} is not known`);
+  const textOf = (key: string): string => `${fields.find(([own]) => own === key)?.[1]}`;
+  if (type === DOMException) return new DOMException(textOf("message"), textOf("name"));
+  const isError = type === Error || type.prototype instanceof Error;
+  return Object.setPrototypeOf(isError ? new Error() : {}, type.prototype);
+}
+
+/** The own fields, and what a getter or an unknown class provides of an error's usual ones. */
+function fieldsOf(value: object, className: string) {
+  const usual = className === "Object" ? [] : ["name", "message", "code"];
+  const keys = new Set([...Reflect.ownKeys(value), ...usual.filter((key) => key in value)]);
+  return [...keys].flatMap((key) => {
+    const stored = typeof key === "string" ? key : Symbol.keyFor(key);
+    const field = fieldOf(value, key);
+    if (stored === undefined || typeof field === "function") return [];
+    const isEnumerable = Object.getOwnPropertyDescriptor(value, key)?.enumerable === true;
+    return [[typeof key === "string" ? key : ([stored] as const), field, isEnumerable] as const];
+  });
+}
+
+function fieldOf(value: object, key: string | symbol): unknown {
+  try {
+    return Reflect.get(value, key);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The errors of Node.js have hidden subclasses, whose `constructor` is the built-in one. */
+function classOf(value: object): ErrorClass {
+  const type: unknown = Object.getPrototypeOf(value)?.constructor;
+  return typeof type === "function" ? (type as ErrorClass) : Object;
+}
+
+/** A built-in class can be that of another realm, as under Jest. */
+function storedNameOf(type: ErrorClass, classes: ErrorClasses): string | undefined {
+  for (const [name, known] of classes) if (known === type) return name;
+  return classes.has(type.name) && String(type).includes("[native code]") ? type.name : undefined;
+}
+
+function nearestKnown(type: unknown, classes: ErrorClasses): string {
+  if (typeof type !== "function") return "Object";
+  const name = storedNameOf(type as ErrorClass, classes);
+  return name ?? nearestKnown(Object.getPrototypeOf(type), classes);
+}
