@@ -7,7 +7,11 @@ import { waitsContract } from "../contracts/waits.ts";
 
 beforeAll(() => {
   const { createHook } = promiseHooks;
-  Reflect.set(promiseHooks, "createHook", undefined);
+  // The `AsyncLocalStorage` of Node.js itself needs them.
+  promiseHooks.createHook = (hooks) => {
+    if (new Error().stack?.includes("awaits.ts")) throw new Error("not implemented");
+    return createHook(hooks);
+  };
   return () => Reflect.set(promiseHooks, "createHook", createHook);
 });
 
