@@ -31,8 +31,8 @@ export interface MessageCalls {
     /** False if the `idempotencyKey` repeats. */
     readonly isNew: boolean;
     /**
-     * Present only if the Job's last `receive` for this name had timed out when the message was
-     * sent. The message is stored all the same, and a later `receive` can read it.
+     * Present only if the Job's last `receive` for this name had timed out or lost a race by then.
+     * The message is stored all the same, and a later `receive` can read it.
      */
     readonly isLate?: true;
   }>;

@@ -32,13 +32,15 @@ export interface Awaits<Call> {
   /** Keeps the handler watched from now on, in later runs too. */
   noteWait(): void;
   useOf(call: Call): Use;
+  /** Whether the function of a step is running. */
+  isInStep(): boolean;
   /** The undecided races of which the call is a member. */
   racesOf(call: Call): readonly Race<Call>[];
   /** Whether the function of this step awaits another call. */
   isBlocked(call: Call): boolean;
   /** `raced` if all plain awaits are members of races with calls or branches, as a timer is. */
   plainAwait(): "none" | "raced" | "awaited";
-  /** Leaves the current plain awaits out from now on. */
+  /** Leaves out the lines of code that are in a plain await now, in later runs too. */
   ignorePlainAwaits(): void;
   /** Whether a whole branch goes on although its race or `all` is over. */
   hasLostBranch(): boolean;
@@ -70,17 +72,24 @@ interface Node {
   wraps?: Node;
   /** The file that made a plain promise. */
   file?: string | undefined;
+  /** The line and column of a reaction. */
+  site?: string;
   /** The graph's counters when it was made. */
   readonly awaits: number;
   readonly endedCalls: number;
   isSettled: boolean;
+  /** Stands for a promise that the graph did not see being made, for one reaction. */
+  isForeign?: true;
 }
 
 /** The handler, or the function of one step. */
 interface Scope {
   readonly graph: Graph;
   readonly isStep: boolean;
-  /** Reading the stack is slow, so in a step that begins only with its first wait. */
+  /**
+   * Whether the stack is read for each promise, which is slow. In a step, that begins with its first
+   * wait. In the handler, it pauses during a long stretch of code without calls.
+   */
   isDetailed: boolean;
   /** A step's reactions to what is outside it. */
   readonly blockers: Node[];
@@ -101,6 +110,8 @@ interface Graph {
   native?: Node | undefined;
   awaits: number;
   endedCalls: number;
+  /** How many promises the handler has made since its last call. */
+  sinceCall: number;
   /** Whether a plain await, rather than a call, has let the running code go on. */
   isAfterPlain: boolean;
   hasPlainWinner: boolean;
@@ -108,24 +119,51 @@ interface Graph {
 
 /** For how many promises of the process a handler is watched, unless it waits. */
 const TRIAL = { promises: 10_000, leastPerRun: 500 };
-const budgets = /* @__PURE__ */ new WeakMap<object, number>();
+/** A handler that names one of these is watched from its first run on. */
+const WAITS = /\b(receive|children)\b|\bstep\b.*\b(delaySeconds|startAt)\b/s;
+/** After this many promises without a call, the handler's own are no longer examined. */
+const MAX_STRETCH = 2_000;
+
+/** What a process has learned about a handler. */
+interface Profile {
+  /** The initial `budget` of its next graph. */
+  budget: number;
+  /** The sites of the plain awaits that have outlasted their time. */
+  readonly ignored: Set<string | undefined>;
+}
+
+const profiles = /* @__PURE__ */ new WeakMap<object, Profile>();
+
+/** `own` is the user's function, if the handler wraps that. */
+export function profileOf(handler: object, own: object = handler): Profile {
+  const known = profiles.get(handler);
+  if (known !== undefined) return known;
+  const budget = WAITS.test(String(own)) ? Infinity : TRIAL.promises;
+  return profiles.set(handler, { budget, ignored: new Set() }).get(handler) as Profile;
+}
 
 /**
- * Hooks slow every promise of the process, so a handler is watched only in its first runs, and from
- * its first wait on. Undefined for any other.
+ * Hooks slow every promise of the process, so a handler that does not wait is watched only in its
+ * first runs. Undefined after those.
  */
 export function watchAwaits<Call>(handler: object): Awaits<Call> | undefined {
-  return budgets.get(handler) === 0 ? undefined : awaitsOf(handler, true);
+  return profileOf(handler).budget === 0 ? undefined : awaitsOf(handler, true);
 }
 
 /** `isFromStart` is false for a handler that is already running. */
 export function awaitsOf<Call>(handler: object, isFromStart: boolean): Awaits<Call> {
-  const graph = newGraph(budgets.get(handler) ?? TRIAL.promises);
+  const profile = profileOf(handler);
+  const graph = newGraph(profile.budget);
   const root: Scope = { graph, isStep: false, isDetailed: true, blockers: [] };
   const calls = new Map<Call, Node>();
   const steps = new Map<Call, Scope>();
   const hasHooks = open(graph);
   let isComplete = isFromStart || !hasHooks;
+  let isClosed = false;
+  const plainAwaits = (): readonly PlainAwait[] =>
+    plainNodes(graph)
+      .flatMap((node) => plainAwaitsOf(node))
+      .filter(({ site }) => !profile.ignored.has(site));
   const within = <T>(scope: Scope, run: () => T): T =>
     hasHooks ? inScope(scope, run) : storage.run(scope, run);
   return {
@@ -138,29 +176,38 @@ export function awaitsOf<Call>(handler: object, isFromStart: boolean): Awaits<Ca
     },
     noteWait() {
       graph.budget = Infinity;
-      budgets.set(handler, Infinity);
+      profile.budget = Infinity;
       isComplete &&= graph.isOpen || !hasHooks;
-      if (hasHooks) open(graph);
+      if (hasHooks && !isClosed) open(graph);
       const scope = currentScope();
       if (scope?.graph === graph) scope.isDetailed = true;
     },
     add(call, promise) {
       const node = Object.assign(newNode("call", graph, undefined, promise), { call });
       calls.set(call, node);
+      root.isDetailed = true;
+      graph.sinceCall = 0;
       if (!hasHooks) return observed(promise, node);
       if (graph.isOpen) for (const file of librariesOnStack()) graph.wrappers.add(file);
       return promise;
     },
     useOf: (call) => (calls.has(call) ? useOf(calls.get(call) as Node) : "awaited"),
     racesOf: (call) => racesOf(calls.get(call)).map((race) => viewOf(race) as Race<Call>),
-    isBlocked: (call) =>
-      steps.get(call)?.blockers.some((one) => one.source && useBy(one) !== "dropped") === true,
+    isInStep: () => currentScope()?.isStep === true,
+    isBlocked(call) {
+      const blockers = steps.get(call)?.blockers ?? [];
+      const open = blockers.filter((one) => one.source && useBy(one) !== "dropped");
+      if (open.some((one) => originOf(one).kind === "call")) return true;
+      // A function of the handler waits for a call, unless it is in a plain await.
+      return open.length > 0 && plainNodes(graph).every((node) => plainAwaitsOf(node).length === 0);
+    },
     plainAwait() {
-      const found = plainNodes(graph).flatMap((node) => plainUsesOf(node));
-      return found.includes("awaited") ? "awaited" : (found[0] ?? "none");
+      const found = plainAwaits();
+      if (found.length === 0) return "none";
+      return found.every(({ isRaced }) => isRaced) ? "raced" : "awaited";
     },
     ignorePlainAwaits() {
-      for (const node of plainNodes(graph)) node.wraps = node;
+      for (const { site } of plainAwaits()) profile.ignored.add(site);
     },
     hasLostBranch: () => graph.decided.some(isBranch),
     hasPlainWinner: () => graph.hasPlainWinner,
@@ -171,9 +218,10 @@ export function awaitsOf<Call>(handler: object, isFromStart: boolean): Awaits<Ca
         }
       }),
     close() {
-      if (budgets.get(handler) !== Infinity) {
-        budgets.set(handler, Math.max(0, graph.budget - TRIAL.leastPerRun));
+      if (!isClosed && profile.budget !== Infinity) {
+        profile.budget = Math.max(0, Math.min(profile.budget, graph.budget) - TRIAL.leastPerRun);
       }
+      isClosed = true;
       close(graph);
     },
   };
@@ -191,6 +239,7 @@ function newGraph(budget: number): Graph {
     recent: [],
     awaits: 0,
     endedCalls: 0,
+    sinceCall: 0,
     isAfterPlain: false,
     hasPlainWinner: false,
   };
@@ -240,24 +289,34 @@ function plainNodes({ pending, wrappers }: Graph): readonly Node[] {
   );
 }
 
-function plainUsesOf(node: Node, depth = 0): readonly ("raced" | "awaited")[] {
+/** The last reaction that waits for a plain promise. */
+interface PlainAwait {
+  readonly site: string | undefined;
+  readonly isRaced: boolean;
+}
+
+function plainAwaitsOf(node: Node, depth = 0): readonly PlainAwait[] {
   return [...node.users].flatMap((user) => {
-    const { into } = user;
+    const { into, site } = user;
     if (into?.isSettled) return [];
-    if (into?.kind === "race" && into.members?.some((one) => one.call || isBranch(one))) {
-      return ["raced"];
-    }
+    const isRaced = into?.kind === "race" && into.members?.some((one) => one.call || isBranch(one));
     const next = into ?? user;
-    return next.users.size === 0 || depth > MAX_DEPTH ? ["awaited"] : plainUsesOf(next, depth + 1);
+    const isLast = isRaced || next.users.size === 0 || depth > MAX_DEPTH;
+    return isLast ? [{ site, isRaced: isRaced === true }] : plainAwaitsOf(next, depth + 1);
   });
+}
+
+/** The promise at the start of a chain of reactions. */
+function originOf(last: Node): Node {
+  let node = last;
+  while (node.source) node = node.source;
+  return node;
 }
 
 /** Whether it waits for an async function or a callback that has begun. */
 function isBranch(last: Node): boolean {
-  let node = last;
-  while (node.source) node = node.source;
-  if (node.members) return node.members.some(isBranch);
-  return !node.isSettled && (node.kind === "function" || node.kind === "then");
+  const { members, isSettled, kind } = originOf(last);
+  return members ? members.some(isBranch) : !isSettled && (kind === "function" || kind === "then");
 }
 
 // Building the graph
@@ -334,11 +393,13 @@ function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): 
   const graph = source?.graph ?? scope?.graph;
   if (!graph?.isOpen) return;
   if (source === undefined && !scope?.isDetailed) return void nodes.set(promise, scope as Scope);
+  if (scope?.isStep === false && ++graph.sinceCall % MAX_STRETCH === 0) pauseDetail(scope);
 
   const frames = framesBelow(init, 4).filter((frame) => !frame.isAsync());
   const builtIns = frames.map((frame) => (frame.getLineNumber() ? "" : frame.getFunctionName()));
   const [maker = "", caller = ""] = builtIns.map((name) => name ?? "");
-  const file = frames.find((frame) => frame.getLineNumber())?.getFileName() ?? "";
+  const code = frames.find((frame) => frame.getLineNumber());
+  const file = code?.getFileName() ?? "";
   // A promise that is returned from an async function gets its `then` from the engine.
   const hasCaller = builtIns.includes("") && !file.endsWith("/task_queues");
   const node = newNode("function", graph, scope, promise);
@@ -351,10 +412,24 @@ function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): 
     if (COMBINATOR.test(maker)) remember(Object.assign(node, { kind: maker, members: [] }));
   } else {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
-    link(node, source ?? newNode("plain", graph, undefined));
+    node.site = `${file}:${code?.getLineNumber()}:${code?.getColumnNumber()}`;
+    // One that was not examined may be an async function that has since made a call.
+    const isOwn = scope?.isStep === false && nodes.get(parent) === scope;
+    link(node, source ?? foreignNode(isOwn ? "then" : "plain", graph));
     if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (builtIns.includes("Promise")) wrap(node);
   }
+}
+
+const foreignNode = (kind: Node["kind"], graph: Graph): Node =>
+  Object.assign(newNode(kind, graph, undefined), { isForeign: true });
+
+/** It resumes with the next call. Beside a call, each promise may be another branch's await. */
+function pauseDetail(scope: Scope): void {
+  const { pending } = scope.graph;
+  if ([...pending.keys()].some((node) => node.kind === "call" && useOf(node) !== "dropped")) return;
+  scope.isDetailed = false;
+  scope.graph.recent = [];
 }
 
 function remember(node: Node): void {
@@ -384,10 +459,10 @@ function join(member: Node): void {
     graph.recent.shift();
   }
   const into = graph.recent.find(({ members }) => members);
-  // A step that is not detailed has no node for its combinator.
-  if (into === undefined || into.scope !== member.scope) return;
-  Object.assign(member, { kind: "member", into });
-  into.members?.push(member);
+  // A scope that is not detailed has no node for its combinator.
+  const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
+  Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
+  if (isKnown) into.members?.push(member);
 }
 
 function wrap({ graph, source }: Node): void {
@@ -433,7 +508,7 @@ function unlink(reaction: Node): void {
   const { source, graph } = reaction;
   source?.users.delete(reaction);
   // The end of a promise from elsewhere shows only here.
-  if (source?.kind === "plain" && source.scope === undefined) {
+  if (source?.isForeign) {
     source.isSettled = true;
     graph.pending.delete(source);
   }

@@ -4,7 +4,7 @@ import type { AttemptHandle } from "./attempt.ts";
 import type { Awaits, Race, Use } from "./awaits.ts";
 import type { Call, Condition, Ready, Unmet, Warn } from "./call.ts";
 import type { Failures } from "./failures.ts";
-import type { Journal, Place } from "./journal.ts";
+import { type Journal, type Position, roundOf } from "./journal.ts";
 
 /** An attempt with what `runHandler` adds for its calls. */
 export interface WatchedAttempt extends AttemptHandle {
@@ -18,10 +18,12 @@ export interface CallHost {
   readonly handle: WatchedAttempt;
   readonly warn: Warn;
   isCompleting(): boolean;
+  /** Withdraws the snooze that a step has returned, and returns it as a condition's result. */
+  takeSnooze(): Unmet;
 }
 
 /** A call whose outcome the handler does not have yet. */
-export interface Slot {
+export interface PendingCall {
   readonly call: Call;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -32,15 +34,17 @@ export interface Slot {
   start?: (ready: Ready) => void;
   /** The result of its last check. */
   unmet?: Unmet;
-  place?: Place;
+  position?: Position;
   isReplayed?: boolean;
+  /** Whether the function of a step made it. */
+  readonly isNested: boolean;
   /** Set for a step that awaited a call when the handler was suspended. */
   isInterrupted?: boolean;
   outcome?: { readonly value: unknown } | { readonly error: unknown };
 }
 
-export interface Run extends CallHost {
-  readonly slots: Map<Call, Slot>;
+export interface CallState extends CallHost {
+  readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
   readonly made: Map<string, { readonly call: Call; readonly promise: Promise<unknown> }>;
   loading?: Promise<Journal>;
@@ -53,15 +57,17 @@ export interface Run extends CallHost {
   isInterrupted: boolean;
   hasSnoozed: boolean;
   lateError?: unknown;
-  /** The highest order that was given out, and that of the outcome that was handed over last. */
+  /** The highest order that was given out. */
   order: number;
-  handedOrder: number;
-  /** Whether that outcome was a stored one, and whether the handler has been idle since. */
+  /** The order of the last result outside any step, and those of all that were handed over. */
+  lastResult: number;
+  readonly handed: Set<number>;
+  /** Whether the last outcome was a stored one, and whether the handler has been idle since. */
   isReplaying: boolean;
   hasCaughtUp: boolean;
   /** How long ago the condition that was met last had been met. */
   lagMs: number;
-  /** Counts the changes of the slots. */
+  /** Counts the changes of the pending calls. */
   changes: number;
   changedAt: number;
   lastPoll?: { readonly changes: number; readonly count: number; readonly at: number };
@@ -70,26 +76,32 @@ export interface Run extends CallHost {
   onIdle?: () => void;
 }
 
-export const slotsOf = ({ slots }: Run, state?: Slot["state"]): readonly Slot[] =>
-  [...slots.values()].filter((slot) => slot.state === (state ?? slot.state));
+export const pendingOf = (
+  { pending }: CallState,
+  state?: PendingCall["state"],
+): readonly PendingCall[] =>
+  [...pending.values()].filter((item) => item.state === (state ?? item.state));
 
-export const useOf = ({ handle }: Run, { call }: Pick<Slot, "call">): Use =>
+export const useOf = ({ handle }: CallState, { call }: Pick<PendingCall, "call">): Use =>
   handle.awaits?.useOf(call) ?? "awaited";
 
-export const racesOf = ({ handle }: Run, { call }: Slot): readonly Race<Call>[] =>
+export const racesOf = ({ handle }: CallState, { call }: PendingCall): readonly Race<Call>[] =>
   handle.awaits?.racesOf(call) ?? [];
 
 /** The calls that are under way, other than steps that await another call. */
-export const workingOf = (run: Run): readonly Slot[] =>
-  slotsOf(run).filter(({ call, state }) =>
+export const workingOf = (run: CallState): readonly PendingCall[] =>
+  pendingOf(run).filter(({ call, state }) =>
     state === "running" ? !run.handle.awaits?.isBlocked(call) : state !== "waiting",
   );
 
-/** Gives the outcome of a call its place, which is then certain. */
-export function end(run: Run, slot: Slot): Place {
+/** Gives the outcome of a call its position, which is then certain. */
+export function end(run: CallState, item: PendingCall): Position {
   const { awaits } = run.handle;
-  const isIdle = awaits?.isComplete() && awaits.plainAwait() === "none";
-  slot.state = "ending";
-  slot.place ??= { order: ++run.order, ...(isIdle && { isIdle }) };
-  return slot.place;
+  item.state = "ending";
+  if (item.position !== undefined) return item.position;
+  const timing = awaits?.isComplete()
+    ? { ...roundOf(run.handle), after: run.lastResult, isIdle: awaits.plainAwait() === "none" }
+    : undefined;
+  item.position = { order: ++run.order, timing };
+  return item.position;
 }

@@ -5,7 +5,7 @@ import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/in
 import type { JobWaitFor } from "@mesh/jobs";
 import { PermanentError } from "../model/errors.ts";
 import { keyName, satisfying } from "../validation/input.ts";
-import type { Journal, Place } from "./journal.ts";
+import type { Journal, Position } from "./journal.ts";
 
 export interface Call {
   readonly kind: "step" | "children" | "message";
@@ -21,20 +21,20 @@ export interface Call {
 
 /** An outcome that an earlier run has seen. */
 export interface Replayed {
-  readonly place: Place;
+  readonly position: Position;
   /** Returns the result, or throws the error. */
   read(): unknown;
 }
 
 export interface Ready {
   /** Does the work, stores its outcome and returns it. */
-  run(turn: Turn): Promise<unknown>;
+  run(control: CallControl): Promise<unknown>;
 }
 
 /** What a running call is given. */
-export interface Turn {
+export interface CallControl {
   /** Call this as soon as the outcome is certain. An error before that is the call's failure. */
-  end(): Place;
+  end(): Position;
   /** Runs the handler's own function. */
   enter(run: () => unknown): Promise<unknown>;
 }
@@ -48,10 +48,13 @@ export interface Condition {
   check(poll: Poll): Promise<Met | Unmet>;
   /**
    * Stores what a later run or a sender must know of a call that has to wait. `endsAt` is when it
-   * stops waiting, or 0 if it has lost a race. `isKnown` is set if an earlier run has been here.
+   * stops waiting, or `DROPPED`. `isKnown` is set if an earlier run has been here.
    */
-  keep?(endsAt: Instant, isKnown: boolean): Promise<void>;
+  persist?(endsAt: Instant, isKnown: boolean): Promise<void>;
 }
+
+/** The end of a wait that has lost a race: any time is later. */
+export const DROPPED: Instant = 0;
 
 export interface Poll {
   readonly now: Instant;
@@ -60,16 +63,20 @@ export interface Poll {
 export interface Met extends Ready {
   /** When the condition was met, which may be long before a worker was free. */
   readonly at: Instant;
-  /** Orders those of one instant. */
+  /** Orders those of one instant: a `RANK`, or the position of a message in its mailbox. */
   readonly rank: number;
 }
+
+export const RANK = { first: -1, last: Number.MAX_SAFE_INTEGER } as const;
 
 export interface Unmet {
   /** When to check again at the latest. */
   readonly until: Instant;
   /** What else can meet it. */
   readonly wait?: JobWaitFor;
-  readonly reason?: string;
+  readonly reason?: string | undefined;
+  /** Set for the handler's own `snooze`. */
+  readonly isCounted?: boolean;
 }
 
 /** Reports a mistake in an event and in the Job's log, once for each handler and `subject`. */

@@ -4,18 +4,17 @@ import { quote } from "@mesh/input";
 import { isPermanentError, PermanentError } from "../model/errors.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
 import { inScope } from "../model/neutral-context.ts";
-import { NO_TIMEOUT } from "../model/waits.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import { SNOOZE } from "./attempt.ts";
 import { awaitsOf, unseen } from "./awaits.ts";
-import type { Call, Condition, Ready, Turn, Unmet } from "./call.ts";
+import type { Call, CallControl, Condition, Ready, Unmet } from "./call.ts";
 import { changed, interrupt, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
 import {
   type CallHost,
+  type CallState,
   end,
-  type Run,
-  type Slot,
-  slotsOf,
+  type PendingCall,
+  pendingOf,
   useOf,
   workingOf,
 } from "./call-state.ts";
@@ -27,8 +26,8 @@ const MAX_CAUGHT_SNOOZES = 200;
 
 /** The calls of one attempt. */
 export interface Calls {
-  /** The promise of the call that `make` returns. */
-  run(make: () => Call): Promise<unknown>;
+  /** The promise of the call that `make` returns. A handler may await a wait much later. */
+  run(make: () => Call, isWait?: boolean): Promise<unknown>;
   /** Whether all further calls throw the snooze, so that no `catch` around a wait runs one. */
   isSuspended(): boolean;
   /** What a call returns while suspended. If the handler keeps catching that, its attempt ends. */
@@ -46,16 +45,17 @@ export interface Calls {
   suspension(): Promise<readonly Unmet[]>;
 }
 
-export function callsOf(host: CallHost): Calls {
-  const run: Run = {
+export function attemptCalls(host: CallHost): Calls {
+  const run: CallState = {
     ...host,
-    slots: new Map(),
+    pending: new Map(),
     made: new Map(),
     phase: "running",
     isInterrupted: false,
     hasSnoozed: false,
     order: 0,
-    handedOrder: 0,
+    lastResult: 0,
+    handed: new Set(),
     isReplaying: false,
     hasCaughtUp: host.handle.attempt.record.history === undefined,
     lagMs: 0,
@@ -65,35 +65,37 @@ export function callsOf(host: CallHost): Calls {
   };
   let refusals = 0;
   const refuse = (): Promise<never> => {
-    if (++refusals <= MAX_CAUGHT_SNOOZES) return Promise.reject(SNOOZE);
+    host.handle.awaits?.markHandled();
+    if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(SNOOZE));
     host.handle.endAsSnoozed?.();
     return new Promise(() => {});
   };
-  const untilIdle = (phase: Run["phase"]): Promise<void> =>
+  const untilIdle = (phase: CallState["phase"]): Promise<void> =>
     new Promise((resolve) => {
       Object.assign(run, { phase, onIdle: resolve });
       changed(run);
     });
   return {
-    run(make) {
+    run(make, isWait = false) {
       if (run.isInterrupted) return refuse();
       try {
         return begin(run, make());
       } catch (error) {
-        return Promise.reject(error);
+        return isWait ? handled(Promise.reject(error)) : Promise.reject(error);
       }
     },
     isSuspended: () => run.isInterrupted,
     refuse,
     hasSnoozed: () => run.hasSnoozed || run.suspendedFor !== undefined,
     async settle() {
-      if (run.suspendedFor || !slotsOf(run).some(({ call }) => call.mayWait)) return;
+      if (run.suspendedFor || !pendingOf(run).some(({ call }) => call.mayWait)) return;
       await untilIdle("returned");
     },
     async close(waits) {
-      if (waits && run.slots.size > 0) await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
+      if (waits && run.pending.size > 0) await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
       run.phase = "closed";
-      if (slotsOf(run).some(({ call, condition }) => call.mayWait || condition)) interruptAll(run);
+      if (pendingOf(run).some(({ call, condition }) => call.mayWait || condition))
+        interruptAll(run);
       return run.lateError;
     },
     async suspension() {
@@ -104,8 +106,13 @@ export function callsOf(host: CallHost): Calls {
   };
 }
 
-function begin(run: Run, call: Call): Promise<unknown> {
-  const { handle, slots, made } = run;
+function handled<T>(promise: Promise<T>): Promise<T> {
+  unseen(() => promise.catch(() => {}));
+  return promise;
+}
+
+function begin(run: CallState, call: Call): Promise<unknown> {
+  const { handle, pending, made } = run;
   const step = `the step ${quote(call.stored)}`;
   if (run.phase === "closed" || (run.phase === "closing" && workingOf(run).length === 0)) {
     throw new Error(`${step} did not start: its attempt has ended`);
@@ -113,103 +120,108 @@ function begin(run: Run, call: Call): Promise<unknown> {
   const earlier = made.get(call.stored);
   if (earlier) {
     // The next round of a loop goes on with a wait that has lost a race.
-    const hasLost = call.mayWait && slots.has(earlier.call) && useOf(run, earlier) === "dropped";
+    const hasLost = call.mayWait && pending.has(earlier.call) && useOf(run, earlier) === "dropped";
     if (call.key !== undefined || hasLost) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
   if (run.isCompleting()) throw new Error(`${step} follows complete: move it before`);
+  const isNested = handle.awaits?.isInStep() ?? false;
   const own = unseen(
     () =>
       new Promise((resolve, reject) => {
-        slots.set(call, { call, resolve, reject, state: "opening" });
+        pending.set(call, { call, resolve, reject, isNested, state: "opening" });
       }),
   );
   if (call.mayWait) {
-    // A handler may await it much later.
-    unseen(() => own.catch(() => {}));
+    void handled(own);
     noteWait(run);
   }
   const promise = handle.awaits?.add(call, own) ?? own;
   made.set(call.stored, { call, promise });
   // It keeps the caller's `AsyncLocalStorage` for the function of a step.
-  void inScope(undefined, () => perform(run, slots.get(call) as Slot));
+  void inScope(undefined, () => perform(run, pending.get(call) as PendingCall));
   return promise;
 }
 
-function noteWait({ handle }: Run): void {
+function noteWait({ handle }: CallState): void {
   handle.awaits ??= awaitsOf(handle.handler as object, false);
   handle.awaits.noteWait();
 }
 
-async function perform(run: Run, slot: Slot): Promise<void> {
-  const { call } = slot;
+async function perform(run: CallState, item: PendingCall): Promise<void> {
+  const { call } = item;
   try {
     run.loading ??= load(run);
     const journal = await run.loading;
     journal.admit(call.stored);
     const found = run.failures?.replay(call) ?? (await call.open(journal));
     if ("read" in found) {
-      Object.assign(slot, { state: "ending", place: found.place, isReplayed: true });
-      run.order = Math.max(run.order, Math.ceil(found.place.order));
-      slot.outcome = { value: await found.read() };
+      Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
+      run.order = Math.max(run.order, Math.ceil(found.position.order));
+      item.outcome = { value: await found.read() };
     } else {
-      const ready = "check" in found ? await untilMet(run, slot, found) : found;
+      const ready = "check" in found ? await untilMet(run, item, found) : found;
       run.handle.signal().throwIfAborted();
-      if (slot.state === "opening") slot.state = "running";
+      if (item.state === "opening") item.state = "running";
       changed(run);
-      slot.outcome = { value: await ready.run(turnOf(run, slot)) };
+      item.outcome = { value: await ready.run(controlOf(run, item)) };
     }
   } catch (error) {
-    const others = slotsOf(run).filter((other) => other !== slot && other.call.mayWait);
-    // Beside waits, a step that snoozes is one more wait, and does not stop them.
-    if (error === SNOOZE && others.length > 0 && run.phase === "running" && !run.suspendedFor) {
-      const check = async (): Promise<Unmet> => ({ until: NO_TIMEOUT });
-      await untilMet(run, slot, { since: 0, check });
+    if (error === SNOOZE && isSnoozeAWait(run, item)) {
+      const unmet = run.takeSnooze();
+      await untilMet(run, item, { since: 0, check: async () => unmet });
     }
-    fail(run, slot, error);
+    fail(run, item, error);
   }
   changed(run);
 }
 
-async function load(run: Run): Promise<Journal> {
+/** Beside waits, a step that snoozes is one more wait: it stops no other, and can lose a race. */
+function isSnoozeAWait(run: CallState, item: PendingCall): boolean {
+  if (run.isInterrupted) return false;
+  const hasOthers = pendingOf(run).some((other) => other !== item && other.call.mayWait);
+  return useOf(run, item) === "dropped" || (hasOthers && run.phase === "running");
+}
+
+async function load(run: CallState): Promise<Journal> {
   const journal = await loadJournal(run.handle);
   const failures = failuresOf(run.handle, journal, run.warn);
   Object.assign(run, { journal, failures, order: Math.max(journal.lastOrder, failures.lastOrder) });
   return journal;
 }
 
-function untilMet(run: Run, slot: Slot, condition: Condition): Promise<Ready> {
+function untilMet(run: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
   return new Promise((start) => {
-    Object.assign(slot, { state: "waiting", condition, start });
-    if (run.isInterrupted || run.phase === "closed") interrupt(slot);
+    Object.assign(item, { state: "waiting", condition, start });
+    if (run.isInterrupted || run.phase === "closed") interrupt(item);
     else noteWait(run);
     changed(run);
   });
 }
 
-function turnOf(run: Run, slot: Slot): Turn {
+function controlOf(run: CallState, item: PendingCall): CallControl {
   const { handle } = run;
   const enter = (body: () => unknown): Promise<unknown> => asMeshHandler(body);
   return {
-    end: () => end(run, slot),
+    end: () => end(run, item),
     async enter(body) {
-      const value = await (handle.awaits?.enterStep(slot.call, () => enter(body)) ?? enter(body));
+      const value = await (handle.awaits?.enterStep(item.call, () => enter(body)) ?? enter(body));
       // It has caught the suspension, so this is not its result.
-      return slot.isInterrupted ? SNOOZE : value;
+      return item.isInterrupted ? SNOOZE : value;
     },
   };
 }
 
-function fail(run: Run, slot: Slot, error: unknown): void {
-  const isOwn = slot.place === undefined;
-  const place = end(run, slot);
-  slot.outcome = { error };
+function fail(run: CallState, item: PendingCall, error: unknown): void {
+  const isOwn = item.position === undefined;
+  const position = end(run, item);
+  item.outcome = { error };
   run.hasSnoozed ||= error === SNOOZE;
-  if (error === SNOOZE || slot.isInterrupted) return;
+  if (error === SNOOZE || item.isInterrupted) return;
   const isUnseen =
-    run.phase === "returned" ? useOf(run, slot) === "unused" : run.phase !== "running";
+    run.phase === "returned" ? useOf(run, item) === "unused" : run.phase !== "running";
   if (isUnseen && isPermanentError(error)) run.lateError ??= error;
   // An error that the suspension or an abort has caused is not the step's own.
   if (isOwn && !run.isInterrupted && !run.handle.signal().aborted)
-    run.failures?.add(slot.call, place, error);
+    run.failures?.add(item.call, position, error);
 }

@@ -4,7 +4,7 @@ import {
   childRecords,
   describeEscape,
   describeTakenKey,
-  isTakenForGood,
+  isPermanentConflict,
   takenError,
 } from "../jobs/child-records.ts";
 import { checkNoCycle } from "../jobs/ordered-children.ts";
@@ -14,9 +14,9 @@ import { requestedDeadlineOf } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { callPrefixOf } from "../model/waits.ts";
 import { retryWrite } from "../model/writes.ts";
-import { hasFailed } from "../stores/child-summaries.ts";
+import { type ChildSummary, hasFailed } from "../stores/child-summaries.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import { type ChildSummary, readChildren } from "../stores/custom/wait-reads.ts";
+import { readChildren } from "../stores/custom/wait-reads.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";
 import type { Warn } from "./call.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
@@ -161,7 +161,7 @@ async function withChildren(
   }
   const child = taken;
   return checked(list, async () => {
-    if (await isTakenForGood(runtime.store, child, records)) throw takenError(child);
+    if (await isPermanentConflict(runtime.store, child, records)) throw takenError(child);
     return (await describeTakenKey(runtime.store, attempt.record, [child])) ?? "a key was in use";
   });
 }

@@ -12,15 +12,14 @@ import { readJob } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
-import { hasFailed } from "../stores/child-summaries.ts";
+import { type ChildSummary, hasFailed } from "../stores/child-summaries.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { ChildSummary } from "../stores/custom/wait-reads.ts";
 import { anyValue, check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";
 import type { Call, Condition, Met, Poll, Replayed, Unmet, Warn } from "./call.ts";
-import { checkCallName, perPoll } from "./call.ts";
+import { checkCallName, perPoll, RANK } from "./call.ts";
 import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
-import { dueTime, type Journal, keyedName, type Place, saveEntry } from "./journal.ts";
+import { dueTime, type Journal, keyedName, type Position, saveEntry } from "./journal.ts";
 import { duringOutage } from "./outage.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
@@ -37,11 +36,11 @@ interface Decided {
   readonly budget: number;
   readonly failed?: StoredChild & { readonly index: number };
   readonly all?: readonly StoredChild[];
-  readonly place?: Place;
+  readonly position?: Position;
 }
 
 /** What the calls of `children` in one run share. */
-export interface Family {
+export interface ChildCalls {
   readonly handle: AttemptHandle;
   readonly warn: Warn;
   /** The calls whose children have not ended. */
@@ -49,7 +48,7 @@ export interface Family {
   progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
 }
 
-export function familyOf(handle: AttemptHandle, warn: Warn): Family {
+export function childCallsOf(handle: AttemptHandle, warn: Warn): ChildCalls {
   const { waits } = partsOf(handle.runtime.store);
   const open = new Set<string>();
   const read = () => duringOutage(handle, () => waits.progress(handle.attempt.record, [...open]));
@@ -62,13 +61,13 @@ const optionsShape = /* @__PURE__ */ mapOf(
 );
 
 export function childrenCall(
-  family: Family,
+  childCalls: ChildCalls,
   name: string,
   jobs: readonly EnqueuedJob[],
   options: ChildrenOptions = {},
 ): Call {
   checkCallName("call of children", name, options);
-  const { handle, warn } = family;
+  const { handle, warn } = childCalls;
   const { definitions, telemetry } = handle.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = `${keyedName(name, key)} (children)`;
@@ -84,14 +83,14 @@ export function childrenCall(
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
       const budget = readJob(handle.attempt.record).job.budget?.earlierTasks ?? 0;
       const list = { handle, warn, journal, label, stored, jobs, items, budget };
-      const given = { ...list, trace: telemetry?.trace(), name, onFailure, family };
+      const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls };
       return open({ ...given, indexes: indexesOf(given) });
     },
   };
 }
 
 interface Given extends List {
-  readonly family: Family;
+  readonly childCalls: ChildCalls;
   readonly name: string;
   readonly onFailure: "Fail" | "Continue";
 }
@@ -118,8 +117,8 @@ async function open(given: Given): Promise<Replayed | Condition> {
   const entry = journal.get(stored);
   if (entry === undefined) return conditionOf(given, () => create(given));
   const created = entry.value as Created;
-  const place = entry.place;
-  if (created.count === 0) return { place, read: () => [] };
+  const position = entry.position;
+  if (created.count === 0) return { position, read: () => [] };
   const read = () => partsOf(store).waits.outcome(handle.attempt.record, created.call);
   const json = await duringOutage(handle, read);
   const decided: Decided = json === undefined ? created : JSON.parse(json);
@@ -127,7 +126,7 @@ async function open(given: Given): Promise<Replayed | Condition> {
     return conditionOf(given, () => runAgain(given, created));
   }
   if ((decided.all ?? decided.failed) === undefined) return conditionOf(given);
-  return { place: decided.place ?? place, read: () => resultOf(given, decided) };
+  return { position: decided.position ?? position, read: () => resultOf(given, decided) };
 }
 
 /** `prepare` returns why the children cannot be started yet. */
@@ -135,7 +134,7 @@ async function conditionOf(
   given: Given,
   prepare?: () => Promise<string | undefined>,
 ): Promise<Condition> {
-  const { handle, journal, stored, family, name, onFailure } = given;
+  const { handle, journal, stored, childCalls, name, onFailure } = given;
   const { store } = handle.runtime;
   const now = store.now();
   const created = (): Created => journal.get(stored)?.value as Created;
@@ -144,7 +143,7 @@ async function conditionOf(
     const reason = await prepare?.();
     obstacle =
       reason === undefined ? undefined : await retryOf(journal, stored, store.now(), reason);
-    if (obstacle === undefined) family.open.add(created().call);
+    if (obstacle === undefined) childCalls.open.add(created().call);
   };
   await tryPrepare();
   let isNew = prepare !== undefined;
@@ -156,12 +155,12 @@ async function conditionOf(
       if (obstacle) return obstacle;
       const { call, count } = created();
       // A notice reports the children that have ended already.
-      const facts = isNew || met ? undefined : (await family.progress(poll)).get(call);
+      const facts = isNew || met ? undefined : (await childCalls.progress(poll)).get(call);
       isNew = false;
       if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {
         met = await readOutcomes(given, created(), poll.now);
       }
-      if (met) family.open.delete(call);
+      if (met) childCalls.open.delete(call);
       return met ?? { until: NO_TIMEOUT, wait: { kind: "children", name, call, count, onFailure } };
     },
   };
@@ -169,7 +168,7 @@ async function conditionOf(
 
 async function retryOf(journal: Journal, stored: string, now: Instant, reason: string) {
   const first = dueTime(journal, stored, now, () => now);
-  await first.keep();
+  await first.persist();
   const { min, max, part } = RETRY_MS;
   const delayMs = Math.round(Math.min(Math.max((now - first.at) * part, min), max));
   return { until: now + delayMs, reason } satisfies Unmet;
@@ -185,10 +184,10 @@ async function readOutcomes(
   if (created.count === 0) {
     const { items = "" } = journal.get(stored) ?? {};
     const run: Met["run"] = async ({ end }) => {
-      await journal.save(stored, JSON.stringify({ value: created }), { items, place: end() });
+      await journal.save(stored, JSON.stringify({ value: created }), { items, position: end() });
       return [];
     };
-    return { at: now, rank: 0, run };
+    return { at: now, rank: RANK.first, run };
   }
   const { children, bytes } = await loadChildren(given, created, MAX_RESULT_BYTES);
   const all = children.map((child, index): StoredChild => {
@@ -207,7 +206,7 @@ async function readOutcomes(
   const found = isFailure ? { failed: { ...(all[index] as StoredChild), index } } : { all };
   const run: Met["run"] = async ({ end }) => {
     if (!isFailure && bytes > MAX_RESULT_BYTES) throw tooLarge(label, bytes);
-    const decided: Decided = { budget, ...found, place: end() };
+    const decided: Decided = { budget, ...found, position: end() };
     await saveEntry(handle, {
       kind: "outcome",
       name: created.call,
@@ -215,7 +214,7 @@ async function readOutcomes(
     });
     return resultOf(given, decided);
   };
-  return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: Infinity, run };
+  return { at: isFailure ? (ends[index] as Instant) : Math.max(...ends), rank: RANK.last, run };
 }
 
 function tooLarge(label: string, bytes: number): Error {

@@ -14,12 +14,13 @@ import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
 import { completeWithin, SNOOZE } from "./attempt.ts";
-import type { WatchedAttempt } from "./call-state.ts";
-import { type Calls, callsOf } from "./calls.ts";
-import { childrenCall, familyOf } from "./children.ts";
+import type { Unmet } from "./call.ts";
+import type { CallHost, WatchedAttempt } from "./call-state.ts";
+import { attemptCalls, type Calls } from "./calls.ts";
+import { childCallsOf, childrenCall } from "./children.ts";
 import { duringFailover } from "./outage.ts";
 import { reporterOf } from "./progress.ts";
-import { mailboxOf, receiveCall } from "./receive.ts";
+import { receiveCall, receiverOf } from "./receive.ts";
 import { stepCall } from "./steps.ts";
 import { warnerOf } from "./warnings.ts";
 
@@ -210,28 +211,40 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` was called while the clock was stale. */
   let repeatSnooze: (() => void) | undefined;
-  let requested: AttemptEnding["snooze"];
   let completing: Promise<JobWrite | undefined> | undefined;
   const warn = warnerOf(handle, reporter.log);
-  const host = { handle, warn, isCompleting: (): boolean => completing !== undefined };
-  const calls = callsOf(host);
-  const [family, mailbox] = [familyOf(handle, warn), mailboxOf(handle)];
+  let lastSnooze: Unmet | undefined;
+  const host: CallHost = {
+    handle,
+    warn,
+    isCompleting: () => completing !== undefined,
+    takeSnooze() {
+      [snoozeUntil, repeatSnooze] = [undefined, undefined];
+      return lastSnooze ?? { until: handle.runtime.store.now() };
+    },
+  };
+  const calls = attemptCalls(host);
+  const [childCalls, receiver] = [childCallsOf(handle, warn), receiverOf(handle)];
   return {
     step: (name, run, options) => calls.run(() => stepCall(host, name, run, options)) as never,
     children: (name, jobs, options) =>
-      calls.run(() => childrenCall(family, name, jobs as readonly EnqueuedJob[], options)) as never,
-    receive: (name, options) => calls.run(() => receiveCall(mailbox, name, options)) as never,
+      calls.run(
+        () => childrenCall(childCalls, name, jobs as readonly EnqueuedJob[], options),
+        true,
+      ) as never,
+    receive: (name, options) =>
+      calls.run(() => receiveCall(receiver, name, options), true) as never,
     calls,
     progress: reporter.progress,
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
       if (calls.isSuspended()) return SNOOZE as Snoozed;
-      requested = { isCounted: true, reason: options.reason };
       const { store } = handle.runtime;
       const delayMs = durationMs(options.seconds);
       const snooze = (): void => {
         snoozeUntil = store.now() + delayMs;
+        lastSnooze = { until: snoozeUntil, isCounted: true, reason: options.reason };
       };
       snooze();
       repeatSnooze = store.remoteClock?.isStale() ? snooze : undefined;
@@ -261,9 +274,13 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
-      const until = earliest([snoozeUntil, ...unmet.map((one) => one.until)]);
-      const reason = requested?.reason ?? unmet.find((one) => one.reason)?.reason;
-      const snooze = { ...requested, reason, waits: unmet.flatMap(({ wait }) => wait ?? []) };
+      const all = snoozeUntil === undefined ? unmet : [lastSnooze as Unmet, ...unmet];
+      const until = earliest(all.map((one) => one.until));
+      const snooze = {
+        isCounted: all.some(({ isCounted }) => isCounted),
+        reason: all.find(({ reason }) => reason)?.reason,
+        waits: all.flatMap(({ wait }) => wait ?? []),
+      };
       // As a failure, it can never count as a late success.
       if (until !== undefined) return { status: "failed", snoozeUntil: until, snooze, completion };
       // Returning must not complete a Job whose writes were rolled back.

@@ -8,7 +8,7 @@ import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { parseInput } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt.ts";
-import { watchAwaits } from "./awaits.ts";
+import { profileOf, watchAwaits } from "./awaits.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 import { retryAfterMsOf } from "./retry-after.ts";
 
@@ -26,6 +26,7 @@ export function runHandler(
   const context = contextOf(source, isOfDefinition);
   source.handler = handler;
   source.awaits = watchAwaits(handler);
+  if (source.awaits) closeOnAbort(source);
   const call = (): unknown => (handler as Handler<unknown>)(context);
   // Middleware is not watched: its timers and the like are no branches of the handler.
   const run =
@@ -55,6 +56,14 @@ export function runHandler(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),
   );
+}
+
+/** The handler may never end then, and must not leave the hooks on. */
+function closeOnAbort({ signal, awaits }: AttemptSource): void {
+  signal().addEventListener("abort", () => {
+    awaits?.markHandled();
+    awaits?.close();
+  });
 }
 
 function successOf(value: unknown): AttemptEnding {
@@ -121,6 +130,7 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const composed: Handler<unknown> = (context) =>
     isDirect ? enter(context as JobContext) : runFrom(0, context as JobContext);
   composedHandlers.add(composed);
+  profileOf(composed, definition.handler);
   if (!isPlain) ofDefinitions.add(composed);
   return composed;
 }

@@ -6,7 +6,7 @@ import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
 import { PermanentError } from "../model/errors.ts";
-import { readJob } from "../model/job-state.ts";
+import { readJob, taskAt } from "../model/job-state.ts";
 import { isActive } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Outcome } from "../model/values.ts";
@@ -17,22 +17,50 @@ import { duringOutage } from "./outage.ts";
 
 const MAX_CALLS = 1_000;
 /** The characters of a name and key that the stored name repeats, to be read by people. */
-const LABEL_LENGTH = 160;
+export const LABEL_LENGTH = 160;
 /** The entries that are no call of the handler. */
 export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
 
 /** When the handler saw the outcome of a call, relative to all else. */
-export interface Place {
+export interface Position {
   /** Counts the outcomes of the Job. */
   readonly order: number;
-  /** Set if no branch was in a plain await then. */
-  readonly isIdle?: true | undefined;
+  /** Present if the handler was watched. */
+  readonly timing?: Timing | undefined;
 }
 
-/** A stored entry. One of an earlier release gets its place from the order of the writes. */
+/** The time between two failures or snoozes of the handler, within which it takes one path. */
+export interface Round {
+  readonly restartCount: number;
+  readonly snoozes: number;
+}
+
+export interface Timing extends Round {
+  /** The order of the result that the handler got before it, or 0. */
+  readonly after: number;
+  /** Whether no branch was in a plain await. */
+  readonly isIdle: boolean;
+}
+
+export function roundOf({ attempt }: AttemptHandle): Round {
+  const state = readJob(attempt.record);
+  return { restartCount: currentTask(state).restartCount, snoozes: state.job.snooze?.count ?? 0 };
+}
+
+/** The loss of a worker does not end a round: it is not the handler's wish to try again. */
+export function isCurrentRound({ attempt }: AttemptHandle, round: Round): boolean {
+  const state = readJob(attempt.record);
+  if ((state.job.budget?.earlierTasks ?? 0) > round.restartCount) return false;
+  for (let count = round.restartCount; count < currentTask(state).restartCount; count += 1) {
+    if (taskAt(state, count)?.failureReason !== "nodeLost") return false;
+  }
+  return (state.job.snooze?.count ?? 0) === round.snoozes;
+}
+
+/** A stored entry. One of an earlier release gets its position from the order of the writes. */
 export interface Entry extends Outcome {
   readonly at: Instant;
-  readonly place: Place;
+  readonly position: Position;
   /** Identifies each item of a list of children. */
   readonly items?: string;
 }
@@ -61,10 +89,11 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   for (const { name, value, at } of stored) {
     const entry: Partial<Entry> = JSON.parse(value);
     const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
-    const place = entry.place ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
-    if (isOutcome) lastOrder = Math.max(lastOrder, place.order);
+    // Children of an earlier release have no position of their own, and follow the outcome before.
+    const position = entry.position ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
+    if (isOutcome) lastOrder = Math.max(lastOrder, position.order);
     if (!BOOKKEEPING.test(name)) calls.add(name);
-    entries.set(name, { ...entry, at, place });
+    entries.set(name, { ...entry, at, position });
   }
   return {
     lastOrder,
@@ -78,7 +107,8 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
       const entry = { ...JSON.parse(json), ...fields };
       await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
       // An outcome is read once, so only what later calls look up is kept.
-      if (!fields.place) entries.set(name, { ...entry, at: store.now(), place: { order: 0 } });
+      if (!fields.position)
+        entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
   };
 }
@@ -88,13 +118,12 @@ export function storedName(
   kind: "key" | "due" | "race" | "error",
   ...parts: readonly string[]
 ): string {
-  const label = parts
-    .join(" ")
-    .slice(0, LABEL_LENGTH)
-    .replace(/[\p{Cc}\p{Cs}]/gu, " ");
   const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
-  return `${label} (${kind} ${hash.slice(0, 16)})`;
+  return `${labelOf(parts.join(" "))} (${kind} ${hash.slice(0, 16)})`;
 }
+
+export const labelOf = (text: string): string =>
+  text.slice(0, LABEL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, " ");
 
 /** The stored name of a call, without the suffix of its kind. */
 export const keyedName = (name: string, key: string | undefined): string =>
@@ -107,7 +136,7 @@ export interface DueTime {
   readonly since: Instant;
   readonly isNew: boolean;
   /** Stores it, unless it is stored. */
-  keep(): Promise<void>;
+  persist(): Promise<void>;
 }
 
 export function dueTime(
@@ -119,10 +148,10 @@ export function dueTime(
   const name = storedName("due", stored);
   const entry = journal.get(name);
   const at = entry ? Date.parse(entry.value as string) : first();
-  const keep = async (): Promise<void> => {
+  const persist = async (): Promise<void> => {
     if (!journal.get(name)) await journal.save(name, JSON.stringify({ value: new Date(at) }));
   };
-  return { at, since: entry?.at ?? now, isNew: entry === undefined, keep };
+  return { at, since: entry?.at ?? now, isNew: entry === undefined, persist };
 }
 
 /** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */

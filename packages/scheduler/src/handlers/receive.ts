@@ -8,14 +8,23 @@ import { deadlineNameOf, type Message } from "../stores/waits.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "./attempt.ts";
-import { type Call, type Condition, checkCallName, type Poll, perPoll, type Turn } from "./call.ts";
+import {
+  type Call,
+  type CallControl,
+  type Condition,
+  checkCallName,
+  DROPPED,
+  type Poll,
+  perPoll,
+  RANK,
+} from "./call.ts";
 import { dueTime, type Journal, keyedName, saveEntry, storedName } from "./journal.ts";
 import { currentTime, duringOutage } from "./outage.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
 /** What the calls of `receive` in one run share. */
-export interface Mailbox {
+export interface Receiver {
   readonly handle: AttemptHandle;
   /** The oldest unread message of each name. */
   oldest(poll: Poll): Promise<ReadonlyMap<string, { sentAt: Instant; rank: number }>>;
@@ -25,7 +34,7 @@ export interface Mailbox {
   readonly ends: Map<string, Map<string, Instant>>;
 }
 
-export function mailboxOf(handle: AttemptHandle): Mailbox {
+export function receiverOf(handle: AttemptHandle): Receiver {
   const { store } = handle.runtime;
   let isWatched = false;
   return {
@@ -45,7 +54,11 @@ export function mailboxOf(handle: AttemptHandle): Mailbox {
 }
 
 /** A call whose condition is a message or its timeout, whichever came first. */
-export function receiveCall(mailbox: Mailbox, name: string, options = {} as ReceiveOptions): Call {
+export function receiveCall(
+  receiver: Receiver,
+  name: string,
+  options = {} as ReceiveOptions,
+): Call {
   checkCallName("call of receive", name, options);
   const { key } = options;
   const stored = `${keyedName(name, key)} (message)`;
@@ -57,13 +70,13 @@ export function receiveCall(mailbox: Mailbox, name: string, options = {} as Rece
     mayWait: true,
     async open(journal) {
       const entry = journal.get(stored);
-      if (entry) return { place: entry.place, read: () => entry.value };
+      if (entry) return { position: entry.position, read: () => entry.value };
       if (!journal.get(storedName("due", stored))) {
         const checkOptions = (): void => check(options, optionsShape, "invalid options");
         await asPermanent(`receive ${quote(name)}`, checkOptions);
       }
-      const now = await currentTime(mailbox.handle);
-      return conditionOf(mailbox, journal, { name, stored, options, now });
+      const now = await currentTime(receiver.handle);
+      return conditionOf(receiver, journal, { name, stored, options, now });
     },
   };
 }
@@ -75,15 +88,15 @@ interface Receiving {
   readonly now: Instant;
 }
 
-function conditionOf(mailbox: Mailbox, journal: Journal, given: Receiving): Condition {
+function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Condition {
   const { name, stored, options, now } = given;
-  const { handle } = mailbox;
+  const { handle } = receiver;
   const { waits } = partsOf(handle.runtime.store);
   const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
   const due = dueTime(journal, stored, now, timeout);
   const { at: until, since } = due;
-  const ends = mailbox.ends.get(name) ?? new Map<string, Instant>();
-  mailbox.ends.set(name, ends);
+  const ends = receiver.ends.get(name) ?? new Map<string, Instant>();
+  receiver.ends.set(name, ends);
   let hasWaited = !due.isNew;
   let lastEnd: Instant | undefined;
 
@@ -92,20 +105,20 @@ function conditionOf(mailbox: Mailbox, journal: Journal, given: Receiving): Cond
     const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
     return saveEntry(handle, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
   };
-  const timeOut = async ({ end }: Turn): Promise<undefined> => {
-    await journal.save(stored, "{}", { place: end() });
+  const timeOut = async ({ end }: CallControl): Promise<undefined> => {
+    await journal.save(stored, "{}", { position: end() });
     ends.delete(stored);
     return undefined;
   };
-  const read = async ({ end }: Turn): Promise<unknown> => {
-    const place = end();
+  const read = async ({ end }: CallControl): Promise<unknown> => {
+    const position = end();
     const oldest = () => waits.oldestUnread(handle.attempt.record, name);
     const message = await duringOutage(handle, oldest);
     // If it is gone, another worker has taken over, and the write is refused.
-    await journal.save(stored, message?.value ?? "{}", { place }, (job, step) =>
+    await journal.save(stored, message?.value ?? "{}", { position }, (job, step) =>
       message ? waits.markRead(job, step, message) : Promise.resolve(false),
     );
-    for (const [other, at] of ends) if (other === stored || at === 0) ends.delete(other);
+    for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
     await publishDeadline();
     return decodeOutcome((message as Message).value).value;
   };
@@ -113,23 +126,24 @@ function conditionOf(mailbox: Mailbox, journal: Journal, given: Receiving): Cond
     since,
     until,
     async check(poll) {
-      const message = (await mailbox.oldest(poll)).get(name);
+      const message = (await receiver.oldest(poll)).get(name);
       // What is there when the call begins is in time, whatever its sender's clock said.
       if (message && (message.sentAt < until || !hasWaited)) {
         return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
       }
       if (until > poll.now) return { until, wait: { kind: "message", name, until } };
-      return { at: until, rank: hasWaited ? -1 : Infinity, run: timeOut };
+      return { at: until, rank: hasWaited ? RANK.first : RANK.last, run: timeOut };
     },
-    async keep(endsAt, isKnown) {
-      if (endsAt === lastEnd) return;
-      const isNews = !hasWaited || !isKnown;
+    async persist(endsAt, isKnown) {
+      // A timeout of 0 never waits.
+      if (endsAt === lastEnd || (due.isNew && until <= since)) return;
+      const hasChanged = !hasWaited || !isKnown;
       lastEnd = endsAt;
       ends.set(stored, endsAt);
-      if (!hasWaited) await mailbox.watch();
-      await due.keep();
+      if (!hasWaited) await receiver.watch();
+      await due.persist();
       hasWaited = true;
-      if (isNews) await publishDeadline();
+      if (hasChanged) await publishDeadline();
     },
   };
 }

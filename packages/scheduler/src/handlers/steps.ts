@@ -5,7 +5,7 @@ import { decodeOutcome, encodeOutcome, type Outcome } from "../model/values.ts";
 import { duration, oneStart, startAtOf } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";
 import { type AttemptHandle, SNOOZE } from "./attempt.ts";
-import { type Call, checkCallName, type Ready } from "./call.ts";
+import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import { dueTime, keyedName } from "./journal.ts";
 import { currentTime } from "./outage.ts";
 
@@ -44,25 +44,25 @@ export function stepCall(
     mayWait: (delaySeconds ?? startAt) !== undefined,
     async open(journal) {
       const entry = journal.get(stored);
-      if (entry) return { place: entry.place, read: () => resultOf(entry) };
+      if (entry) return { position: entry.position, read: () => resultOf(entry) };
       const run: Ready["run"] = async ({ enter, end }) => {
         const value = await enter(body);
         if (value === SNOOZE) throw value;
         const json = encodeOutcome(value, MAX_STEP_BYTES);
-        const place = end();
+        const position = end();
         // After `complete`, its transaction decides whether this work counts.
-        if (!isCompleting()) await journal.save(stored, json, { place });
+        if (!isCompleting()) await journal.save(stored, json, { position });
         return resultOf(decodeOutcome(json));
       };
       const now = await currentTime(handle);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
-      const { at, since, keep } = due;
+      const { at, since, persist } = due;
       if (due.isNew && at <= now) return { run };
       return {
         since,
         until: at,
-        keep,
-        check: async (poll) => (at <= poll.now ? { at, rank: -1, run } : { until: at }),
+        persist,
+        check: async (poll) => (at <= poll.now ? { at, rank: RANK.first, run } : { until: at }),
       };
     },
   };

@@ -3,7 +3,7 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { BOOKKEEPING } from "../handlers/journal.ts";
+import { BOOKKEEPING, LABEL_LENGTH, labelOf } from "../handlers/journal.ts";
 import { groupBy } from "../model/collections.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -13,9 +13,7 @@ import type { JobDataEntry } from "../stores/job-data.ts";
 
 const DUE = / \(due [\w-]{16}\)$/;
 const SUFFIXES = /(?: \(key [\w-]{16}\))?(?: \((children|message)\))?$/;
-/** The name of a due time repeats this many characters of the name of its call. */
-const LABEL_LENGTH = 160;
-/** What such a cut leaves of a key's hash. */
+/** What is left of a key's hash in the name of a due time, which is cut. */
 const CUT_HASH = / \(key [\w-]{0,16}(?:\)(?: \(?[a-z]*)?)?$/;
 
 /** A finished step, a received message, a timeout, or the creation of children. */
@@ -64,7 +62,7 @@ export function waitRowsOf(
   const calls = callsOf(entries);
   const until = waitingSince(job, now) === undefined ? undefined : dueAtOf(job);
   const suspension = { waits: waitsOf(job, now), until };
-  const byLabel = groupBy(calls, ({ name }) => shortened(name));
+  const byLabel = groupBy(calls, ({ name }) => labelOf(name));
   const byName = new Map(calls.map((call) => [call.name, call]));
   return entries.flatMap((entry): readonly WaitRow[] => {
     if (entry.kind !== "step") return [];
@@ -76,9 +74,6 @@ export function waitRowsOf(
     return timedRows({ ...entry, name }, end, suspension);
   });
 }
-
-const shortened = (name: string): string =>
-  name.slice(0, LABEL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, " ");
 
 const iso = (at: number): string => new Date(at).toISOString();
 
@@ -99,7 +94,7 @@ function timedRows(
   if (Number.isNaN(until)) return [];
   const isAwaited = suspension.waits.some(
     (wait) =>
-      wait.kind === "message" && wait.until === until && due.name.startsWith(shortened(wait.name)),
+      wait.kind === "message" && wait.until === until && due.name.startsWith(labelOf(wait.name)),
   );
   const isCut = due.name.length >= LABEL_LENGTH;
   const { kind, label } = end ?? parseName(isCut ? due.name.replace(CUT_HASH, "") : due.name);

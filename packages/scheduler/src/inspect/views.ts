@@ -19,7 +19,6 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
-import { callsOf } from "./step-entries.ts";
 import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";
 
 /** A schedule, as listed by `schedules`. */
@@ -276,11 +275,11 @@ export async function jobReports(
 export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
-  const steps = callsOf(entries).map(({ name, at, result }) => ({
-    name,
-    at: new Date(at),
-    result,
-  }));
+  // Released programs see the due time of a delayed step, but no other bookkeeping.
+  const isHidden = / \(((message|children)\) \(due|race|error) [\w-]{16}\)$/;
+  const steps = entries
+    .filter(({ kind, name }) => kind === "step" && !isHidden.test(name))
+    .map(({ name, at, value }) => ({ name, at: new Date(at), result: decodeOutcome(value).value }));
   return {
     ...(progress && { progress: decodeOutcome(progress.value).value }),
     ...(lines.length > 0 && { logs: lines.map((line) => ({ ...line, at: new Date(line.at) })) }),

@@ -82,7 +82,7 @@ export function takenError(child: JobRecord): Error {
 }
 
 /** Whether waiting cannot help: a Job has the child's id, or its list repeats its id or key. */
-export async function isTakenForGood(
+export async function isPermanentConflict(
   store: Store,
   child: JobRecord,
   list: readonly JobRecord[],

@@ -47,12 +47,6 @@ function withMergedCauses(value: unknown): unknown {
   return { ...Object(value), backlog: { ...backlog, causes } };
 }
 
-/** Release 2726143 listed the due time of a delayed step among the steps. */
-function withoutDueTimes(recorded: { readonly steps?: readonly { readonly name: string }[] }) {
-  const steps = recorded?.steps?.filter(({ name }) => !name.includes(" (due "));
-  return steps === undefined ? recorded : { ...recorded, steps };
-}
-
 /** Outside the default namespace, a run id is `namespace/id`. */
 const jobIdOf = (runId: string) => runId.replace(/^.*\//, "");
 
@@ -95,7 +89,7 @@ export function releasedStoreContract(released: ReleasedStore, read: typeof read
         expect(factsIn(found[key]), key).toEqual(expect.arrayContaining(factsIn(recorded[key])));
       } else {
         const value = released.folder === "9348852" ? withMergedCauses(found[key]) : found[key];
-        expect(value, key).toMatchObject(withoutDueTimes(recorded[key]));
+        expect(value, key).toMatchObject(recorded[key]);
       }
     }
   });

@@ -267,6 +267,7 @@ function histories(make: MakeStore): void {
       "parts (children)",
       "reply ada (key HASH) (message)",
       "reply bob (key HASH) (message)",
+      expect.stringContaining("remind bob (key HASH) (due "),
       "remind bob (key HASH)",
     ]);
   });

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout } from "node:timers/promises";
 import { compileFunction } from "node:vm";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { defineWork, type HandlerContext } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
@@ -31,18 +31,124 @@ it.each([
   expect((await run()).status).toBe(status);
 });
 
-it("a handler that waits for the first time after many runs still runs each branch", async () => {
+/** A handler whose own text names no wait, and which has run too often to be watched. */
+async function unwatched(handler: (context: HandlerContext) => unknown) {
+  const world = schedulerOf((context) => context.input || handler(context));
+  for (let i = 0; i < 30; i += 1) await world.run(true);
+  return world;
+}
+
+it("a first wait in an unwatched run costs one more run, and stops no branch", async () => {
   const asked: number[] = [];
-  const { test, run } = schedulerOf(async ({ input, step, receive }) => {
-    if (!input) return;
+  const { test, run } = await unwatched(async ({ step, receive }) => {
     const ask = () => step("ask", () => asked.push(test.now.getTime()));
     await Promise.all([setTimeout(30).then(ask), receive("answer", DAY).then(String)]);
   });
-  for (let i = 0; i < 30; i += 1) await run();
-  expect([(await run(true)).status, asked]).toEqual(["succeeded", [0]]);
-  // Only its first wait needs a further run.
-  await run(true);
+  expect([(await run()).status, asked]).toEqual(["succeeded", [0]]);
+  await run();
   expect(test.events.filter(({ type }) => type === "job.snoozed")).toHaveLength(3);
+});
+
+it("a first wait in an unwatched run repeats no step that fails beside it", async () => {
+  let charges = 0;
+  const charge = () => setTimeout(20).then(() => Promise.reject(new Error(`${++charges}`)));
+  const { run } = await unwatched(({ step, receive }) =>
+    Promise.all([step("card", charge).catch(String), receive("answer", DAY)]),
+  );
+  expect((await run()).result).toEqual(["Error: 1", null]);
+});
+
+it("a first wait in an unwatched run with a timeout of 0 gets its message", async () => {
+  const { test } = await unwatched(({ receive }) => receive("a", { timeoutSeconds: 0 }));
+  const { id } = await test.enqueue({ work: "a" });
+  await test.send(id, "a", 1);
+  expect((await test.waitFor(id)).result).toBe(1);
+});
+
+it.each([
+  ["a promise", () => setTimeout(100).then(() => Promise.reject(new Error("timeout")))],
+  ["a function", async () => Promise.reject(new Error(await setTimeout(100, "timeout")))],
+])("a stored step beats a timer that is %s, in a retry and after a wait", async (_, timer) => {
+  const { test } = schedulerOf(async ({ step, receive }) => {
+    const slow = step("outer", () => step("inner", () => setTimeout(200)));
+    await Promise.race([slow, timer()]);
+    await Promise.race([step("outer 2", () => step("inner 2", () => 1)), timer()]);
+    await receive("answer", DAY);
+  });
+  const { id } = await test.enqueue({ work: "a", backoffLimit: 1 });
+  expect((await test.waitFor(id, { timeoutSeconds: 1e6 })).status).toBe("succeeded");
+});
+
+it("a step that awaits a connection of the handler is stored before a retry", async () => {
+  let charges = 0;
+  const { test } = schedulerOf(async ({ step, attempt }) => {
+    const connection = (async () => [await setTimeout(50)])();
+    await Promise.all([
+      step("charge", () => connection.then(() => ++charges)),
+      step("mail", () => attempt === 1 && Promise.reject(new Error("down"))),
+    ]);
+  });
+  await test.waitFor((await test.enqueue({ work: "a", backoffLimit: 1 })).id);
+  expect(charges).toBe(1);
+});
+
+it("a step can await a function of the handler that waits", async () => {
+  const { run } = schedulerOf(({ step, receive }) => {
+    const answer = (async () => (await receive("answer", DAY)) ?? "none")();
+    return step("use", async () => [await answer]);
+  });
+  expect((await run()).result).toEqual(["none"]);
+});
+
+it("a wait that is made after a caught suspension is no unhandled rejection", async () => {
+  const { run } = schedulerOf(async ({ receive }) => {
+    await Promise.allSettled([receive("a", DAY)]);
+    const later = receive("b", DAY);
+    await setTimeout(5);
+    await later;
+  });
+  expect((await run()).status).toBe("succeeded");
+});
+
+it("a step that polls with snooze can lose a race", async () => {
+  const { test } = schedulerOf(({ step, snooze, receive }) =>
+    Promise.race([step("poll", () => snooze({ seconds: 60 })), receive("done", DAY)]),
+  );
+  const { id } = await test.enqueue({ work: "a" });
+  await test.runUntil(150_000);
+  await test.send(id, "done", 1);
+  expect((await test.waitFor(id)).result).toBe(1);
+});
+
+it("an error is replayed without the handler's edits", async () => {
+  const { run } = schedulerOf(async ({ step, receive }) => {
+    const error = await step("a", () => Promise.reject(new Error("no"))).catch((caught) => caught);
+    error.message = `charge: ${error.message}`;
+    await receive("answer", DAY);
+    return error.message;
+  });
+  expect((await run()).result).toBe("charge: no");
+});
+
+it("a long stretch of code without calls is not examined, and a race can follow it", async () => {
+  const { captureStackTrace } = Error;
+  const started: string[] = [];
+  let captures = 0;
+  Error.captureStackTrace = (...values) => {
+    captures += 1;
+    captureStackTrace(...values);
+  };
+  onTestFinished(() => void Object.assign(Error, { captureStackTrace }));
+  const { run, warnings } = schedulerOf(async ({ step, receive }) => {
+    for (let i = 0; i < 50_000; i += 1) await (async () => i)();
+    const ask = async (key: string) => [await receive("a", { ...DAY, key })];
+    const late = () => step("late", () => started.push("late"), { delaySeconds: 100_000 });
+    await Promise.race([Promise.all([..."ab"].map(ask)), late()]);
+    return step("end", () => "end", { delaySeconds: 100_000 });
+  });
+  const { result } = await run();
+  expect([result, started, warnings()]).toEqual(["end", [], []]);
+  expect(captures).toBeLessThan(10_000);
 });
 
 /** A package that runs one function at a time, and holds a promise of its own for each. */

@@ -9,7 +9,9 @@ beforeAll(() => {
   const { createHook } = promiseHooks;
   // The `AsyncLocalStorage` of Node.js itself needs them.
   promiseHooks.createHook = (hooks) => {
-    if (new Error().stack?.includes("awaits.ts")) throw new Error("not implemented");
+    if (new Error().stack?.split("\n")[2]?.includes("awaits.ts")) {
+      throw new Error("not implemented");
+    }
     return createHook(hooks);
   };
   return () => Reflect.set(promiseHooks, "createHook", createHook);

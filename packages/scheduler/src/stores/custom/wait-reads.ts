@@ -8,8 +8,6 @@ import type { UnreadMessage } from "../waits.ts";
 import { partsOf } from "./fallbacks.ts";
 import { mailboxOf } from "./mailbox.ts";
 
-export type { ChildSummary } from "../child-summaries.ts";
-
 /** The unread messages of a Job without their values, oldest first. */
 export function unreadMessages(store: Store, job: JobRecord): Promise<readonly UnreadMessage[]> {
   return mailboxOf(store).unread(job);
