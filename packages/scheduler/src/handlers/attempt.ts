@@ -21,7 +21,9 @@ export interface AttemptHandle {
 }
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */
-export const SNOOZE: unknown = /* @__PURE__ */ new Error("the Job is snoozed");
+export const SNOOZE: unknown = /* @__PURE__ */ Object.assign(new Error("the Job is snoozed"), {
+  code: "snoozed",
+});
 
 /** The error of a write by an attempt that no longer has its Job. */
 export function leaseLost(what: string): Error {

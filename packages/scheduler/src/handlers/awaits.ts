@@ -100,7 +100,7 @@ interface Graph {
   /** How many more promises of the process it outlasts, unless the handler waits. */
   budget: number;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
-  /** The libraries that make calls for the handler, as p-limit does. Their promises are no I/O. */
+  /** The libraries that run the handler's functions, as p-limit does. Their promises are no I/O. */
   readonly wrappers: Set<string | undefined>;
   /** The combinators that are over, and had pending members then. */
   readonly decided: Node[];
@@ -330,13 +330,26 @@ let count = 0;
 /** The budgets are charged after this many promises. */
 const BATCH = 100;
 
-/** False if the runtime has no promise hooks. */
-function open(graph: Graph): boolean {
+/** Whether the runtime has promise hooks, and their stacks are as this file expects. */
+function probeHooks(): boolean {
+  let maker: string | null | undefined;
+  const probe = (): void => {
+    maker ??= makersOf(probe)[0]?.getFunctionName();
+  };
   try {
-    stopHooks ??= v8.promiseHooks.createHook({ init, before, after, settled }) as () => void;
+    const stop = v8.promiseHooks.createHook({ init: probe });
+    void Promise.race([]);
+    stop();
   } catch {
     return false;
   }
+  return maker === "race";
+}
+
+/** False if the runtime has no usable promise hooks. */
+function open(graph: Graph): boolean {
+  if (stopHooks === undefined && !probeHooks()) return false;
+  stopHooks ??= v8.promiseHooks.createHook({ init, before, after, settled }) as () => void;
   graph.isOpen = true;
   openGraphs.add(graph);
   return true;
@@ -383,6 +396,13 @@ function nodeOf(promise: object | undefined): Node | undefined {
   return found && "kind" in found ? found : undefined;
 }
 
+/** With other hooks on, as for an `AsyncLocalStorage`, Node.js calls each from a frame of its own. */
+function makersOf(hook: (...values: never[]) => void): readonly NodeJS.CallSite[] {
+  return framesBelow(hook, 5).filter(
+    (frame) => !frame.isAsync() && frame.getFileName() !== "node:internal/promise_hooks",
+  );
+}
+
 function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): void {
   if (++count % BATCH === 0) chargeBudgets();
   if (isUnseen) return;
@@ -395,7 +415,7 @@ function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): 
   if (source === undefined && !scope?.isDetailed) return void nodes.set(promise, scope as Scope);
   if (scope?.isStep === false && ++graph.sinceCall % MAX_STRETCH === 0) pauseDetail(scope);
 
-  const frames = framesBelow(init, 4).filter((frame) => !frame.isAsync());
+  const frames = makersOf(init);
   const builtIns = frames.map((frame) => (frame.getLineNumber() ? "" : frame.getFunctionName()));
   const [maker = "", caller = ""] = builtIns.map((name) => name ?? "");
   const code = frames.find((frame) => frame.getLineNumber());
@@ -410,11 +430,13 @@ function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): 
     if (!isInternal) remember(node);
   } else if (parent === undefined) {
     if (COMBINATOR.test(maker)) remember(Object.assign(node, { kind: maker, members: [] }));
+    const from = frames[1]?.getFileName();
+    if (maker === "" && isLibrary(from) && !isLibrary(file)) graph.wrappers.add(from);
   } else {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
     node.site = `${file}:${code?.getLineNumber()}:${code?.getColumnNumber()}`;
     // One that was not examined may be an async function that has since made a call.
-    const isOwn = scope?.isStep === false && nodes.get(parent) === scope;
+    const isOwn = nodes.get(parent) === scope;
     link(node, source ?? foreignNode(isOwn ? "then" : "plain", graph));
     if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (builtIns.includes("Promise")) wrap(node);
@@ -446,7 +468,7 @@ function link(reaction: Node, source: Node): void {
   graph.awaits += 1;
   Object.assign(reaction, { source, call: source.call });
   source.users.add(reaction);
-  if (scope?.isStep && source.kind !== "plain" && source.scope !== scope) {
+  if (scope?.isStep && source.kind !== "plain" && !source.isForeign && source.scope !== scope) {
     scope.blockers.push(reaction);
   }
 }
@@ -522,12 +544,15 @@ function chargeBudgets(): void {
   }
 }
 
+const isLibrary = (file: string | null | undefined): file is string =>
+  file?.includes("node_modules") === true;
+
 /** The files of the packages between the handler and its call. */
 function librariesOnStack(): readonly string[] {
   const frames = framesBelow(librariesOnStack, 16);
   const end = frames.findIndex(isHandlerFrame);
   const files = frames.slice(0, end < 0 ? undefined : end).map((frame) => frame.getFileName());
-  return files.filter((file) => file?.includes("node_modules") && file !== files[0]) as string[];
+  return files.filter((file) => isLibrary(file) && file !== files[0]) as string[];
 }
 
 // Bun and Deno have no promise hooks. There the promise of a call reports its own use, through what

@@ -49,6 +49,7 @@ async function pump(run: CallState): Promise<void> {
     const { changes } = run;
     const mustPoll = await advance(run);
     if (run.changes !== changes) continue;
+    if (pendingOf(run, "opening").length === 0) startDeferred(run);
     if (!mustPoll || run.phase === "closed") break;
     // The end of a plain await is not reported.
     const delayMs = Math.min(1 + quietMs(run) / 8, POLL_MS / 2);
@@ -69,6 +70,7 @@ async function advance(run: CallState): Promise<boolean> {
   if (next !== undefined) {
     if (next.outcome === undefined) return false;
     if (mustAwaitPlain(run, next) && isInPlainAwait(run, PLAIN_MS.awaited)) return true;
+    startDeferred(run);
     handOver(run, next);
     return true;
   }
@@ -103,11 +105,12 @@ async function advance(run: CallState): Promise<boolean> {
 
 const quietMs = ({ changedAt }: CallState): number => performance.now() - changedAt;
 
-/** Ends the attempt of a suspended handler that awaits what can no longer happen. */
+/** Ends the attempt of a suspended handler that goes on, or awaits what can no longer happen. */
 function awaitHandlerEnd(run: CallState): boolean {
-  const { awaits, endAsSnoozed } = run.handle;
-  if (quietMs(run) < PLAIN_MS.awaited || awaits?.plainAwait() === "awaited") return true;
-  endAsSnoozed?.();
+  if (quietMs(run) < PLAIN_MS.awaited) return true;
+  const what = `the handler had not ended ${PLAIN_MS.awaited / 1000} s after a wait had thrown`;
+  run.warn("suspensionCaught", `${what}: rethrow an error with the code "snoozed"`);
+  run.handle.endAsSnoozed?.();
   return false;
 }
 
@@ -229,7 +232,12 @@ function startMet(run: CallState, item: PendingCall, met: Met, now: Instant): vo
   });
   // Its outcome is certain, so no step that ends meanwhile can win its race.
   if (call.kind !== "step") end(run, item);
+  startDeferred(run);
   changed(run);
+}
+
+function startDeferred({ deferred }: CallState): void {
+  for (const resume of deferred.splice(0)) resume();
 }
 
 /** Lets each condition store what it must. */

@@ -71,6 +71,8 @@ export interface CallState extends CallHost {
   changes: number;
   changedAt: number;
   lastPoll?: { readonly changes: number; readonly count: number; readonly at: number };
+  /** Resumes the steps that start after the next poll. */
+  readonly deferred: (() => void)[];
   isPumping: boolean;
   wake?: (() => void) | undefined;
   onIdle?: () => void;

@@ -15,6 +15,7 @@ import {
   end,
   type PendingCall,
   pendingOf,
+  racesOf,
   useOf,
   workingOf,
 } from "./call-state.ts";
@@ -61,6 +62,7 @@ export function attemptCalls(host: CallHost): Calls {
     lagMs: 0,
     changes: 0,
     changedAt: 0,
+    deferred: [],
     isPumping: false,
   };
   let refusals = 0;
@@ -164,6 +166,10 @@ async function perform(run: CallState, item: PendingCall): Promise<void> {
       run.handle.signal().throwIfAborted();
       if (item.state === "opening") item.state = "running";
       changed(run);
+      // A message that is already there wins its race against a step, however quick that is.
+      if (!item.condition && hasWaitingRival(run, item)) {
+        await new Promise<void>((resume) => run.deferred.push(resume));
+      }
       item.outcome = { value: await ready.run(controlOf(run, item)) };
     }
   } catch (error) {
@@ -175,6 +181,11 @@ async function perform(run: CallState, item: PendingCall): Promise<void> {
   }
   changed(run);
 }
+
+const hasWaitingRival = (run: CallState, item: PendingCall): boolean =>
+  racesOf(run, item).some(({ calls }) =>
+    calls.some((call) => call.kind !== "step" && run.pending.has(call)),
+  );
 
 /** Beside waits, a step that snoozes is one more wait: it stops no other, and can lose a race. */
 function isSnoozeAWait(run: CallState, item: PendingCall): boolean {

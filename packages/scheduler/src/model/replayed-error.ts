@@ -58,7 +58,9 @@ export function unknownClassOf(thrown: unknown, classes: ErrorClasses): string |
   const type = classOf(thrown);
   // Node.js does not export its `AbortError`, so nobody tests for that class.
   const isHidden = (thrown as { code?: unknown }).code === "ABORT_ERR";
-  return isHidden || storedNameOf(type, classes) ? undefined : type.name || "without a name";
+  return isHidden || listedNameOf(thrown, classes) || storedNameOf(type, classes)
+    ? undefined
+    : type.name || "without a name";
 }
 
 /** A nested instance of an unknown class gets its nearest known class. Cycles are cut. */
@@ -76,7 +78,7 @@ export function encodeError(thrown: unknown, classes: ErrorClasses): Encoded {
     if (Array.isArray(value)) return ["array", value.map(inner)];
     if (value instanceof Set) return ["set", [...value].map(inner)];
     if (value instanceof Map) return ["map", [...value].map(inner)];
-    const name = nearestKnown(classOf(value), classes);
+    const name = listedNameOf(value, classes) ?? nearestKnown(classOf(value), classes);
     const fields = fieldsOf(value, name).map(
       ([key, field, isEnumerable]): Field => [key, inner(field), isEnumerable],
     );
@@ -130,6 +132,8 @@ function emptyInstance(name: string, fields: readonly Field[], classes: ErrorCla
 function fieldsOf(value: object, className: string) {
   const usual = className === "Object" ? [] : ["name", "message", "code"];
   const keys = new Set([...Reflect.ownKeys(value), ...usual.filter((key) => key in value)]);
+  // The fields of a `Response` are enumerable getters of its class.
+  for (const key in value) keys.add(key);
   return [...keys].flatMap((key) => {
     const stored = typeof key === "string" ? key : Symbol.keyFor(key);
     const field = fieldOf(value, key);
@@ -157,6 +161,13 @@ function classOf(value: object): ErrorClass {
 function storedNameOf(type: ErrorClass, classes: ErrorClasses): string | undefined {
   for (const [name, known] of classes) if (known === type) return name;
   return classes.has(type.name) && String(type).includes("[native code]") ? type.name : undefined;
+}
+
+/** A library can throw a twin of the class that it exports, as zod does. */
+function listedNameOf(value: object, classes: ErrorClasses): string | undefined {
+  const name = `listed ${classOf(value).name}`;
+  const type = classes.get(name);
+  return type !== undefined && value instanceof type ? name : undefined;
 }
 
 function nearestKnown(type: unknown, classes: ErrorClasses): string {

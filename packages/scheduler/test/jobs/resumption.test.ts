@@ -1,13 +1,21 @@
+import { createHook } from "node:async_hooks";
 import { readFile } from "node:fs/promises";
 import { setTimeout } from "node:timers/promises";
 import { compileFunction } from "node:vm";
-import { expect, it, onTestFinished } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { defineWork, type HandlerContext } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 import { resumptionContract } from "../contracts/resumption.ts";
 
 resumptionContract("memory", memoryStore);
+describe("with async hooks on", () => {
+  beforeAll(() => {
+    const hook = createHook({ init() {}, before() {}, after() {}, promiseResolve() {} }).enable();
+    return () => hook.disable();
+  });
+  resumptionContract("memory", memoryStore);
+});
 resumptionContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 const DAY = { timeoutSeconds: 86_400 };
@@ -92,6 +100,22 @@ it("a step that awaits a connection of the handler is stored before a retry", as
   expect(charges).toBe(1);
 });
 
+it("an async step can contain a wait, with work before and after it", async () => {
+  let ends = 0;
+  const { run, warnings } = schedulerOf(({ step, receive }) =>
+    Promise.all([
+      receive("other", { timeoutSeconds: 200_000 }),
+      step("outer", async () => {
+        const work = setTimeout(30);
+        await receive("answer", DAY);
+        await work;
+        return ++ends;
+      }),
+    ]),
+  );
+  expect([(await run()).result, warnings()]).toEqual([[null, 1], []]);
+});
+
 it("a step can await a function of the handler that waits", async () => {
   const { run } = schedulerOf(({ step, receive }) => {
     const answer = (async () => (await receive("answer", DAY)) ?? "none")();
@@ -118,6 +142,30 @@ it("a step that polls with snooze can lose a race", async () => {
   await test.runUntil(150_000);
   await test.send(id, "done", 1);
   expect((await test.waitFor(id)).result).toBe(1);
+});
+
+it("a message that came between two races wins the second against a quick step", async () => {
+  const { test } = schedulerOf(async ({ step, receive }) => {
+    const cancel = receive("cancel", DAY);
+    await Promise.race([cancel, step("pack", () => "packed")]);
+    await step("rest", () => {}, { delaySeconds: 60 });
+    return Promise.race([cancel, step("ship", () => "shipped")]);
+  });
+  const { id } = await test.enqueue({ work: "a" });
+  await test.runUntil(30_000);
+  await test.send(id, "cancel", "cancelled");
+  expect((await test.waitFor(id)).result).toBe("cancelled");
+});
+
+it("a replayed error keeps the status of its response, and the suspension has a code", async () => {
+  const error = Object.assign(new Error("HTTP"), { response: new Response("", { status: 402 }) });
+  const codes: unknown[] = [];
+  const { run } = schedulerOf(async ({ step, receive }) => {
+    const caught = await step("a", () => Promise.reject(error)).catch((thrown) => thrown);
+    await receive("answer", DAY).catch(({ code }) => codes.push(code));
+    return caught.response.status;
+  });
+  expect([(await run()).result, codes]).toEqual([402, ["snoozed"]]);
 });
 
 it("an error is replayed without the handler's edits", async () => {
@@ -166,6 +214,10 @@ const withTimeout = (promise: Promise<unknown>) =>
 
 it.each<[string, (wait: (key: string) => Promise<unknown>) => Promise<unknown>]>([
   ["a package that limits calls", (wait) => Promise.all(inTurn([..."abc"], wait))],
+  [
+    "such a package and a plain await",
+    (wait) => Promise.all(inTurn([..."ab"], async (key: string) => wait(await setTimeout(1, key)))),
+  ],
   ["a wrapper of its own", (wait) => withTimeout(wait("a"))],
   ["a file that was read", (wait) => readFile(import.meta.filename).then(() => wait("a"))],
   ["a body that was not read", async (wait) => [await fetch("data:,a"), await wait("a")]],
