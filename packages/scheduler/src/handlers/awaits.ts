@@ -87,8 +87,8 @@ interface Scope {
   readonly graph: Graph;
   readonly isStep: boolean;
   /**
-   * Whether the stack is read for each promise, which is slow. In a step, that begins with its first
-   * wait. In the handler, it pauses during a long stretch of code without calls.
+   * Whether the stack is read for each promise, which is slow. In a step, that begins with its
+   * first wait. In the handler, it pauses during a long stretch of code without calls.
    */
   isDetailed: boolean;
   /** A step's reactions to what is outside it. */
@@ -396,7 +396,7 @@ function nodeOf(promise: object | undefined): Node | undefined {
   return found && "kind" in found ? found : undefined;
 }
 
-/** With other hooks on, as for an `AsyncLocalStorage`, Node.js calls each from a frame of its own. */
+/** With other hooks on, as for an `AsyncLocalStorage`, Node.js adds a frame of its own. */
 function makersOf(hook: (...values: never[]) => void): readonly NodeJS.CallSite[] {
   return framesBelow(hook, 5).filter(
     (frame) => !frame.isAsync() && frame.getFileName() !== "node:internal/promise_hooks",

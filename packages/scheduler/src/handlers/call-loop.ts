@@ -82,8 +82,8 @@ async function advance(run: CallState): Promise<boolean> {
     return run.phase === "running" && awaitHandlerEnd(run);
   }
   if (run.phase === "running" && pendingOf(run, "waiting").length === 0) return false;
-  const signal = run.handle.signal();
-  if (signal.aborted && pendingOf(run, "waiting").length > 0) {
+  const { signal } = run;
+  if (signal?.aborted && pendingOf(run, "waiting").length > 0) {
     for (const item of pendingOf(run, "waiting")) refuse(run, item, signal.reason);
     return false;
   }
@@ -165,7 +165,7 @@ function wanted(run: CallState): readonly PendingCall[] {
 function isInPlainAwait(run: CallState, limitMs?: number): boolean {
   const { awaits } = run.handle;
   const plain = awaits?.plainAwait() ?? "none";
-  if (plain === "none" || run.phase !== "running" || run.handle.signal().aborted) return false;
+  if (plain === "none" || run.phase !== "running" || run.signal?.aborted) return false;
   const waitMs = limitMs ?? PLAIN_MS[plain];
   if (quietMs(run) < waitMs) return true;
   awaits?.ignorePlainAwaits();

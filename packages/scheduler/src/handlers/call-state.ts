@@ -50,6 +50,8 @@ export interface CallState extends CallHost {
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
+  /** Read only by a call that has work to do: a worker treats an unread signal differently. */
+  signal?: AbortSignal;
   phase: "running" | "returned" | "closing" | "closed";
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];

@@ -162,8 +162,9 @@ async function perform(run: CallState, item: PendingCall): Promise<void> {
       run.order = Math.max(run.order, Math.ceil(found.position.order));
       item.outcome = { value: await found.read() };
     } else {
+      run.signal ??= watchAbort(run);
       const ready = "check" in found ? await untilMet(run, item, found) : found;
-      run.handle.signal().throwIfAborted();
+      run.signal.throwIfAborted();
       if (item.state === "opening") item.state = "running";
       changed(run);
       // A message that is already there wins its race against a step, however quick that is.
@@ -180,6 +181,16 @@ async function perform(run: CallState, item: PendingCall): Promise<void> {
     fail(run, item, error);
   }
   changed(run);
+}
+
+/** The handler may never end after an abort, and must not leave the hooks on. */
+function watchAbort({ handle }: CallState): AbortSignal {
+  const signal = handle.signal();
+  signal.addEventListener("abort", () => {
+    handle.awaits?.markHandled();
+    handle.awaits?.close();
+  });
+  return signal;
 }
 
 const hasWaitingRival = (run: CallState, item: PendingCall): boolean =>
@@ -233,6 +244,6 @@ function fail(run: CallState, item: PendingCall, error: unknown): void {
     run.phase === "returned" ? useOf(run, item) === "unused" : run.phase !== "running";
   if (isUnseen && isPermanentError(error)) run.lateError ??= error;
   // An error that the suspension or an abort has caused is not the step's own.
-  if (isOwn && !run.isInterrupted && !run.handle.signal().aborted)
+  if (isOwn && !run.isInterrupted && !run.signal?.aborted)
     run.failures?.add(item.call, position, error);
 }

@@ -26,7 +26,6 @@ export function runHandler(
   const context = contextOf(source, isOfDefinition);
   source.handler = handler;
   source.awaits = watchAwaits(handler);
-  if (source.awaits) closeOnAbort(source);
   const call = (): unknown => (handler as Handler<unknown>)(context);
   // Middleware is not watched: its timers and the like are no branches of the handler.
   const run =
@@ -56,14 +55,6 @@ export function runHandler(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),
   );
-}
-
-/** The handler may never end then, and must not leave the hooks on. */
-function closeOnAbort({ signal, awaits }: AttemptSource): void {
-  signal().addEventListener("abort", () => {
-    awaits?.markHandled();
-    awaits?.close();
-  });
 }
 
 function successOf(value: unknown): AttemptEnding {
