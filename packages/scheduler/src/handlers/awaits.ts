@@ -522,8 +522,11 @@ function settled(promise: Promise<unknown>): void {
   }
   if (!members?.some(({ source }) => source)) return;
   graph.decided.push(node);
-  const hasCalls = node.endedCalls < graph.endedCalls || members.some(({ call }) => call);
-  graph.hasPlainWinner ||= isRace(node) && graph.isAfterPlain && hasCalls && !node.scope?.isStep;
+  if (!isRace(node) || !graph.isAfterPlain || node.scope?.isStep) return;
+  const mayHaveCalls = (): boolean =>
+    node.endedCalls < graph.endedCalls ||
+    [...graph.pending.keys()].some(({ kind }) => kind === "call");
+  graph.hasPlainWinner ||= members.some(({ call }) => call) || (isBranch(node) && mayHaveCalls());
 }
 
 function unlink(reaction: Node): void {

@@ -272,10 +272,6 @@ function suspendIfIdle(run: CallState): void {
   if (waits.length === 0 || waits.some(({ unmet }) => unmet === undefined)) return;
   if (run.phase === "running" && waits.every((item) => useOf(run, item) === "unused")) return;
   if (!workingOf(run).every(isAbandoned) || isInPlainAwait(run)) return;
-  if (run.handle.awaits?.hasPlainWinner()) {
-    const what = "code outside any step has decided a race, which may end differently after a wait";
-    run.warn("raceOfBranches", `${what}: race only steps, children and receive`);
-  }
   suspend(
     run,
     waits.map(({ unmet }) => unmet as Unmet),

@@ -96,6 +96,7 @@ export function attemptCalls(host: CallHost): Calls {
     async close(waits) {
       if (waits && run.pending.size > 0) await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
       run.phase = "closed";
+      warnOfPlainWinner(run);
       if (pendingOf(run).some(({ call, condition }) => call.mayWait || condition))
         interruptAll(run);
       return run.lateError;
@@ -106,6 +107,13 @@ export function attemptCalls(host: CallHost): Calls {
       return run.suspendedFor;
     },
   };
+}
+
+function warnOfPlainWinner({ handle, made, suspendedFor, warn }: CallState): void {
+  if (!handle.awaits?.hasPlainWinner()) return;
+  if (!suspendedFor && ![...made.values()].some(({ call }) => call.mayWait)) return;
+  const what = "code outside any step has decided a race, which may end differently after a wait";
+  warn("raceOfBranches", `${what}: race only steps, children and receive`, "plain");
 }
 
 function handled<T>(promise: Promise<T>): Promise<T> {

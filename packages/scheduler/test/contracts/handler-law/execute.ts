@@ -26,12 +26,17 @@ interface Driver {
 
 export type Deploy = (work: JobHandlers) => Driver;
 
+export interface Execution extends History {
+  /** Whether Mesh has warned that a plain await decided a race, which no replay can repeat. */
+  readonly hasPlainWinner: boolean;
+}
+
 /** More runs of one handler than this are an endless loop. */
 const MAX_RESUMPTIONS = 500;
 let serial = 0;
 
 /** Runs the program as a Job, sends its messages, and returns what happened. */
-export async function execute(program: Program, deploy: Deploy): Promise<History> {
+export async function execute(program: Program, deploy: Deploy): Promise<Execution> {
   const { work, runs, lastEnd } = workOf(program, () => (driver.now() - origin) / 1000);
   const driver = deploy(work);
   const { calls } = driver;
@@ -59,8 +64,10 @@ export async function execute(program: Program, deploy: Deploy): Promise<History
   // Whatever the handler has left behind gets the time to run, which it must not.
   await advanceFurther();
   const { at, error } = lastEnd();
-  if (job?.status === "succeeded") return { runs, end: `${at}: returns ${job.result}` };
-  return { runs, end: job?.status === "failed" ? `${at}: throws ${error}` : `is ${job?.status}` };
+  const hasPlainWinner = job?.logs?.some(({ text }) => text.includes("decided a race")) ?? false;
+  const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
+  const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
+  return { runs, end, hasPlainWinner };
 }
 
 /** The test scheduler, on which a pause stands for the absence of workers. */

@@ -88,6 +88,8 @@ interface Scope {
 interface Wait {
   readonly groups: readonly Group[];
   readonly mailbox?: string;
+  /** Set for a delay or children. */
+  readonly scope?: Scope;
   /** When its message was sent, its time was due, or its children ended. */
   eventAt(): number;
   proceed(): void;
@@ -134,6 +136,9 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   }
   const last = world.runs.filter(({ at }) => at === world.now);
   if (world.isOpen || last.some((run) => run.isOpen?.())) return undefined;
+  // A delay or children that the handler never awaited hold the Job after it has returned.
+  const isHeld = liveWaits(world).some((wait) => wait.scope?.isInLostBranch() === false);
+  if (isHeld && !outcome.classes) return undefined;
   const optional = last.filter((run) => run.mayBeCut());
   return {
     runs: world.runs.filter((run) => run.at <= world.now && !optional.includes(run)),
@@ -293,7 +298,7 @@ function runStep(world: World, { name, delay, throws }: Step, scope: Scope, sett
   if (delay === undefined) proceed();
   else {
     const dueAt = noteEvent(world, world.now + delay);
-    world.waits.add({ groups: scope.groups, eventAt: () => dueAt, proceed });
+    world.waits.add({ groups: scope.groups, scope, eventAt: () => dueAt, proceed });
   }
 }
 
@@ -332,5 +337,5 @@ function runChildren(world: World, call: Children, scope: Scope, settle: Settle)
       settle({ text: `ChildFailedError(${index})`, classes });
     } else settle({ text: list(jobs.map(({ label, fails }) => (fails ? "failed" : label))) });
   };
-  world.waits.add({ groups: scope.groups, eventAt: () => endsAt, proceed });
+  world.waits.add({ groups: scope.groups, scope, eventAt: () => endsAt, proceed });
 }
