@@ -183,7 +183,8 @@ const limitFields: Generators<FlowLimits> = {
 };
 const limits = some(limitFields, 0.4);
 
-const definition = some<Definition>(
+// No simulated handler catches an error of a class of its own.
+const definition = some<Omit<Definition, "errors">>(
   {
     ...limitFields,
     queue: one("q"),

@@ -19,11 +19,11 @@ beforeAll(() => {
 
 waitsContract("a runtime without promise hooks", memoryStore);
 
-it.each([
+it.each<["race" | "any" | "all", () => unknown]>([
   ["race", () => "quote"],
   ["any", () => "quote"],
   ["all", () => Promise.reject(new Error("no quote"))],
-] as const)("a step that decides Promise.%s drops a delayed one", async (combinator, quote) => {
+])("a step that decides Promise.%s drops a delayed one", async (combinator, quote) => {
   const done: string[] = [];
   async function handler({ step }: HandlerContext) {
     const late = step("late", () => done.push("late"), { delaySeconds: 10 });
