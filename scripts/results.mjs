@@ -28,9 +28,10 @@ export function readResults(root, folder, suite) {
     if (result.assertionResults.length === 0 && result.status === "failed") {
       return [{ path, title: result.message, status: "failed" }];
     }
-    return result.assertionResults.map(({ fullName, status }) => ({
+    return result.assertionResults.map(({ fullName, status, failureMessages }) => ({
       path,
       title: fullName,
+      cause: failureMessages?.[0]?.split("\n")[0].slice(0, 300),
       status: ["passed", "failed", "todo"].includes(status) ? status : "skipped",
     }));
   });
@@ -48,7 +49,7 @@ export function summarize(root, suite, { folders, files }, exitCode) {
   const failures = [
     ...all
       .filter(({ status }) => status === "failed")
-      .map(({ path, title }) => `${path}: ${title}`),
+      .map(({ path, title, cause }) => `${path}: ${title}${cause ? `\n       ${cause}` : ""}`),
     ...runs.filter(({ tests }) => !tests).map(({ folder }) => `${folder} left no results`),
     ...files
       .filter((file) => !all.some(({ path, status }) => path === file && status !== "skipped"))
