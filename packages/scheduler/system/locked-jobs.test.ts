@@ -251,3 +251,17 @@ it.each([
   await waitUntil(async () => (await scheduler.counts()).task?.running === 0, "all results");
   expect(starts).toBe(10);
 });
+
+it("runDue runs a Job that its own background pass is slow to wake", async () => {
+  const { scheduler, schema, admin } = setUp();
+  await scheduler.enqueue({ work: "refund", id: "refund" });
+  await scheduler.runDue();
+  await scheduler.send("refund", "approval", "yes");
+  await admin.query(`create function ${schema}.slow_disk() returns trigger language plpgsql
+      as 'begin perform pg_sleep(0.3); return null; end';
+    create trigger slow_disk after update on ${schema}.jobs
+      for each row when (new.status = 'pending') execute function ${schema}.slow_disk()`);
+
+  expect(await scheduler.runDue()).toMatchObject({ count: 1 });
+  expect(await scheduler.job("refund")).toMatchObject({ status: "succeeded" });
+});

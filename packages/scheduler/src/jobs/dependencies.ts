@@ -5,6 +5,7 @@ import { byKeyText, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
+import { type InTurn, turns } from "../runtime/turns.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { NewEdge } from "../stores/job-data.ts";
@@ -85,11 +86,22 @@ export function edgesOf(
 const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
   (factsOf(job).after ?? []).map((id) => ({ namespace: job.namespace, id }));
 
+type PassState = "more" | "waiting" | "none";
+
+/** A pass skips locked Jobs, so it must not overtake another one that is waking them. */
+const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
+
 /**
  * Follows the notices, and decides the Jobs of which a dependency has ended.
  * Returns `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
-export async function resolveDependencies(runtime: Runtime): Promise<"more" | "waiting" | "none"> {
+export function resolveDependencies(runtime: Runtime): Promise<PassState> {
+  const inTurn = passes.get(runtime) ?? turns();
+  passes.set(runtime, inTurn);
+  return inTurn(() => resolvePage(runtime));
+}
+
+async function resolvePage(runtime: Runtime): Promise<PassState> {
   const { store } = runtime;
   const { jobData } = partsOf(store);
   const found = await jobData.settle(PAGE);
