@@ -79,7 +79,7 @@ describe.each<[CronDialect, string]>([
   ["eventbridge", "30 2 * * ? *"],
 ])("02:30 in %s", (dialect, text) => {
   it.each([
-    [undefined, 0, 1],
+    [undefined, 1, 1],
     ["Once", 1, 1],
     ["Literal", 0, 2],
   ] as const)("with dst %s runs %i times in spring and %i in autumn", (dst, ...expected) => {

@@ -273,9 +273,7 @@ function mayBeUndecided({ calls, releases, schedules }: Journal): boolean {
 
 function timesOf({ startAt, endAt, ...spec }: CronJobInput): Timetable {
   const [start, end] = [startAt, endAt].map((at) => (at === undefined ? at : iso(new Date(at))));
-  const admitted = admitSchedule(spec.schedule ?? "", { dialect: spec.dialect });
-  const dst = spec.dst ?? (admitted.ok ? admitted.value.dst : undefined);
-  return timetable({ ...spec, dst, startAt: start, endAt: end });
+  return timetable({ ...spec, startAt: start, endAt: end });
 }
 
 /** The fields that determine the occurrences. */

@@ -81,7 +81,7 @@ function cronNext(
   const isZoneGiven = command.getOptionValueSource("tz") === "cli";
   const reader = isZoneGiven ? { timeZone, zones: s.zones } : context.reader;
   const after = parseInstant(options.after, { option: "--after", now: s.now(), reader });
-  const zoned = { timeZone, dst: options.dst ?? cron.dst, zones: s.zones };
+  const zoned = { timeZone, dst: options.dst, zones: s.zones };
   const found = take(occurrences(cron, { after }, zoned), count);
   const faces = [...new Set([timeZone, s.localZone])]
     .filter((zone) => zone !== "UTC")

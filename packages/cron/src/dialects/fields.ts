@@ -15,7 +15,7 @@ export interface Dialect {
   readonly wraps: boolean;
   /** Whether a range of weekdays without a step can end at Sunday as 0, as in `SAT-SUN`. */
   readonly endsAtSunday?: boolean;
-  /** Whether it has Quartz's `L-2` and `LW`, and leaves out a time that the clock skips. */
+  /** Whether it has Quartz's `L-2` and `LW`. */
   readonly isQuartzLike?: boolean;
   /** Matches a day field with which the other day field alone decides. */
   readonly anyDay: RegExp;

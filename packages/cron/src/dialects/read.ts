@@ -80,7 +80,7 @@ export function readSchedule(
     hasSeconds,
     ...(years && { years }),
     dst: dialect.isFixedTime ? "Once" : "Literal",
-    skipsGaps: dialect.isQuartzLike === true,
+    skipsGaps: false,
   };
   // The other notes say how the text was rewritten, which does not concern who keeps it. A field is
   // read once for each rule, so its warnings repeat.

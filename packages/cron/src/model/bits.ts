@@ -28,7 +28,6 @@ export interface Bits {
 export interface Extension {
   readonly schedule: {
     readonly dst: "Literal" | "Once";
-    readonly skipsGaps: boolean;
     readonly hasSeconds: boolean;
   };
   /** Replaces the three date fields: the mask of the matching days of a month. */

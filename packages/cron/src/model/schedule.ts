@@ -19,7 +19,7 @@ export interface Recurrence {
   readonly seconds: readonly number[];
   /** The years in which it occurs, ascending. Absent for every year. */
   readonly years?: readonly number[];
-  /** The default of `dst`: the dialect's rule for clock changes, or the nearest to it. */
+  /** The default of `dst` in searches and stored schedules: the nearest to the dialect's rule. */
   readonly dst: "Literal" | "Once";
 }
 
@@ -36,6 +36,6 @@ export interface CronSchedule extends Recurrence {
   readonly canonical: string;
   /** Whether the text has a field for seconds. */
   readonly hasSeconds: boolean;
-  /** Whether a time that the clock skips does not occur, unless a search is given a `dst`. */
+  /** @deprecated Always `false`: `dst` alone decides what happens to a time that is skipped. */
   readonly skipsGaps: boolean;
 }

@@ -9,8 +9,7 @@ import { nextMinute, previousMinute } from "./zoned.ts";
 
 export const MINUTE = 60_000;
 
-/** `AtMostOnce` is `Once` without the times that the clock skips. */
-export type ClockRule = "Literal" | "Once" | "AtMostOnce";
+export type ClockRule = "Literal" | "Once";
 
 /** The rule for a `dst` option. An expression without a fixed time is always read literally. */
 export const clockRule = (bits: Bits, dst: string | undefined): ClockRule =>
@@ -20,8 +19,7 @@ function chosenRule({ fixedTime, extension }: Bits, dst: string | undefined): Cl
   if (dst !== undefined && dst !== "Literal" && dst !== "Once") {
     throw argumentRangeError('dst must be "Literal" or "Once"');
   }
-  const own = extension?.schedule;
-  return (fixedTime && (dst ?? (own?.skipsGaps ? "AtMostOnce" : own?.dst))) || "Literal";
+  return (fixedTime && (dst ?? extension?.schedule.dst)) || "Literal";
 }
 
 /** The first occurrence later than `after`, up to the minute `last`, else `Infinity`. */
@@ -51,7 +49,7 @@ export function nextMatch(
   if (!bits.possible) return Infinity;
   return rule === "Literal"
     ? nextMinute(bits, zone, from, through)
-    : nextOnce(bits, zone, from, through, rule === "Once");
+    : nextOnce(bits, zone, from, through);
 }
 
 /** The last occurrence earlier than `before`, back to the minute `last`, else `-Infinity`. */
@@ -73,7 +71,7 @@ export function previousInstant(
   const at =
     (rule === "Literal"
       ? previousMinute(bits, zone, from, through)
-      : previousOnce(bits, zone, from, through, rule === "Once")) * MINUTE;
+      : previousOnce(bits, zone, from, through)) * MINUTE;
   return extension ? lastBefore(at, extension.offsets, before) : at;
 }
 

@@ -4,25 +4,19 @@ import { nextLocal } from "./wall-clock.ts";
 import { nextMinute, previousMinute } from "./zoned.ts";
 
 // The search for `dst: "Once"`. A wall-clock minute that is shown twice counts only the first time.
-// With `movesSkipped`, a minute that the clock skips counts at the end of the gap. The plain search
-// finds the rest; only those within two days after a change of offset need a second check.
+// A minute that the clock skips counts at the end of the gap. The plain search finds the rest;
+// only those within two days after a change of offset need a second check.
 
 const NEAR = 2 * 1440;
 
 /** The first occurrence from `from` up to and including `through`, else `Infinity`. */
-export function nextOnce(
-  bits: Bits,
-  zone: Zone,
-  from: number,
-  through: number,
-  movesSkipped: boolean,
-): number {
+export function nextOnce(bits: Bits, zone: Zone, from: number, through: number): number {
   let minute = from;
   while (minute <= through) {
     seek(zone, minute);
     const { until } = zone;
     const plain = nextMinute(bits, zone, minute, Math.min(through, until - 1));
-    if (movesSkipped && endsGapWithMatch(bits, zone, minute)) return minute;
+    if (endsGapWithMatch(bits, zone, minute)) return minute;
     if (plain === Number.POSITIVE_INFINITY) {
       minute = until;
       continue;
@@ -34,13 +28,7 @@ export function nextOnce(
 }
 
 /** The last occurrence from `from` back to and including `through`, else `-Infinity`. */
-export function previousOnce(
-  bits: Bits,
-  zone: Zone,
-  from: number,
-  through: number,
-  movesSkipped: boolean,
-): number {
+export function previousOnce(bits: Bits, zone: Zone, from: number, through: number): number {
   let minute = from;
   while (minute >= through) {
     const start = zoneStart(zone, minute);
@@ -50,7 +38,7 @@ export function previousOnce(
       minute = plain - 1;
       continue;
     }
-    if (movesSkipped && start >= through && endsGapWithMatch(bits, zone, start)) return start;
+    if (start >= through && endsGapWithMatch(bits, zone, start)) return start;
     minute = start - 1;
   }
   return Number.NEGATIVE_INFINITY;

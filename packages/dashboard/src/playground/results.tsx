@@ -90,6 +90,7 @@ interface ClockProps extends ResultProps {
 export function WhenClocksChange({ cron, reading, now, changes, onDst }: ClockProps) {
   const { timeZone, dst } = reading;
   const touches = nextTouches(cron, reading, changes);
+  const isQuartzLike = cron.dialect === "quartz" || cron.dialect === "eventbridge";
   const isFixed = cron.expressions.some((rule) => hasFixedTime(rule.cron));
   const time = cron.hasSeconds ? seconds : clock;
   const run = (at: Instant): string =>
@@ -119,7 +120,7 @@ export function WhenClocksChange({ cron, reading, now, changes, onDst }: ClockPr
             )}
           </div>
         ))}
-        {cron.skipsGaps && isFixed && touches.length > 0 && (
+        {isQuartzLike && isFixed && touches.length > 0 && (
           <p class="quiet">
             This is what a schedule in Mesh does. The original program leaves a skipped time out,
             and runs a repeated time once.

@@ -44,8 +44,7 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    const dst = manifest.dst ?? (admitted?.ok ? admitted.value.dst : undefined);
-    for (const found of checkTiming({ ...manifest, dst })) {
+    for (const found of checkTiming(manifest)) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }
