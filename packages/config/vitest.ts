@@ -37,6 +37,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "boundaries",
     "examples",
     "not-built",
+    "optional-peers",
     "readme",
     "source-types",
     "test-cache",

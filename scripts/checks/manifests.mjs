@@ -1,4 +1,4 @@
-// What package.json files and the lock file say: exact versions, declared imports, no host names.
+// What package.json files and the lock file say: version ranges, declared imports, no host names.
 import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { join } from "node:path";
@@ -30,7 +30,10 @@ export function checkManifests(root) {
   ];
 }
 
-/** Dependencies are pinned, and those among ourselves name the version that is here. */
+/**
+ * What a user installs is a caret range, so that a project shares one copy and gets fixes, and
+ * tools are pinned. A dependency among ourselves starts at the version that is here.
+ */
 function versionProblems(root) {
   const own = new Map(
     listWorkspaces(root).map(({ manifest }) => [manifest.name, manifest.version]),
@@ -38,16 +41,34 @@ function versionProblems(root) {
   const all = [{ folder: "", manifest: readManifest(root, "") ?? {} }, ...listWorkspaces(root)];
   return all.flatMap(({ folder, manifest }) => {
     const path = folder === "" ? "package.json" : `${folder}/package.json`;
-    const wanted = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies });
-    return wanted.flatMap(([name, version]) => {
-      if (own.has(name) && own.get(name) !== version) {
-        return [{ path, line: 1, message: `${name} is ${version}; here it is ${own.get(name)}` }];
-      }
-      return exact.test(version)
-        ? []
-        : [{ path, line: 1, message: `${name} ${version} is not an exact version` }];
-    });
+    const messages = [
+      ...wrongVersions({ ...manifest.dependencies, ...manifest.optionalDependencies }, "^", own),
+      ...wrongVersions(manifest.devDependencies ?? {}, "", own),
+      ...blockingPeers(manifest),
+    ];
+    return messages.map((message) => ({ path, line: 1, message }));
   });
+}
+
+function wrongVersions(dependencies, prefix, own) {
+  return Object.entries(dependencies).flatMap(([name, wanted]) => {
+    const version = wanted.slice(prefix.length);
+    if (!wanted.startsWith(prefix) || !exact.test(version)) {
+      return [`${name} ${wanted} is not ${prefix === "" ? "an exact version" : "a caret range"}`];
+    }
+    const here = own.get(name) ?? version;
+    return here === version ? [] : [`${name} is ${wanted}; here it is ${here}`];
+  });
+}
+
+/**
+ * npm refuses to install beside a version outside an optional peer's range, even if the project
+ * never uses that peer. Only `*` also accepts prereleases.
+ */
+function blockingPeers({ peerDependencies = {}, peerDependenciesMeta = {} }) {
+  return Object.entries(peerDependenciesMeta)
+    .filter(([name, { optional }]) => optional && peerDependencies[name] !== "*")
+    .map(([name]) => `the optional peer ${name} must have the range *`);
 }
 
 /** Source imports what its package.json names; tests may also use the root's tools. */

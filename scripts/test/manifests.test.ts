@@ -11,24 +11,47 @@ const messages = (files: Readonly<Record<string, string>>): string[] =>
 
 describe("versions", () => {
   it.each(["^1.2.3", "~1.2.3", "1.x", "*", ">=1", "latest", "workspace:*"])(
-    "%s is refused",
+    "%s is refused for a tool",
     (version) => {
       const files = { "package.json": json({ devDependencies: { vitest: version } }) };
       expect(messages(files)).toEqual([`vitest ${version} is not an exact version`]);
     },
   );
 
+  it.each(["1.2.3", "=1.2.3", "~1.2.3", "*", "^1", "latest", "workspace:^"])(
+    "%s is refused for what users install",
+    (version) => {
+      const files = { "package.json": json({ dependencies: { yaml: version } }) };
+      expect(messages(files)).toEqual([`yaml ${version} is not a caret range`]);
+    },
+  );
+
   it("a dependency among ourselves names the version that is here", () => {
     const files = {
       "packages/cron/package.json": json(cron),
-      "apps/cli/package.json": json({ ...cli, dependencies: { "@mesh/cron": "0.0.9" } }),
+      "apps/cli/package.json": json({ ...cli, dependencies: { "@mesh/cron": "^0.0.9" } }),
     };
-    expect(messages(files)).toEqual(["@mesh/cron is 0.0.9; here it is 0.1.0"]);
+    expect(messages(files)).toEqual(["@mesh/cron is ^0.0.9; here it is 0.1.0"]);
   });
 
-  it("a peer dependency may be a range", () => {
+  it("a required peer may have any range", () => {
     const peers = { peerDependencies: { "fast-check": "^4.0.0" } };
     expect(messages({ "packages/cron/package.json": json({ ...cron, ...peers }) })).toEqual([]);
+  });
+
+  it.each([
+    ["^4.0.0", 1],
+    [">=0.0.0", 1],
+    [undefined, 1],
+    ["*", 0],
+  ])("an optional peer with the range %s has %i problems", (range, count) => {
+    const peers = {
+      peerDependencies: { "fast-check": range },
+      peerDependenciesMeta: { "fast-check": { optional: true } },
+    };
+    expect(messages({ "packages/cron/package.json": json({ ...cron, ...peers }) })).toEqual(
+      Array(count).fill("the optional peer fast-check must have the range *"),
+    );
   });
 
   it("the lock file names no registry host", () => {
@@ -63,7 +86,7 @@ describe("imports", () => {
     ["apps/cli/src/main.ts", "node:fs"],
     ["apps/cli/test/main.test.ts", "vitest"],
   ])("%s can import %s when it is declared", (path, specifier) => {
-    expect(imports(path, specifier, { dependencies: { "@mesh/cron": "0.1.0" } })).toEqual([]);
+    expect(imports(path, specifier, { dependencies: { "@mesh/cron": "^0.1.0" } })).toEqual([]);
   });
 
   it("source uses a dependency of development only where that is bundled in", () => {

@@ -6,7 +6,7 @@ import { parseRegistry, releaseProblems } from "../release/preflight.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
 import { checkSize, publishedManifest } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
-import { plant } from "./planted-tree.ts";
+import { plant, root as repository } from "./planted-tree.ts";
 
 const workspace = (name, fields = {}) => ({
   folder: `packages/${name}`,
@@ -51,6 +51,32 @@ describe("a release", () => {
 
 it.each(publicWorkspaces())("$folder has keywords for the registry's search", ({ manifest }) => {
   expect(manifest).toHaveProperty("keywords", expect.arrayContaining([expect.any(String)]));
+});
+
+describe.each(publicWorkspaces())("the published package.json of $folder", (one) => {
+  const published = JSON.parse(publishedManifest(one, undefined));
+
+  it("depends on ranges, and accepts every version of an optional peer", () => {
+    const ranges = Object.values<string>(published.dependencies ?? {});
+    const optional = Object.keys(published.peerDependenciesMeta ?? {});
+    expect(ranges.filter((range) => !range.startsWith("^"))).toEqual([]);
+    expect(optional.filter((name) => published.peerDependencies[name] !== "*")).toEqual([]);
+  });
+
+  it("names no private package", () => {
+    const hidden = allWorkspaces().filter(({ manifest }) => manifest.private);
+    const text = JSON.stringify(published);
+    expect(hidden.filter(({ manifest }) => text.includes(`"${manifest.name}"`))).toEqual([]);
+  });
+});
+
+it("the lock file has the ranges of every package.json, as npm ci demands", () => {
+  const { packages } = JSON.parse(readFileSync(join(repository, "package-lock.json"), "utf8"));
+  const fields = ["dependencies", "devDependencies", "peerDependencies", "peerDependenciesMeta"];
+  const rangesOf = (manifest) => fields.map((field) => manifest[field] ?? {});
+  for (const folder of ["", ...allWorkspaces().map(({ folder }) => folder)]) {
+    expect(rangesOf(packages[folder]), folder).toEqual(rangesOf(readManifest(folder)));
+  }
 });
 
 describe("the root package, which a git install delivers", () => {

@@ -8,6 +8,12 @@ import {
   type ScheduleState,
 } from "./index.ts";
 
+if (typeof fc.stringMatching !== "function") {
+  throw new Error(
+    `@mesh/concurrency/testing needs fast-check 3.10 or later, found ${fc.__version}`,
+  );
+}
+
 const policies = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
 const minute = 60_000;
 

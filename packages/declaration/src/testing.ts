@@ -29,7 +29,9 @@ const strings = new Map<string, Arbitrary<string>>();
 function letters(alphabet: string, minLength: number, maxLength: number): Arbitrary<string> {
   const key = `${minLength} ${maxLength} ${alphabet}`;
   const built =
-    strings.get(key) ?? fc.string({ unit: fc.constantFrom(...alphabet), minLength, maxLength });
+    strings.get(key) ??
+    // Before fast-check 3.22, `fc.string` ignores the option `unit`.
+    fc.array(fc.constantFrom(...alphabet), { minLength, maxLength }).map((all) => all.join(""));
   strings.set(key, built);
   return built;
 }

@@ -12,6 +12,10 @@ import {
   transitionJob,
 } from "./index.ts";
 
+if (typeof fc.stringMatching !== "function") {
+  throw new Error(`@mesh/jobs/testing needs fast-check 3.10 or later, found ${fc.__version}`);
+}
+
 /** The history of a Job: create it from `spec` and `context`, then apply the events in order. */
 export interface JobHistory<S extends JobPolicy = JobPolicy> {
   readonly spec: S;

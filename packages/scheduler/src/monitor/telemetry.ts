@@ -13,16 +13,24 @@ export async function withTelemetry(
   runtime: Runtime,
   load: () => Promise<Api | undefined> = loadApi,
 ): Promise<Runtime> {
-  const telemetry = await load().then(
-    (api) => api && telemetryOf(api),
-    () => undefined,
-  );
-  if (telemetry === undefined) return runtime;
+  const api = await load().catch(() => undefined);
+  if (api === undefined) return runtime;
+  if (api.metrics === undefined) {
+    // Another package may have installed it, so it only matters if an SDK is set up.
+    if (REGISTRY in globalThis) runtime.emit(tooOld(runtime));
+    return runtime;
+  }
+  const telemetry = telemetryOf(api);
   const emit = (event: SchedulerEvent): void => {
     telemetry.count(event);
     runtime.emit(event);
   };
   return { ...runtime, telemetry, emit };
+}
+
+function tooOld({ store }: Runtime): SchedulerEvent {
+  const message = "no traces or metrics are recorded: upgrade @opentelemetry/api to 1.4 or later";
+  return { type: "worker.warning", code: "telemetryUnsupported", at: store.now(), message };
 }
 
 /** Bundlers accept a missing package only if its import stands directly in a `try` block. */

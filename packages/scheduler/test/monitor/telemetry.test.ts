@@ -161,6 +161,15 @@ it("without the package nothing is traced, and nothing fails", async () => {
   expect(await withTelemetry(runtime)).toHaveProperty("telemetry");
 });
 
+it("an API without metrics is not used, and a service with an SDK is told so", async () => {
+  const codes: unknown[] = [];
+  const base = runtimeOf({ store: memoryStore(Date.now) });
+  const runtime: typeof base = { ...base, emit: ({ code }) => codes.push(code) };
+  const old = { ...(await import("@opentelemetry/api")), metrics: undefined as never };
+  expect(await withTelemetry(runtime, async () => old)).toBe(runtime);
+  expect(codes).toEqual(["telemetryUnsupported"]);
+});
+
 it("links a child to its parent's attempt, whose wait is no error", async () => {
   const work: JobHandlers = {
     parent: { handler: ({ children }) => children("parts", [{ work: "part" }]) },
