@@ -13,6 +13,13 @@ export interface Schema {
 const DRAFT = "http://json-schema.org/draft-07/schema#";
 const VARIABLE = "^[A-Za-z_][A-Za-z0-9_]*$";
 
+/** The parser removes this field before it checks the shape. */
+const SCHEMA_FIELD: Schema = {
+  description: "Where an editor finds this JSON Schema. It is not stored.",
+  type: "string",
+  examples: ["./node_modules/@mesh/declaration/schema/manifest.json"],
+};
+
 const CONFIG: ConversionConfig = {
   target: "draft-07",
   // JSON Schema already has this check as `type`.
@@ -77,7 +84,7 @@ export function generateSchemas(): Readonly<Record<string, Schema>> {
 
 function convert(schema: GenericSchema, title: string): Schema {
   const { $schema: _, ...converted } = toJsonSchema(schema, CONFIG) as Schema;
-  return { title, ...converted };
+  return { title, ...converted, properties: { $schema: SCHEMA_FIELD, ...converted.properties } };
 }
 
 function withWords(schema: Schema, title: string): Schema {

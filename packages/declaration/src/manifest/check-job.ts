@@ -89,9 +89,21 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   checkHostFolders(findings, path, template);
   checkNetworks(findings, [...path, "networks"], template.networks);
   if (template.user !== undefined) findings.add([...path, "user"], checkUser(template.user));
+  findings.add([...path, "backoff"], checkBackoff(template));
   template.failurePolicy?.rules.forEach((rule, index) => {
     checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
   });
+}
+
+/** Only a counted retry waits for the backoff; one that a failure rule ignores starts at once. */
+function checkBackoff({ backoff, backoffLimit = 0 }: JobTemplate): Problem | undefined {
+  if (backoffLimit > 0 || backoff === undefined || backoff.kind === "None") return undefined;
+  return {
+    code: "backoff.no-retry",
+    severity: "warning",
+    message: "backoff has no effect, because backoffLimit allows no retry",
+    help: "set backoffLimit to the number of retries, or remove backoff",
+  };
 }
 
 /** No mount lies in a host folder, where a link could redirect it, and none lies around one. */

@@ -1,4 +1,4 @@
-import { admitSchedule, parseCron } from "@mesh/cron";
+import { admitSchedule, safeParseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
 import { resourceKey } from "../model/declaration.ts";
@@ -129,7 +129,10 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
         : align(changes, { ...own, path: childPath });
     if (value !== undefined) setOwn(aligned, key, value);
   }
-  if (Object.keys(aligned).length > 0) return aligned;
+  // The fields of these maps depend on each other, so a mix of two shapes would not be valid.
+  const isReshaped = before === undefined || after === undefined || was.kind !== is.kind;
+  const isWhole = isReshaped && ["backoff", "failurePolicy"].includes(path.at(-1) ?? "");
+  if (!isWhole && Object.keys(aligned).length > 0) return aligned;
   return changes.length === known ? after : before;
 }
 
@@ -194,8 +197,9 @@ const NORMALIZERS: Readonly<Record<string, ((value: never) => unknown) | undefin
   startAt: instantOf,
   endAt: instantOf,
   schedule(text: string) {
-    if (text === "") return text;
-    const { minute, hour, dayOfMonth, month, dayOfWeek } = parseCron(text);
+    const parsed = safeParseCron(text);
+    if (!parsed.ok) return text;
+    const { minute, hour, dayOfMonth, month, dayOfWeek } = parsed.value;
     return [minute, hour, dayOfMonth, month, dayOfWeek].join(" / ");
   },
   image(text: string) {

@@ -1,4 +1,4 @@
-import { copyPlain, nearestName, type ParseResult, quote } from "@mesh/input";
+import { copyPlain, isPlainMap, nearestName, type ParseResult, quote } from "@mesh/input";
 import type { GenericSchema } from "valibot";
 import { unwrap } from "../model/errors.ts";
 import { capped, type Finding, toDiagnostic } from "../model/finding.ts";
@@ -52,9 +52,10 @@ export function safeParseManifest(value: unknown): ParseResult<Manifest> {
 
 /** Checks the kind, shape and semantics of plain data that no other code can change. */
 export function checkPlain(
-  plain: unknown,
+  value: unknown,
   { isLarge }: { readonly isLarge: boolean } = { isLarge: false },
 ): Checked {
+  const plain = withoutSchema(value);
   const { kind, problem } = kindOfManifest(plain);
   if (kind === undefined) return { findings: [problem] };
   const shape = checkShape(schemaOf(kind, plain), plain, { isLarge });
@@ -69,6 +70,13 @@ export function checkPlain(
   const findings = checkSemantics(manifest);
   const isValid = findings.every((finding) => finding.severity === "warning");
   return isValid ? { manifest, findings } : { findings: capped(findings) };
+}
+
+/** `$schema` tells an editor where the JSON Schema is, and is no part of the manifest. */
+function withoutSchema(value: unknown): unknown {
+  if (!isPlainMap(value) || typeof value.$schema !== "string") return value;
+  const { $schema: _, ...manifest } = value;
+  return manifest;
 }
 
 type FoundKind = { kind: Kind; problem?: never } | { kind?: never; problem: Finding };

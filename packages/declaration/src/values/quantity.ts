@@ -149,8 +149,14 @@ export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem
     code: "quantity.type",
     message: `${kind} must be a string, because YAML numbers lose digits and units`,
     found: describe(value),
-    help: quotedHelp(value) ?? EXAMPLE[kind],
+    help: (kind === "cpu" ? quotedHelp(value) : memoryHelp(value)) ?? EXAMPLE[kind],
   };
+}
+
+/** A number that is too small to be the bytes of a container is taken for mebibytes. */
+function memoryHelp(value: unknown): string | undefined {
+  if (typeof value !== "number" || !Number.isSafeInteger(value) || value <= 0) return undefined;
+  return value < SMALLEST_CONTAINER_BYTES ? `write ${value}Mi` : quotedHelp(value);
 }
 
 /** A quantity of any kind: its value in billionths, and how it was written. */

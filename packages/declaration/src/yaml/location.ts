@@ -1,4 +1,10 @@
-import { type Diagnostic, type Path, type Position, pointerTo } from "@mesh/input";
+import {
+  type Diagnostic,
+  type Path,
+  type Position,
+  pointerTo,
+  type SourceDiagnostic,
+} from "@mesh/input";
 import type { LineCounter, Node, Pair } from "yaml";
 import { isMap, isScalar, isSeq } from "yaml";
 import {
@@ -12,6 +18,11 @@ import type { YamlFinding } from "./finding.ts";
 
 type Range = NonNullable<Diagnostic["range"]>;
 
+/** A diagnostic about YAML text, which always has a line and column. */
+export interface LocatedDiagnostic extends SourceDiagnostic {
+  readonly range: NonNullable<Diagnostic["range"]>;
+}
+
 /** A YAML text with the offsets of its lines. */
 export interface Source {
   readonly text: string;
@@ -19,13 +30,13 @@ export interface Source {
 }
 
 /** A finding about the YAML text as a diagnostic. Its pointer is that of the whole document. */
-export function fromYaml(source: Source, finding: YamlFinding): Diagnostic {
+export function fromYaml(source: Source, finding: YamlFinding): LocatedDiagnostic {
   const { code, severity = "error", message, help, start, end } = finding;
   return { code, severity, message, pointer: "", range: rangeOf(source, start, end), help };
 }
 
 /** A finding about a value as a diagnostic, with the range of that value in the text. */
-export function withRange(source: Source, root: Node, finding: Finding): Diagnostic {
+export function withRange(source: Source, root: Node, finding: Finding): LocatedDiagnostic {
   const { code, severity = "error", inner, related = [] } = finding;
   const base = toDiagnostic(finding);
   const node = finding.anchor === undefined ? nodeAt(root, finding.path) : null;

@@ -1,10 +1,10 @@
-import { type Diagnostic, type Position, quote, type SourceDiagnostic } from "@mesh/input";
+import { type Diagnostic, type Position, quote } from "@mesh/input";
 import { checkPlain } from "../manifest/parse.ts";
 import type { Manifest } from "../model/manifest.ts";
 import { findCause } from "./causes.ts";
 import { readYaml } from "./document.ts";
 import type { YamlDocument, YamlText } from "./finding.ts";
-import { fromYaml, type Source, withRange } from "./location.ts";
+import { fromYaml, type LocatedDiagnostic, type Source, withRange } from "./location.ts";
 
 /** Options for reading YAML input. */
 export interface YamlOptions {
@@ -15,7 +15,7 @@ export interface YamlOptions {
 /** The manifest, absent if a diagnostic is an error. The diagnostics include warnings. */
 export interface ParsedYaml {
   readonly manifest?: Manifest;
-  readonly diagnostics: readonly SourceDiagnostic[];
+  readonly diagnostics: readonly LocatedDiagnostic[];
 }
 
 /** The manifests, none if a diagnostic is an error. The diagnostics include warnings. */
@@ -23,7 +23,7 @@ export interface ParsedYamls {
   readonly manifests: readonly Manifest[];
   /** Where the name of each manifest is in the text. */
   readonly places: readonly Position[];
-  readonly diagnostics: readonly SourceDiagnostic[];
+  readonly diagnostics: readonly LocatedDiagnostic[];
 }
 
 /**
@@ -61,10 +61,10 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
     const first = names.get(id);
     if (first === undefined) names.set(id, repeated);
     else diagnostics.push({ ...repeated, related: [{ ...first, message: "first used here" }] });
-    places.push(repeated.range?.start ?? { offset: 0, line: 1, column: 1 });
+    places.push(repeated.range.start);
     manifests.push(manifest);
   }
-  diagnostics.sort((a, b) => startOf(a) - startOf(b));
+  diagnostics.sort((a, b) => a.range.start.offset - b.range.start.offset);
   const isValid = diagnostics.every(({ severity }) => severity === "warning");
   const cause = isValid ? undefined : findCause(text, yaml);
   const found = cause === undefined ? diagnostics : [fromYaml(source, cause)];
@@ -72,12 +72,12 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
   return { manifests: isValid ? manifests : [], places: isValid ? places : [], diagnostics: named };
 }
 
-function startOf({ range }: Diagnostic): number {
-  return range?.start.offset ?? 0;
-}
-
 /** The error if this manifest is the second with its kind and name in one file. */
-function repeatedName(source: Source, document: YamlDocument, manifest: Manifest): Diagnostic {
+function repeatedName(
+  source: Source,
+  document: YamlDocument,
+  manifest: Manifest,
+): LocatedDiagnostic {
   const field = manifest.kind === "Module" ? "module" : "name";
   const name = manifest.kind === "Module" ? manifest.module : manifest.name;
   return withRange(source, document.root, {

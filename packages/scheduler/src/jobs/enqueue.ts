@@ -18,6 +18,7 @@ import {
   withShortestDeadline,
 } from "../validation/durations.ts";
 import { checkJob, checkSize } from "../validation/input.ts";
+import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 
 /** The record of a Job that is to be enqueued; throws for one that cannot be. */
 export function recordOfJob(
@@ -64,6 +65,7 @@ export function recordOfJob(
     trace: child ? child.trace : runtime.telemetry?.trace(),
   });
   checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
+  warnOfUnusedBackoff(runtime, spec);
   return start.waits.after === undefined ? record : asBlocked(record);
 }
 

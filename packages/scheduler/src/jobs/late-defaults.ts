@@ -7,6 +7,7 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobPosition } from "../stores/listing.ts";
+import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 import { storeLateHooks } from "./follow-up.ts";
 
 // A Job that is created before any worker has declared its handler is marked `awaitsDefaults`. The
@@ -78,6 +79,7 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
   try {
     const given = givenSpecOf(record);
     const filled = runtime.definitions?.withDefaults(given) ?? given;
+    warnOfUnusedBackoff(runtime, filled);
     const seconds = filled.activeDeadlineSeconds;
     const activeDeadlineSeconds =
       given.activeDeadlineSeconds ??

@@ -3,6 +3,7 @@ import { baseOf, decideSchedule, recoverClock, stopRequest } from "@mesh/concurr
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import { startLimitOf } from "@mesh/jobs/deadlines";
+import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import {
   decideBesideRequestedRun,
   isActiveRequestedRun,
@@ -170,9 +171,11 @@ function nextRecord(
 }
 
 /** A stored template with the defaults of its handler. */
-export function templateOf({ definitions }: Runtime, json: string): JobTemplate {
+export function templateOf(runtime: Runtime, json: string): JobTemplate {
   const template = JSON.parse(json) as JobTemplate;
-  return definitions?.withDefaults(template) ?? template;
+  const merged = runtime.definitions?.withDefaults(template) ?? template;
+  warnOfUnusedBackoff(runtime, merged);
+  return merged;
 }
 
 /** The Job of a run that a decision creates. */

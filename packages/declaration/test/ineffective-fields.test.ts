@@ -1,0 +1,70 @@
+import { describe, expect, it } from "vitest";
+import { parseManifest, safeParseManifest } from "../src/index.ts";
+import { parseManifestYaml } from "../src/yaml.ts";
+import { DIGEST } from "./manifests.ts";
+import { accepts } from "./schema-check.ts";
+
+const image = `ghcr.io/acme/report@sha256:${DIGEST}`;
+const job = (fields: object = {}) => ({ name: "report", image, ...fields });
+const cronJob = (fields: object = {}) => ({
+  name: "report",
+  schedule: "0 3 * * *",
+  jobTemplate: { image, ...fields },
+});
+
+describe("a backoff", () => {
+  const backoff = { kind: "Exponential", delaySeconds: 5 };
+  const failurePolicy = { rules: [{ action: "Ignore", onReasons: ["nodeLost"] }] };
+  const warningsOf = (manifest: object): readonly string[] | undefined => {
+    const result = safeParseManifest(manifest);
+    return result.ok ? result.warnings.map((one) => `${one.code} ${one.pointer}`) : undefined;
+  };
+
+  it.each([{ backoff }, { backoff, backoffLimit: 0 }, { backoff, failurePolicy }])(
+    "that no retry waits for is a warning: %j",
+    (fields) => {
+      expect(warningsOf(job(fields))).toEqual(["backoff.no-retry /backoff"]);
+      expect(warningsOf(cronJob(fields))).toEqual(["backoff.no-retry /jobTemplate/backoff"]);
+    },
+  );
+
+  it.each([{ backoff, backoffLimit: 1 }, { backoff: { kind: "None" } }, {}])(
+    "is no warning in %j",
+    (fields) => expect([job(fields), cronJob(fields)].map(warningsOf)).toEqual([[], []]),
+  );
+});
+
+describe.each([
+  ["job.json", job()],
+  ["cronjob.json", cronJob()],
+  ["module.json", { module: "web", version: 1, resources: [] }],
+])("$$schema with %s", (file, manifest) => {
+  const written = { $schema: `./${file}`, ...manifest };
+
+  it("is accepted, and is no part of the manifest", () => {
+    expect(parseManifest(written)).toEqual(parseManifest(manifest));
+    expect(parseManifestYaml(JSON.stringify(written))).toEqual({
+      manifest: parseManifest(manifest),
+      diagnostics: [],
+    });
+    expect([file, "manifest.json"].map((name) => accepts(name)(written))).toEqual([true, true]);
+  });
+
+  it("is refused unless it is a string", () => {
+    expect(() => parseManifest({ ...manifest, $schema: 1 })).toThrow("$schema");
+    expect(accepts(file)({ ...manifest, $schema: 1 })).toBe(false);
+  });
+});
+
+it.each([
+  ["memory: 512", "write 512Mi"],
+  ["limits: {memory: 2048}", "write 2048Mi"],
+  ["memory: 536870912", 'quote it: "536870912"'],
+  ["memory: 0.5", 'memory is written in bytes with a suffix, such as "128Mi" or "1Gi"'],
+  ["cpu: 0.50", 'quote it: "0.50"'],
+])("the number in %s, which has no unit, gets the help %s", (field, help) => {
+  const text = `name: report\nimage: ${image}\nresources: {${field}}\n`;
+  // The type of these diagnostics has a range, so this compiles without `?.`.
+  const found = parseManifestYaml(text).diagnostics.map((one) => [one.range.start.line, one.help]);
+  expect(found).toEqual([[3, help]]);
+});
