@@ -46,7 +46,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   cron: ["zone-data", "crontab.prop", "dialects.prop", "laws.prop", "large-input"],
   jobs: ["explorer", "archive.prop", "large-input"],
   concurrency: ["explorer", "timing.prop", "large-input"],
-  declaration: ["large-input", "manifest.prop", "apply.prop"],
+  declaration: ["large-input", "manifest.prop", "apply.prop", "well-typed.prop"],
   importers: ["fields.prop"],
   kubernetes: ["kubectl", "round-trip.prop", "to-kubernetes.prop"],
   scheduler: [

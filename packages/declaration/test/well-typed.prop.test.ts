@@ -68,6 +68,14 @@ it("any string or number in a field is accepted, or refused with the field's nam
   );
 });
 
+it("a module that was written in code is refused with the path of its mistake", () => {
+  const resources = [{ type: "container", name: "web", image: "web@latest" }] as const;
+  const module = { kind: "Module", module: "web", version: 1, resources } as const;
+  expect(() => renderDeclaration([module], { node: "a", generation: 1 })).toThrow(
+    "/0/resources/0/image: ",
+  );
+});
+
 it("the previous manifest of a comparison is valid, and equivalent to the one given", () => {
   const pairs = [jobManifests(), cronJobManifests(), moduleManifests(fc.constant("web"))].map(
     (one: fc.Arbitrary<Manifest>) => fc.tuple(one, one),

@@ -1,14 +1,16 @@
-import { argumentRangeError, checkList, checkObject, checkString } from "@mesh/input";
+import { argumentRangeError, checkList, checkObject, checkString, type Path } from "@mesh/input";
 import type {
   HostContainer,
   HostDeclaration,
   HostModule,
   HostResource,
 } from "../model/declaration.ts";
+import { DeclarationError } from "../model/errors.ts";
+import { type Reading, toDiagnostic } from "../model/finding.ts";
 import type { ContainerResource, ModuleManifest, ModuleResource } from "../model/manifest.ts";
-import { parseImageReference } from "../values/image-reference.ts";
+import { readImageReference } from "../values/image-reference.ts";
 import { accountOf } from "../values/names.ts";
-import { formatAmount, parseQuantity } from "../values/quantity.ts";
+import { formatAmount, type QuantityKind, readQuantity } from "../values/quantity.ts";
 import { contentHash } from "./content-hash.ts";
 
 /**
@@ -39,12 +41,13 @@ export function renderDeclaration(
   return { v: 1, node, generation, modules: rendered };
 }
 
-function renderModule({ module, resources }: ModuleManifest): HostModule {
+function renderModule({ module, resources }: ModuleManifest, index: number): HostModule {
   const account = accountOf(module);
-  return { module, account, resources: resources.map((one) => renderResource(one, account)) };
+  const rendered = resources.map((one, i) => renderResource(one, account, [index, "resources", i]));
+  return { module, account, resources: rendered };
 }
 
-function renderResource(resource: ModuleResource, account: string): HostResource {
+function renderResource(resource: ModuleResource, account: string, place: Path): HostResource {
   switch (resource.type) {
     case "directory": {
       const { type, path, mode = "0750" } = resource;
@@ -55,17 +58,21 @@ function renderResource(resource: ModuleResource, account: string): HostResource
       return withHash({ type, path, mode, owner: account, content });
     }
     case "container":
-      return renderContainer(resource, account);
+      return renderContainer(resource, account, place);
   }
 }
 
-function renderContainer(container: ContainerResource, account: string): HostContainer {
+function renderContainer(
+  container: ContainerResource,
+  account: string,
+  place: Path,
+): HostContainer {
   const { type, name, image, command, environment, volumes, resources, schedule } = container;
   return withHash({
     type,
     name,
     account,
-    image: parseImageReference(image).canonical,
+    image: valueAt([...place, "image"], readImageReference(image)).canonical,
     ...(command === undefined ? {} : { command }),
     environment: environment ?? {},
     volumes: (volumes ?? []).map(({ source, target, readOnly = false }) => ({
@@ -73,22 +80,26 @@ function renderContainer(container: ContainerResource, account: string): HostCon
       target,
       readOnly,
     })),
-    resources: renderResources(resources),
+    resources: renderResources([...place, "resources"], resources),
     "run-once": container["run-once"] ?? false,
     ...(schedule === undefined ? {} : { schedule }),
   });
 }
 
 /** Equal amounts get the same text, so that they have the same hash. */
-function renderResources({ cpu, memory }: ContainerResource["resources"] = {}) {
+function renderResources(place: Path, { cpu, memory }: ContainerResource["resources"] = {}) {
+  const amount = (text: string, kind: QuantityKind): string =>
+    formatAmount(valueAt([...place, kind], readQuantity(text, kind)).units, kind);
   return {
-    ...(cpu === undefined
-      ? {}
-      : { cpu: formatAmount(parseQuantity(cpu, "cpu").millicores, "cpu") }),
-    ...(memory === undefined
-      ? {}
-      : { memory: formatAmount(parseQuantity(memory, "memory").bytes, "memory") }),
+    ...(cpu === undefined ? {} : { cpu: amount(cpu, "cpu") }),
+    ...(memory === undefined ? {} : { memory: amount(memory, "memory") }),
   };
+}
+
+/** Throws with the path of the value, which a module that was written in code may have wrong. */
+function valueAt<T>(path: Path, reading: Reading<T>): T {
+  if (reading.problem === undefined) return reading.value;
+  throw new DeclarationError([toDiagnostic({ ...reading.problem, path })]);
 }
 
 function withHash<T extends object>(content: T): T & { readonly hash: string } {
