@@ -76,6 +76,26 @@ describe("a parsed schedule of any dialect", () => {
     );
   });
 
+  it("is found at the very edge of the horizon, and not a millisecond beyond", () => {
+    const all = fc.oneof(
+      schedules,
+      cronText().map((text) => parseCron(text)),
+    );
+    fc.assert(
+      fc.property(all, instant, zoned, (cron, near, options) => {
+        const [first, second] = occurrences(cron, { after: near, through }, options);
+        fc.pre(first !== undefined && second !== undefined && second - first > 60_000);
+        const horizonMinutes = Math.ceil((second - first) / 60_000) - 1;
+        const limited = { ...options, horizonMinutes };
+        const [from, before] = [second - horizonMinutes * 60_000, first + horizonMinutes * 60_000];
+        expect(nextOccurrence(cron, from, limited)).toBe(second);
+        expect(nextOccurrence(cron, from - 1, limited)).toBeUndefined();
+        expect(previousOccurrence(cron, before, limited)).toBe(first);
+        expect(previousOccurrence(cron, before + 1, limited)).toBeUndefined();
+      }),
+    );
+  });
+
   it("is satisfiable exactly if it occurs", () => {
     fc.assert(
       fc.property(schedules, (schedule) => {
