@@ -24,6 +24,7 @@ export default defineConfig({
   },
   themeConfig: {
     nav: [
+      { text: "Packages", link: "/pure/", activeMatch: "^/pure/" },
       { text: "Library", link: "/library/quickstart", activeMatch: "^/library/" },
       { text: "Fleet", link: "/fleet/quickstart", activeMatch: "^/fleet/" },
       { text: "API", link: "/reference/api/", activeMatch: "^/reference/api/" },

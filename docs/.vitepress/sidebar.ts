@@ -18,6 +18,11 @@ export interface SidebarGroup {
 const sections: readonly Section[] = [
   { text: "Get started", folders: ["."], order: "install upgrade" },
   {
+    text: "Pure packages",
+    folders: ["pure"],
+    order: "cron jobs concurrency declaration build-a-scheduler",
+  },
+  {
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
     order: `quickstart tutorial jobs job-states handlers children flow-control schedules
@@ -32,7 +37,6 @@ const sections: readonly Section[] = [
       access security monitoring
       webhooks time-zones outages troubleshooting`,
   },
-  { text: "Pure packages", folders: ["pure"], order: "cron jobs concurrency declaration" },
   {
     text: "Concepts",
     folders: ["concepts"],
@@ -70,7 +74,7 @@ export function buildSidebar(pages: readonly Page[]): SidebarGroup[] {
       .filter(({ path }) => folders.includes(posix.dirname(posix.relative("docs", path))))
       .sort((a, b) => rank(a) - rank(b))
       .map(({ path, title }) => ({ text: title, link: path.slice("docs".length) }));
-    return { text, collapsed: index > 0, items: text === "API" ? [...items, ...generated] : items };
+    return { text, collapsed: index > 1, items: text === "API" ? [...items, ...generated] : items };
   });
 }
 

@@ -9,6 +9,7 @@ const SERVICE = [
   "pure/cron.md",
   "pure/jobs.md",
   "pure/concurrency.md",
+  "reference/decisions.md",
   "reference/limits.md",
 ];
 const FLEET = [
@@ -24,8 +25,19 @@ const FLEET = [
 /** Files and folders under docs/, by workspace. */
 const SHIPPED: Readonly<Record<string, readonly string[]>> = {
   "packages/cron": [...PURE, "pure/cron.md", "reference/errors/cron.md"],
-  "packages/jobs": [...PURE, "pure/jobs.md", "reference/errors/jobs.md"],
-  "packages/concurrency": [...PURE, "pure/concurrency.md", "reference/errors/concurrency.md"],
+  "packages/jobs": [
+    ...PURE,
+    "pure/jobs.md",
+    "pure/build-a-scheduler.md",
+    "reference/errors/jobs.md",
+  ],
+  "packages/concurrency": [
+    ...PURE,
+    "pure/concurrency.md",
+    "pure/build-a-scheduler.md",
+    "reference/decisions.md",
+    "reference/errors/concurrency.md",
+  ],
   "packages/declaration": [
     "install.md",
     "pure/declaration.md",

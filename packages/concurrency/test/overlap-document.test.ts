@@ -9,7 +9,7 @@ import {
 } from "../src/index.ts";
 import { at, clock, schedule } from "./example-schedule.ts";
 
-const path = new URL("../../../docs/pure/concurrency.md", import.meta.url);
+const path = new URL("../../../docs/reference/decisions.md", import.meta.url);
 const policies = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
 
 /** The table of one policy, from the decisions themselves: at 12:03:30, 12:01 to 12:03 are due. */
@@ -68,7 +68,7 @@ const generated = [
   "",
 ].join("\n");
 
-describe("docs/pure/concurrency.md", () => {
+describe("docs/reference/decisions.md", () => {
   it("has the tables that the decisions themselves give", () => {
     const [words, tables] = readFileSync(path, "utf8").split(/(?=<!-- tables)/);
     if (process.env.UPDATE_DOCS === "1") writeFileSync(path, `${words}${generated}`);
