@@ -92,3 +92,36 @@ describe("clock changes within a year, with both readings (C8, C9)", () => {
     );
   });
 });
+
+describe("a setting that does not do what it seems to say", () => {
+  const interval = (days: number) => ({ schedule: "", everySeconds: days * 86_400 });
+
+  it.each([
+    [{ startingDeadlineSeconds: 0 }, "schedule.zero-deadline", "remove it to have no deadline"],
+    [{ ...interval(14), ...belgrade }, "schedule.interval-of-days", "everyWeeks: 2 and startAt"],
+    [{ ...interval(3), ...belgrade }, "schedule.interval-of-days", "everyDays: 3 and startAt"],
+    [{ ...interval(1), timezone: "Asia/Tokyo" }, "schedule.interval-of-days", /\* \*" instead$/],
+  ])("%j gets a warning, with and without the time", (fields, code, help) => {
+    const spec = { name: "a", schedule: "0 9 * * *", ...fields };
+    for (const found of [checkSchedule(spec), checkSchedule(spec, { now })]) {
+      expect(found).toMatchObject([{ code, severity: "warning" }]);
+      expect(found[0]?.help).toMatch(help);
+    }
+  });
+
+  it.each([
+    { startingDeadlineSeconds: 1 },
+    interval(14),
+    { ...interval(14), timezone: "UTC" },
+    { ...interval(1.5), ...belgrade },
+  ])("%j is not one", (fields) => {
+    expect(check(fields)).toEqual([]);
+  });
+
+  it.each(["zone", "TZ"])("%s is refused with the right name", (name) => {
+    const fields = { [name]: "Asia/Tokyo" };
+    expect(check(fields)[0]?.help).toContain("timezone");
+    const spec = { name: "a", schedule: "0 9 * * *" };
+    expect(() => createSchedule(spec, { uid: "s1", now, ...fields })).toThrow("write timezone");
+  });
+});

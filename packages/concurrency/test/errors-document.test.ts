@@ -58,13 +58,25 @@ A diagnostic also carries what was found and, where they are few, the allowed va
 \`ScheduleSpecError\` lists every problem of a spec; \`ScheduleStateError\` every problem of stored data (\`version.unsupported\`, \`state.invariant\` and the shape codes).
 An expression can also have any of the \`cron.*\` codes of \`@mesh/cron\`, \`cron.never\` among them, and a zone its \`timezone.unknown\`; both come with their pointer.
 With a \`dialect\`, an expression has the [\`crontab.*\` errors](cron.md#notes-of-convertcrontab) instead.
-\`checkSchedule\` warns with \`schedule.clock-change\` of a time that a clock change skips or repeats, and with \`schedule.dialect-clock-change\` if no \`dst\` setting treats it as the dialect does.
 
 | code | pointer | message | help |
 | --- | --- | --- | --- |
 ${rows.join("\n")}
 
 An invalid instant, an empty \`uid\` or an id that cannot be part of a run's name throws a \`TypeError\` or \`RangeError\` that names the argument.
+
+## Warnings
+
+\`checkSchedule\` returns the first four, and \`updateSchedule\` the others.
+
+| code | cause |
+| --- | --- |
+| \`schedule.clock-change\` | a clock change skips or repeats a time of the schedule |
+| \`schedule.dialect-clock-change\` | the same, and no \`dst\` setting treats it as the dialect's program does |
+| \`schedule.zero-deadline\` | \`startingDeadlineSeconds\` is 0, so almost every occurrence expires |
+| \`schedule.interval-of-days\` | \`everySeconds\` is a number of days, which does not follow the clocks of \`timezone\` |
+| \`timing.run-lost\`, \`timing.run-repeated\` | with \`monthlyPosition\`, an edit takes away a month's run or gives it a second one |
+| \`timing.cycle-moved\` | a new \`startAt\` makes \`everyWeeks\` or \`everyDays\` select other days |
 `;
 
 describe("docs/reference/errors/concurrency.md", () => {

@@ -34,8 +34,9 @@ describe("specs (D1)", () => {
   });
 
   it("every field that is given arrives unchanged, `undefined` is as absent", () => {
-    const spec: Required<Omit<ScheduleSpec, "everySeconds">> = {
+    const spec: Required<Omit<ScheduleSpec, "everySeconds" | "everyDays">> = {
       dialect: "vixie",
+      everyWeeks: 2,
       monthlyPosition: -1,
       excludedDates: ["2027-12-31"],
       startAt: "2027-01-01T00:00:00.000Z",

@@ -45,7 +45,7 @@ export {
 export { checkTiming } from "./timing/check.ts";
 export { describeTiming } from "./timing/describe.ts";
 export { type Timetable, timetable } from "./timing/timetable.ts";
-export type { Sequence, Timing } from "./timing/timing.ts";
+export type { Sequence, Timing, TimingInput } from "./timing/timing.ts";
 export { engineZones } from "./zones/engine.ts";
 export { type LocalTime, localTime } from "./zones/local-time.ts";
 export { admitTimeZone, isTimeZone } from "./zones/names.ts";

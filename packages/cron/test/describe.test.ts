@@ -115,7 +115,7 @@ describe("describeTiming", () => {
     ["schedule", {}],
     ["schedule", { schedule: 5 }],
     ["everySeconds", { everySeconds: Number.NaN }],
-    ["startAt", { everySeconds: 5, startAt: new Date(0) }],
+    ["startAt", { everySeconds: 5, startAt: true }],
     ["excludedDates", { everySeconds: 5, excludedDates: "2027-01-01" }],
     ["excludedDates", { everySeconds: 5, excludedDates: [new Date(0)] }],
   ])("names %s in the error for %o", (name, timing) => {

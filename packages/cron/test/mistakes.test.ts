@@ -8,6 +8,7 @@ import {
   occurrencesBetween,
   parseCron,
   previousOccurrence,
+  timetable,
 } from "../src/index.ts";
 
 describe("copies and mistakes", () => {
@@ -98,5 +99,33 @@ describe("another spelling of timeZone (C7)", () => {
     for (const call of calls) {
       expect(call).toThrow(new TypeError(`write timeZone, not ${slip}, in the options`));
     }
+  });
+});
+
+describe.each(["zone", "TZ", "time_zone"])("a time zone under the name %s", (name) => {
+  const cron = parseCron("0 9 * * *");
+  const window = { after: 0, through: 86_400_000 };
+  const calls = (fields: object) => [
+    () => nextOccurrence(cron, 0, fields),
+    () => occurrencesBetween(cron, window, fields)[0],
+    () => occurrencesBetween(cron, { ...window, ...fields })[0],
+    () => timetable({ schedule: cron.source, ...fields }).first(0),
+    () => timetable({ schedule: cron.source }, fields).first(0),
+  ];
+
+  it.each(["Asia/Tokyo", "america/argentina/buenos_aires", "Etc/GMT+5", "CET", "EST5EDT"])(
+    "is refused instead of reading %s as UTC",
+    (zone) => {
+      for (const call of calls({ [name]: zone })) expect(call).toThrow(/timezone/i);
+    },
+  );
+
+  it.each(["eu-west-1a", "example.com", "B", "UTC", 3, undefined])("can be %s", (value) => {
+    for (const call of calls({ [name]: value, id: 7 })) expect(call()).toBe(9 * 3_600_000);
+  });
+
+  it("is only another field beside timeZone", () => {
+    const options = { [name]: "Europe/Berlin", timeZone: "Asia/Tokyo" };
+    expect(nextOccurrence(cron, -1, options)).toBe(0);
   });
 });

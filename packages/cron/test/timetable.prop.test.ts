@@ -23,13 +23,22 @@ function occurs(timing: Timing, at: number, date: string): boolean {
   if (everySeconds) return (at - (startAt ? Date.parse(startAt) : 0)) % (everySeconds * 1000) === 0;
   const cron = parseCron(schedule);
   if (!matchesCron(cron, at, { timeZone, dst })) return false;
+  if (!isInCycle(timing, date)) return false;
   if (nth === undefined) return true;
   const month = date.slice(0, 7);
   const days = daysOf(month)
     .filter(({ weekday }, i) => cron.dayOfWeek.includes(weekday) && cron.dayOfMonth.includes(i + 1))
     .map((day) => day.date)
-    .filter((day) => !excludedDates.includes(day));
+    .filter((day) => !excludedDates.includes(day) && isInCycle(timing, day));
   return (nth > 0 ? days : days.reverse())[Math.abs(nth) - 1] === date;
+}
+
+function isInCycle({ everyWeeks, everyDays, startAt, timezone = "UTC" }: Timing, date: string) {
+  if (startAt === undefined) return true;
+  const first = localTime(Date.parse(startAt), { timeZone: timezone }).local.slice(0, 10);
+  const length = everyWeeks ? 7 * everyWeeks : (everyDays ?? 1);
+  const days = (Date.parse(date) - Date.parse(first)) / DAY;
+  return (days + 100 * length) % length < (everyWeeks ? 7 : 1);
 }
 
 const months = new Map<string, readonly { date: string; weekday: number }[]>();
@@ -71,7 +80,8 @@ describe.each([
         "0 9 2-30 * 1-5",
       ),
       dst: fc.constantFrom("Literal" as const, "Once" as const),
-      monthlyPosition: fc.constantFrom(undefined, 1, 2, 3, 31, -1, -2),
+      monthlyPosition: fc.constantFrom(undefined, undefined, 1, 2, 3, 31, -1, -2),
+      cycle: fc.constantFrom({}, {}, { everyWeeks: 2 }, { everyDays: 2 }, { everyDays: 3 }),
     }),
   );
   const restrictions = fc.record({
@@ -84,7 +94,8 @@ describe.each([
 
   it("every search agrees with stepping", { timeout: 60_000 }, () => {
     const law = fc.property(recurrence, restrictions, fc.constantFrom(...steps), (a, b, cut) => {
-      const timing = { ...a, ...b, timezone };
+      const cycle = "cycle" in a && b.startAt !== undefined ? a.cycle : {};
+      const timing = { ...a, ...b, ...cycle, timezone };
       const [after, through] = [change - 4 * DAY - 1, change + 4 * DAY - 1];
       const expected = steps.filter((at) => occurs(timing, at, dateOf(at)));
       const times = timetable(timing);

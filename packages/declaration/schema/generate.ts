@@ -39,14 +39,25 @@ const CONFIG: ConversionConfig = {
   },
 };
 
+const CALENDAR_FIELDS = ["monthlyPosition", "dialect", "everyWeeks", "everyDays"];
+
 const EXPRESSION_OR_INTERVAL: Schema = {
+  allOf: [
+    { not: { required: ["everyWeeks", "everyDays"] } },
+    {
+      anyOf: [
+        { required: ["startAt"] },
+        { not: { anyOf: [{ required: ["everyWeeks"] }, { required: ["everyDays"] }] } },
+      ],
+    },
+  ],
   if: { required: ["everySeconds"] },
   // biome-ignore lint/suspicious/noThenProperty: a keyword of JSON Schema
   then: {
     properties: {
       schedule: { const: "", description: "Leave it out with everySeconds.", examples: [""] },
     },
-    not: { anyOf: [{ required: ["monthlyPosition"] }, { required: ["dialect"] }] },
+    not: { anyOf: CALENDAR_FIELDS.map((field) => ({ required: [field] })) },
   },
   else: {
     required: ["schedule"],

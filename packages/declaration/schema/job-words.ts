@@ -124,6 +124,18 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       description: "An interval instead of schedule, counted from startAt or the Unix epoch.",
       examples: [15],
     },
+    everyWeeks: {
+      description:
+        "Of the days that match schedule, only those in every nth week. " +
+        "The first week begins on the local date of startAt, which is required.",
+      examples: [2],
+    },
+    everyDays: {
+      description:
+        "Of the days that match schedule, only those on every nth calendar day. " +
+        "The first is the local date of startAt, which is required.",
+      examples: [3],
+    },
     monthlyPosition: {
       description:
         "Of the days in each month that match schedule and are not excluded, only the nth. " +

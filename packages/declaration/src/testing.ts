@@ -223,7 +223,8 @@ const POLICIES = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as
 
 /** Random valid CronJobs timed by an expression alone. Any optional field can be absent. */
 export function cronJobManifests(): Arbitrary<CronJobManifest> {
-  type TimingField = "everySeconds" | "monthlyPosition" | "excludedDates" | "startAt" | "endAt";
+  type Period = "everySeconds" | "everyWeeks" | "everyDays";
+  type TimingField = Period | "monthlyPosition" | "excludedDates" | "startAt" | "endAt";
   return parts<
     Omit<CronJobManifest, TimingField | "spreadSeconds" | "dialect">,
     "kind" | "name" | "schedule" | "jobTemplate"

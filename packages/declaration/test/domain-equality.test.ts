@@ -85,7 +85,8 @@ const TEMPLATE: Required<JobTemplate> = {
   },
 };
 
-const SCHEDULE: Required<Omit<ScheduleSpec, "everySeconds">> = {
+const SCHEDULE: Required<Omit<ScheduleSpec, "everySeconds" | "everyDays">> = {
+  everyWeeks: 2,
   dialect: "vixie",
   monthlyPosition: -1,
   excludedDates: ["2027-12-31"],
@@ -122,8 +123,9 @@ describe("every field of the domain types", () => {
     const manifest = parseManifest({ ...SCHEDULE, jobTemplate: TEMPLATE }) as CronJobManifest;
     expect(scheduleFromManifest(manifest)).toEqual({ schedule: SCHEDULE, jobTemplate: TEMPLATE });
     for (const [field, value] of Object.entries(SCHEDULE)) {
-      const { name, schedule } = SCHEDULE;
-      const written = { name, schedule, [field]: value, jobTemplate: { image: IMAGE } };
+      const { name, schedule, startAt } = SCHEDULE;
+      const required = { name, schedule, ...(field === "everyWeeks" && { startAt }) };
+      const written = { ...required, [field]: value, jobTemplate: { image: IMAGE } };
       expect(parseManifest(written)).toEqual({ kind: "CronJob", ...written });
     }
   });

@@ -37,20 +37,14 @@ export function cronJobObject(reporter: Reporter, manifest: CronJobManifest): ob
 
 /** The expression, after reporting each timing field that Kubernetes does not have. */
 function scheduleOf(reporter: Reporter, manifest: CronJobManifest): string {
-  const { everySeconds, monthlyPosition, excludedDates, startAt, endAt, spreadSeconds } = manifest;
-  const fields = {
-    everySeconds,
-    monthlyPosition,
-    excludedDates: excludedDates?.length,
-    startAt,
-    endAt,
-    spreadSeconds,
-  };
-  for (const [field, value] of Object.entries(fields)) {
+  const { everySeconds, everyWeeks, everyDays, monthlyPosition } = manifest;
+  const { excludedDates, startAt, endAt, spreadSeconds } = manifest;
+  // Without one of these, the CronJob would not even approximate the schedule.
+  const essential = { everySeconds, everyWeeks, everyDays, monthlyPosition };
+  const others = { excludedDates: excludedDates?.length, startAt, endAt, spreadSeconds };
+  for (const [field, value] of Object.entries({ ...essential, ...others })) {
     if (!value) continue;
-    // Without one of these two, the CronJob would not even approximate the schedule.
-    const isEssential = field === "everySeconds" || field === "monthlyPosition";
-    (isEssential ? reporter.fail : reporter.refuse)("kubernetes.schedule", [field], {
+    (field in essential ? reporter.fail : reporter.refuse)("kubernetes.schedule", [field], {
       message: `Kubernetes has no equivalent of ${field}`,
       help: "use only a cron expression, and check the time in the container",
     });

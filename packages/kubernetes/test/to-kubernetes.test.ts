@@ -390,6 +390,8 @@ describe("the schemas of Kubernetes", () => {
 
 it.each([
   { everySeconds: 15, schedule: "" },
+  { everyWeeks: 2, startAt: "2027-01-01T00:00Z" },
+  { everyDays: 2, startAt: "2027-01-01T00:00Z" },
   { monthlyPosition: -1 },
   { excludedDates: ["2027-01-01"] },
   { startAt: "2027-01-01T00:00Z" },

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import type { EnqueuedJob } from "../src/index.ts";
+import type { CronJobInput, EnqueuedJob } from "../src/index.ts";
 import {
   behaviour,
   CALLS,
@@ -164,11 +164,17 @@ const calendar = some(
   ["monthlyPosition"],
 );
 
+/** Without the fields that an interval refuses. */
+function withoutCalendar<Spec extends Partial<CronJobInput>>(spec: Spec) {
+  const { everyWeeks, everyDays, monthlyPosition, dst, ...rest } = spec;
+  return rest;
+}
+
 /** One or two fields of another schedule, which do not conflict with any timing. */
 const edit = fc
   .tuple(schedule, fc.nat())
-  .map(([{ name, key, schedule, dialect, everySeconds, monthlyPosition, dst, ...rest }, index]) => {
-    const fields = Object.entries(rest);
+  .map(([{ name, key, schedule, dialect, everySeconds, ...others }, index]) => {
+    const fields = Object.entries(withoutCalendar(others));
     return Object.fromEntries(fields.slice(index % fields.length).slice(0, 2));
   });
 
@@ -186,8 +192,8 @@ const operation = fc.oneof(
 const LIVES = {
   frequent: {
     first: fc
-      .tuple(schedule, one(undefined, 7, 20, 20), one(undefined, 15, 40))
-      .map(([{ schedule, dialect, monthlyPosition, dst, ...rest }, everySeconds, spreadSeconds]) =>
+      .tuple(schedule.map(withoutCalendar), one(undefined, 7, 20, 20), one(undefined, 15, 40))
+      .map(([{ schedule, dialect, ...rest }, everySeconds, spreadSeconds]) =>
         everySeconds === undefined
           ? {
               ...rest,

@@ -132,6 +132,8 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
     schedule: one("* * * * *", "*/2 * * * *", "0 0 * * *"),
     dialect: one("cron-parser", "cron-parser", "vixie", "kubernetes", "quartz", "eventbridge"),
     everySeconds: one(7, 20),
+    everyWeeks: one(2),
+    everyDays: one(1, 2),
     timezone: one("Europe/Belgrade"),
     dst: one("Once"),
     monthlyPosition: one(-2),
@@ -150,12 +152,13 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
   },
   0.2,
   ["name", "schedule", "jobTemplate"],
-).map(({ schedule, dialect, monthlyPosition, dst, ...rest }) => {
+).map(({ schedule, dialect, everyWeeks, everyDays, monthlyPosition, dst, ...rest }) => {
   if (rest.everySeconds !== undefined) return rest;
   return {
     ...rest,
     schedule: dialect ? IN_DIALECT[dialect] : schedule,
     dialect,
+    ...(rest.startAt !== undefined && (everyDays ? { everyDays } : { everyWeeks })),
     monthlyPosition,
     dst,
   };

@@ -280,7 +280,7 @@ function timesOf({ startAt, endAt, ...spec }: CronJobInput): Timetable {
 function timingOf(spec: CronJobInput): string {
   const { schedule, everySeconds, timezone, dst, monthlyPosition, excludedDates } = spec;
   const bounds = [spec.startAt, spec.endAt];
-  const expression = [schedule, spec.dialect];
+  const expression = [schedule, spec.dialect, spec.everyWeeks, spec.everyDays];
   return [expression, everySeconds, timezone, dst, monthlyPosition, excludedDates, bounds].join(
     "|",
   );

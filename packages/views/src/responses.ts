@@ -48,6 +48,8 @@ export interface ScheduleRow {
       | "eventbridge"
       | undefined;
     readonly everySeconds?: number | undefined;
+    readonly everyWeeks?: number | undefined;
+    readonly everyDays?: number | undefined;
     readonly monthlyPosition?: number | undefined;
     readonly excludedDates?: readonly string[] | undefined;
     readonly startAt?: string | undefined;

@@ -8,6 +8,7 @@ it("get shows each kind of timing", async () => {
   const rows = [
     [INTERVAL, "every 15 seconds"],
     [{ monthlyPosition: -1 }, "1 12 * * *, only on the last matching day of the month"],
+    [{ everyWeeks: 2, startAt: "2027-01-01T00:00Z" }, "1 12 * * *, every 2 weeks, from 2027"],
     [{ excludedDates: ["2026-12-24"] }, "except on 2026-12-24"],
     [{ startAt: "2027-01-01T01:00+01:00" }, "from 2027-01-01T00:00Z"],
     [{ endAt: "2027-01-01T00:00Z" }, "until 2027-01-01T00:00Z"],

@@ -1,11 +1,12 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, type Instant, problem } from "@mesh/input";
-import type { ScheduleSpec } from "../model/spec.ts";
+import { hasCycle, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { MINUTE } from "../model/window.ts";
 
 // An edit applies only to the future. If it moves the day that `monthlyPosition` selects across the
-// present, that month loses its run or gets a second one.
+// present, that month loses its run or gets a second one. If it moves the `startAt` from which
+// `everyWeeks` or `everyDays` counts, all later runs can move.
 
 const DAY = 1440 * MINUTE;
 /** More occurrences than the selected days of a month and of both its neighbours can have. */
@@ -25,8 +26,29 @@ export interface CalendarEdit {
   readonly zones: ZoneSource | undefined;
 }
 
+/** The warnings about runs that an edit loses, repeats or moves. */
+export const calendarWarnings = (edit: CalendarEdit): readonly Diagnostic[] => [
+  ...cycleWarnings(edit),
+  ...monthWarnings(edit),
+];
+
+/** `startAt: new Date()` would otherwise restart the cycle with each deploy, without a word. */
+function cycleWarnings({ before, after, now, zones }: CalendarEdit): readonly Diagnostic[] {
+  const isSame = before.everyWeeks === after.everyWeeks && before.everyDays === after.everyDays;
+  if (!hasCycle(after) || !isSame || before.startAt === after.startAt) return [];
+  const from = Math.max(now, ...[before, after].map(({ startAt = "" }) => Date.parse(startAt) - 1));
+  const [old, next] = [before, after].map(({ startAt }) =>
+    timetable({ ...after, startAt }, { zones }).first(from),
+  );
+  if (old === undefined || next === undefined || old === next) return [];
+  const [was, is] = [old, next].map((at) => localOf(after, at, zones));
+  const message = `the new startAt moves the run at ${was} to ${is}, and all later runs with it`;
+  const help = "to keep the cycle, give startAt a fixed value, not the current time";
+  return [{ ...problem("timing.cycle-moved", "/startAt", message, { help }), severity: "warning" }];
+}
+
 /** A warning for each month in which the edit loses or repeats the run of a monthly schedule. */
-export function calendarWarnings(edit: CalendarEdit): readonly Diagnostic[] {
+function monthWarnings(edit: CalendarEdit): readonly Diagnostic[] {
   const { before, after, now, zones } = edit;
   if (before.monthlyPosition === undefined && after.monthlyPosition === undefined) return [];
   const present = localOf(after, now, zones).slice(0, 7);
@@ -63,7 +85,8 @@ export function withoutStaleCheckpoint(
 function warningFor(month: string, edit: CalendarEdit): Diagnostic | undefined {
   const { before, after, oldBaseAt, newBaseAt, zones } = edit;
   // What new bounds add or remove is intended.
-  const old = dayIn(month, { ...before, startAt: after.startAt, endAt: after.endAt }, zones);
+  const { startAt } = hasCycle(before) ? before : after;
+  const old = dayIn(month, { ...before, startAt, endAt: after.endAt }, zones);
   const next = dayIn(month, after, zones);
   if (old === undefined || next === undefined || old.join() === next.join()) return undefined;
   const wasLeft = old.filter((at) => at > oldBaseAt).length;
@@ -113,7 +136,13 @@ function countDecided(month: string, edit: CalendarEdit): number {
 }
 
 function pointerOf({ before, after }: CalendarEdit): string {
-  const fields = ["monthlyPosition", "excludedDates", "timezone"] as const;
+  const fields = [
+    "monthlyPosition",
+    "everyWeeks",
+    "everyDays",
+    "excludedDates",
+    "timezone",
+  ] as const;
   return `/${fields.find((field) => String(before[field]) !== String(after[field])) ?? "schedule"}`;
 }
 

@@ -8,16 +8,23 @@ import {
   type ZoneSource,
 } from "@mesh/cron";
 import { checkInstant, checkOptions, type Diagnostic, type Instant } from "@mesh/input";
-import type { DaylightSaving, ScheduleInput, ScheduleSpec } from "../model/spec.ts";
+import {
+  type DaylightSaving,
+  hasCycle,
+  type ScheduleInput,
+  type ScheduleSpec,
+} from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
+import { ineffectiveSettings } from "./ineffective-settings.ts";
 
 const YEAR = 366 * 1440 * MINUTE;
 
 /**
  * The errors and warnings for a spec, so that you can show them before you store it. Errors come
  * first: `createSchedule` throws for them. An empty list means that there are none.
- * There is a warning if the expression restricts both day fields. With `now` there is also one for
+ * There is a warning if the expression restricts both day fields, for a `startingDeadlineSeconds`
+ * of 0, and for an interval of whole days with a `timezone`. With `now` there is also one for
  * each clock change of the next 366 days that affects the schedule. It says when the schedule runs
  * that day with each setting of `dst`, and in its dialect if that differs. A schedule without an
  * occurrence after `now` gets a warning too: it can be updated, but created only with `allowEnded`.
@@ -32,12 +39,14 @@ export function checkSchedule(
   const { now, zones = engineZones() } = checkOptions(options, "now");
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
-  if (problems.length > 0 || now === undefined) return [...problems, ...warnings];
+  if (problems.length > 0) return [...problems, ...warnings];
+  const settings = [...warnings, ...ineffectiveSettings(copy)];
+  if (now === undefined) return settings;
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),
   );
   const changes = recurrence ? clockChanges(copy, recurrence, { now, zones }) : [];
-  return [...warnings, ...ended, ...changes];
+  return [...settings, ...ended, ...changes];
 }
 
 interface Change {
@@ -58,11 +67,12 @@ function clockChanges(
   const isHourly = hour.includes("*") || rule.cron.hour.length === 24;
   if (isHourly && spec.dialect !== "quartz") return [];
   const offsets = zones.zoneOffsets(timeZone, { from: now, through: now + YEAR });
+  const wall = wallTimetable(spec, zones);
   return offsets.slice(1).flatMap(({ at, offsetSeconds }, i) => {
     const jump = (offsetSeconds - (offsets[i]?.offsetSeconds ?? offsetSeconds)) * 1000;
     const local = at + offsetSeconds * 1000;
     // The times on the wall clock that the change skips or repeats.
-    const affected = wallTimes(spec, jump > 0 ? local - jump : local, Math.abs(jump));
+    const affected = wallTimes(wall, jump > 0 ? local - jump : local, Math.abs(jump));
     if (affected.length === 0 || isOutOfBounds(spec, { at, jump })) return [];
     const found = warning(spec, { at, jump }, affected, zones);
     const difference = differenceOf(spec, { at, jump }, zones);
@@ -101,9 +111,16 @@ function isOutOfBounds({ startAt, endAt }: ScheduleSpec, { at, jump }: Change): 
   return minutes.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
 }
 
-/** The matching minutes in a part of the day. The wall clock is read as if it were UTC. */
-function wallTimes(spec: ScheduleSpec, from: number, length: number): readonly string[] {
-  const wall = timetable({ ...spec, timezone: "UTC", startAt: undefined, endAt: undefined });
+/** The times on the wall clock, read as if it were UTC, without the bounds. */
+function wallTimetable(spec: ScheduleSpec, zones: ZoneSource): Timetable {
+  const { timezone: timeZone = "UTC", startAt = "" } = spec;
+  const first = hasCycle(spec) ? localTime(Date.parse(startAt), { timeZone, zones }) : undefined;
+  const midnight = first && `${first.local.slice(0, 10)}T00:00Z`;
+  return timetable({ ...spec, timezone: "UTC", startAt: midnight, endAt: undefined });
+}
+
+/** The matching minutes in a part of the day. */
+function wallTimes(wall: Timetable, from: number, length: number): readonly string[] {
   return minutesOf(wall, from, from + length, 60).map(timeOf);
 }
 

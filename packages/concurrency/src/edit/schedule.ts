@@ -6,6 +6,7 @@ import {
   type Diagnostic,
   type Instant,
   problem,
+  refuseMisnamedZone,
 } from "@mesh/input";
 import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
@@ -22,7 +23,7 @@ export interface ScheduleEdit {
   readonly passedOver?: Interval;
   /** Why they are not started. Present only together with `passedOver`. */
   readonly reason?: "suspended" | "edited" | "restored";
-  /** Present if the edit makes a month lose its run or get a second one. */
+  /** Present if the edit makes a month lose its run or get a second one, or moves a cycle. */
   readonly warnings?: readonly Diagnostic[];
 }
 
@@ -49,6 +50,7 @@ export function createSchedule(
   const createdAt = checkInstant(options?.now, "now");
   const uid = checkText(options.uid, "uid");
   checkMisplaced(spec, options, ["timezone", "timeZone", "dst", "dialect", "concurrencyPolicy"]);
+  if (Object(spec).timezone === undefined) refuseMisnamedZone(options, "timezone", "spec");
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
   if (!options.allowEnded) {
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
@@ -61,9 +63,10 @@ export function createSchedule(
  * The schedule with another spec. If the expression, the zone or `dst` changes, or the schedule is
  * resumed, the new spec applies only after `now`: what was due until then is not started, and
  * `passedOver` lists it. After any other change it stays due.
- * `everySeconds`, `monthlyPosition` and `dialect` count as the expression. Bounds and excluded
- * dates do so only if they change what is due. With `monthlyPosition`, `warnings` names each month
- * that loses its run (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
+ * `everySeconds`, `everyWeeks`, `everyDays`, `monthlyPosition` and `dialect` count as the
+ * expression. Bounds and excluded dates do so only if they change what is due. `warnings` names
+ * each month that loses the run of `monthlyPosition` (`timing.run-lost`) or gets a second one
+ * (`timing.run-repeated`), and a `startAt` that selects other weeks or days (`timing.cycle-moved`).
  * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
  * equal spec changes nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
@@ -217,6 +220,8 @@ function renamed(from: string, to: string): ScheduleSpecError {
 function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
   return (
     a.everySeconds === b.everySeconds &&
+    a.everyWeeks === b.everyWeeks &&
+    a.everyDays === b.everyDays &&
     a.monthlyPosition === b.monthlyPosition &&
     (a.timezone ?? "UTC") === (b.timezone ?? "UTC") &&
     (a.dst ?? "Literal") === (b.dst ?? "Literal") &&

@@ -201,7 +201,7 @@ function isOccurrence(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undef
 
 /** Which field of the spec keeps an instant from being an occurrence. */
 function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): string {
-  const { startAt, endAt, everySeconds, monthlyPosition } = spec;
+  const { startAt, endAt, everySeconds, everyWeeks, everyDays, monthlyPosition } = spec;
   const occursWith = (fields: Partial<ScheduleSpec>) =>
     isOccurrence({ ...spec, ...fields }, at, zones);
   if (startAt && at < Date.parse(startAt))
@@ -215,8 +215,14 @@ function explainMismatch(spec: ScheduleSpec, at: Instant, zones: ZoneSource | un
     return `the schedule ends with the year ${lastYear}`;
   if (timetable(spec, { zones }).excluded(at - 1, at).length > 0) return explanations.excluded;
   if (occursWith({ dst: "Literal" })) return "dst Once starts a local time only once";
-  if (occursWith({ monthlyPosition: undefined, excludedDates: undefined })) {
+  const anyDay = { monthlyPosition: undefined, excludedDates: undefined };
+  if (occursWith(anyDay)) {
     return `monthlyPosition ${monthlyPosition} does not select this day`;
+  }
+  if (occursWith({ ...anyDay, everyWeeks: undefined, everyDays: undefined })) {
+    return everyWeeks === undefined
+      ? `everyDays ${everyDays} does not select this day`
+      : `everyWeeks ${everyWeeks} does not select this week`;
   }
   return `${spec.schedule || describeTiming({ everySeconds })} does not match this minute`;
 }

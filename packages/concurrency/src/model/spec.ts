@@ -38,7 +38,7 @@ export interface ScheduleSpec extends Timing {
   readonly missed?: MissedRuns | undefined;
   /** The maximum number of occurrences in one decision; 100 if absent or not positive. */
   readonly missedScheduleLimit?: number | undefined;
-  /** An occurrence that came due longer ago than this is not started. */
+  /** An occurrence that came due longer ago than this is not started. No deadline if absent. */
   readonly startingDeadlineSeconds?: number | undefined;
   readonly suspended?: boolean | undefined;
   /** How many ended runs you want to keep. This package stores it and does not use it. */
@@ -63,6 +63,8 @@ export const MISSED = ["All", "Latest", "None"] as const;
 export const DEFAULT_LIMIT = 100;
 export const MAX_LIMIT = 10_000;
 export const MAX_SPREAD_SECONDS = 86_400;
+/** The greatest `everyWeeks` and `everyDays`. */
+export const MAX_CYCLE = 1_000;
 export const MAX_COUNT = 1e9;
 
 /** The maximum number of occurrences in one decision. */
@@ -70,6 +72,10 @@ export function limitOf(spec: ScheduleSpec): number {
   const limit = spec.missedScheduleLimit ?? DEFAULT_LIMIT;
   return limit > 0 ? limit : DEFAULT_LIMIT;
 }
+
+/** Whether the days of the expression are counted from `startAt`. */
+export const hasCycle = (spec: Timing): boolean =>
+  (spec.everyWeeks ?? spec.everyDays) !== undefined;
 
 /** Whether occurrences may fall between whole minutes, so that the names of runs need seconds. */
 export function mayHaveSeconds(spec: Timing): boolean {

@@ -1,4 +1,4 @@
-import { argumentRangeError, argumentTypeError, type Instant } from "@mesh/input";
+import { argumentRangeError, argumentTypeError, type Instant, misnamedZone } from "@mesh/input";
 import type { Bits } from "../model/bits.ts";
 import { PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
@@ -246,9 +246,11 @@ function checkWindow<Window extends object>(window: Window, options: Zoned | und
   if (typeof window !== "object" || window === null || !("after" in window)) {
     throw argumentTypeError("window must be an object: { after, through }");
   }
-  const misplaced = OPTIONS.find(
-    (name) => Object(window)[name] && !(name.replace(/^t.*/, "timeZone") in Object(options)),
-  );
+  const misplaced =
+    OPTIONS.find(
+      (name) => Object(window)[name] && !(name.replace(/^t.*/, "timeZone") in Object(options)),
+    ) ??
+    (!options?.timeZone && misnamedZone(window) && "timeZone");
   if (misplaced) throw argumentTypeError(`${misplaced} belongs in the options, after the window`);
   return window;
 }

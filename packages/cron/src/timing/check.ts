@@ -9,10 +9,19 @@ import {
 } from "@mesh/input";
 import { instantOf } from "../model/instant.ts";
 import type { ZoneSource } from "../zones/source.ts";
+import { cycleFieldOf } from "./cycle.ts";
 import { cronOf, timetable } from "./timetable.ts";
-import { boundOf, dayOfDate, type Timing, timeZoneOf } from "./timing.ts";
+import {
+  boundOf,
+  dayOfDate,
+  type Timing,
+  type TimingInput,
+  timeZoneOf,
+  withTextBounds,
+} from "./timing.ts";
 
 const MAX_INTERVAL_SECONDS = 1e9;
+const MAX_CYCLE = 1000;
 const MAX_EXCLUDED_DATES = 1000;
 
 /**
@@ -21,10 +30,11 @@ const MAX_EXCLUDED_DATES = 1000;
  * and the expression and zone must have passed `admitSchedule` and `admitTimeZone`.
  */
 export function checkTiming(
-  timing: Timing,
+  input: TimingInput,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
-  timeZoneOf(timing, checkOptions(options, "after"));
+  timeZoneOf(input, checkOptions(options, "after"));
+  const timing = withTextBounds(input);
   const after = options.after === undefined ? -1 : instantOf(options.after, "after");
   const problems = [...findConflicts(timing), ...checkNumbers(timing), ...checkDates(timing)];
   if (problems.length > 0) return problems;
@@ -36,7 +46,8 @@ export function checkTiming(
   // Without its end, the search has a horizon even if `endAt` is thousands of years away.
   const first = timetable({ ...timing, endAt: undefined }, options).first(after);
   if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
-  const withoutEnd = hasYears ? "schedule" : timing.monthlyPosition ? "monthlyPosition" : field;
+  const selection = timing.monthlyPosition ? "monthlyPosition" : cycleFieldOf(timing);
+  const withoutEnd = hasYears ? "schedule" : (selection ?? field);
   const cause = first === undefined ? withoutEnd : field;
   const [why, help] = NEVER[cause];
   const found = quote(timing[cause]);
@@ -49,6 +60,14 @@ const NEVER = {
   schedule: ["no occurrence is left in its years", "add a later year, or remove the schedule"],
   endAt: ["no occurrence is left up to endAt", "move endAt later, or remove the schedule"],
   startAt: ["no occurrence follows startAt", "move startAt earlier"],
+  everyWeeks: [
+    "the expression matches no day in these weeks",
+    "move startAt, or let the expression match more days",
+  ],
+  everyDays: [
+    "the expression matches none of these days, which count from the local date of startAt",
+    "move startAt to a day that matches, or use everyWeeks",
+  ],
   monthlyPosition: [
     "no month has an occurrence at this position",
     "choose another position, or let the expression match more days",
@@ -56,14 +75,16 @@ const NEVER = {
 } as const;
 
 function findConflicts(timing: Timing): Diagnostic[] {
-  const { schedule, dialect, everySeconds, monthlyPosition, dst } = timing;
+  const { schedule, dialect, everySeconds, everyWeeks, everyDays, monthlyPosition, dst } = timing;
   if (everySeconds === undefined) {
     const help = "set schedule to a cron expression, or set everySeconds";
     if (schedule === "")
       return [problem("shape.empty", "/schedule", "must not be empty", { help })];
-    return schedule ? [] : [problem("shape.missing", "/schedule", "schedule is missing", { help })];
+    if (schedule) return checkCycle(timing);
+    return [problem("shape.missing", "/schedule", "schedule is missing", { help })];
   }
-  const conflicts = { schedule, dialect, monthlyPosition, dst: dst === "Once" };
+  const isOnce = dst === "Once";
+  const conflicts = { schedule, dialect, everyWeeks, everyDays, monthlyPosition, dst: isOnce };
   return Object.entries(conflicts)
     .filter(([, value]) => value)
     .map(([field]) =>
@@ -73,9 +94,24 @@ function findConflicts(timing: Timing): Diagnostic[] {
     );
 }
 
-function checkNumbers({ everySeconds = 1, monthlyPosition = 1 }: Timing): Diagnostic[] {
+function checkCycle(timing: Timing): Diagnostic[] {
+  const field = cycleFieldOf(timing);
+  if (field === "everyWeeks" && timing.everyDays !== undefined) {
+    const message = "everyDays cannot be combined with everyWeeks";
+    return [problem("timing.conflict", "/everyDays", message, { help: "remove one of them" })];
+  }
+  if (field === undefined || timing.startAt !== undefined) return [];
+  const help = "set startAt to a fixed instant, such as the first run: 2027-03-02T10:30+01:00";
+  const message = `startAt is missing, and ${field} counts from it`;
+  return [problem("shape.missing", "/startAt", message, { help })];
+}
+
+function checkNumbers(timing: Timing): Diagnostic[] {
+  const { everySeconds = 1, everyWeeks = 1, everyDays = 1, monthlyPosition = 1 } = timing;
   const problems: Diagnostic[] = [];
   wholeNumber(1, MAX_INTERVAL_SECONDS)(everySeconds, "/everySeconds", problems);
+  wholeNumber(1, MAX_CYCLE)(everyWeeks, "/everyWeeks", problems);
+  wholeNumber(1, MAX_CYCLE)(everyDays, "/everyDays", problems);
   wholeNumber(-31, 31)(monthlyPosition, "/monthlyPosition", problems);
   if (monthlyPosition === 0) {
     const help = "use 1 for the first matching day, or -1 for the last";

@@ -55,17 +55,17 @@ export function filterDays(
   };
 }
 
-/** Whether `day` has this position among the matching days of its month that are not excluded. */
+/** Whether `day` has this position among the matching days of its month that `counts` accepts. */
 export function hasPosition(
   cron: CronExpression | CronSchedule,
   day: number,
   position: number,
-  excluded?: ReadonlySet<number>,
+  counts?: (day: number) => boolean,
 ): boolean {
   const { year, month, first, length } = monthOf(day);
   let mask = selectedDays(bitsOf(cron), year, month, first, length);
-  for (let i = 0; excluded !== undefined && i < length; i++) {
-    if (excluded.has(first + i)) mask &= ~(2 << i);
+  for (let i = 0; counts !== undefined && i < length; i++) {
+    if (!counts(first + i)) mask &= ~(2 << i);
   }
   return (nthDay(mask, position) & (2 << (day - first))) !== 0;
 }

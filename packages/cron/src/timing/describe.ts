@@ -1,8 +1,8 @@
 import { checkList, checkNumber, checkObject, checkString } from "@mesh/input";
 import { parseSchedule } from "../dialects/recurrence.ts";
 import { describeCron } from "../format/describe.ts";
-import { duration, every, ordinal } from "../format/describe-words.ts";
-import type { Timing } from "./timing.ts";
+import { count, duration, every, ordinal } from "../format/describe-words.ts";
+import { type TimingInput, withTextBounds } from "./timing.ts";
 
 /**
  * A timing in English, without its time zone. With `keepExpression`, a cron expression is shown as
@@ -12,12 +12,13 @@ import type { Timing } from "./timing.ts";
  * @example describeTiming({ everySeconds: 90 }) // "every 90 seconds"
  */
 export function describeTiming(
-  timing: Timing & { readonly spreadSeconds?: number | undefined },
+  timing: TimingInput & { readonly spreadSeconds?: number | undefined },
   options: { readonly keepExpression?: boolean | undefined } = {},
 ): string {
   checkTypes(timing);
   const { schedule = "", everySeconds, monthlyPosition, excludedDates = [] } = timing;
-  const { dialect, startAt, endAt, spreadSeconds } = timing;
+  const { dialect, everyWeeks, everyDays, spreadSeconds } = timing;
+  const { startAt, endAt } = withTextBounds(timing);
   const written = dialect === undefined ? schedule : `${schedule} (${dialect})`;
   const expression = () =>
     options.keepExpression
@@ -27,6 +28,8 @@ export function describeTiming(
     excludedDates.length > 2 ? `${excludedDates.length} dates` : excludedDates.join(" and ");
   const parts = [
     everySeconds === undefined ? expression() : every(everySeconds),
+    everyWeeks && cycle(everyWeeks, "week"),
+    everyDays && cycle(everyDays, "day"),
     monthlyPosition && `only on the ${position(monthlyPosition)} matching day of the month`,
     dates && `except on ${dates}`,
     startAt && `from ${shortInstant(startAt)}`,
@@ -36,18 +39,25 @@ export function describeTiming(
   return parts.filter(Boolean).join(", ");
 }
 
+const NUMBERS = [
+  "everySeconds",
+  "everyWeeks",
+  "everyDays",
+  "monthlyPosition",
+  "spreadSeconds",
+] as const;
+
 /** Checks types only, so that a stored timing with a value out of range can still be shown. */
-function checkTypes(timing: Timing & { readonly spreadSeconds?: number | undefined }): void {
+function checkTypes(timing: TimingInput & { readonly spreadSeconds?: number | undefined }): void {
   checkObject(timing, "timing");
   if (timing.everySeconds === undefined) checkString(timing.schedule as string, "timing.schedule");
-  for (const key of ["startAt", "endAt"] as const) checkString(timing[key] ?? "", `timing.${key}`);
-  for (const key of ["everySeconds", "monthlyPosition", "spreadSeconds"] as const) {
-    checkNumber(timing[key] ?? 0, `timing.${key}`);
-  }
+  for (const key of NUMBERS) checkNumber(timing[key] ?? 0, `timing.${key}`);
   for (const date of checkList(timing.excludedDates ?? [], "timing.excludedDates")) {
     checkString(date, "each of timing.excludedDates");
   }
 }
+
+const cycle = (nth: number, unit: string): string => `every ${count(nth, unit).replace(/^1 /, "")}`;
 
 function position(nth: number): string {
   if (nth > 0) return ordinal(nth);

@@ -12,8 +12,18 @@ import {
   type Zoned,
 } from "../search/occurrences.ts";
 import type { ZoneSource } from "../zones/source.ts";
+import { cycleOf } from "./cycle.ts";
 import { filterDays, hasPosition } from "./day-filter.ts";
-import { boundOf, DAY_MS, dayOfDate, type Sequence, type Timing, timeZoneOf } from "./timing.ts";
+import {
+  boundOf,
+  DAY_MS,
+  dayOfDate,
+  type Sequence,
+  type Timing,
+  type TimingInput,
+  timeZoneOf,
+  withTextBounds,
+} from "./timing.ts";
 
 /**
  * The occurrences of a {@link Timing}, in epoch milliseconds. `after` is exclusive and `through`
@@ -38,22 +48,23 @@ interface Times extends Sequence {
 
 const MAX_WITHOUT_LIMIT = 100_000;
 /** The rarest position, such as the fifth Monday of February, recurs within 40 years. */
-const POSITION_HORIZON_MS = 50 * 366 * DAY_MS;
+const SELECTION_HORIZON_MS = 50 * 366 * DAY_MS;
 
 /**
  * The occurrences of a timing, such as the spec of a schedule. Validate user input with
  * `admitSchedule` and `checkTiming` first: this throws only for a field that it cannot read, such
- * as a `CronSyntaxError` for the schedule. With `monthlyPosition`, a search without an end stops
- * after 50 years.
+ * as a `CronSyntaxError` for the schedule. With `monthlyPosition`, `everyWeeks` or `everyDays`, a
+ * search without an end stops after 50 years.
  *
  * @example timetable({ schedule: "0 9 * * 1-5", monthlyPosition: -1 }).first(1791882000000)
  */
 export function timetable(
-  timing: Timing & { readonly timeZone?: string | undefined },
+  timing: TimingInput & { readonly timeZone?: string | undefined },
   options?: { readonly zones?: ZoneSource | undefined },
 ): Timetable {
   const timeZone = timeZoneOf(timing, options);
-  return checked(timesOf(timing, { timeZone, dst: timing.dst, zones: options?.zones }));
+  const zoned = { timeZone, dst: timing.dst, zones: options?.zones };
+  return checked(timesOf(withTextBounds(timing), zoned));
 }
 
 /** The parsed `schedule` of a timing, or `undefined` for an interval. */
@@ -95,15 +106,18 @@ function timesOf(timing: Timing, zoned: Zoned): Times {
   const end = boundOf(timing.endAt, "endAt");
   const source = cron ? cronTimes(cron, zoned) : interval(everySeconds as number, start ?? 0);
   const finish = (times: Times): Times => clamp(times, start, end);
-  const selectsDays = cron !== undefined && position !== undefined;
+  const isInCycle = cycleOf(timing, start, zoned);
+  const selectsPosition = cron !== undefined && position !== undefined;
+  const selectsDays = selectsPosition || isInCycle !== undefined;
   if (!selectsDays && excludedDates === undefined) return finish(source);
-  if (selectsDays && (!Number.isInteger(position) || position === 0)) {
+  if (selectsPosition && (!Number.isInteger(position) || position === 0)) {
     throw argumentRangeError(`monthlyPosition must be an integer, not 0; found ${quote(position)}`);
   }
 
   const days = new Set(excludedDates?.map(readDate).sort((a, b) => a - b));
-  const isSelected = (day: number, excluded?: ReadonlySet<number>): boolean =>
-    !selectsDays || hasPosition(cron, day, position, excluded);
+  const isIncluded = (day: number): boolean => !days.has(day) && (isInCycle?.(day) ?? true);
+  const isSelected = (day: number, counts: ((day: number) => boolean) | undefined): boolean =>
+    (counts?.(day) ?? true) && (!selectsPosition || hasPosition(cron, day, position, counts));
   const onDays = (accepts: (day: number) => boolean, horizonMs?: number): Times => {
     const { first, last } = filterDays(source, accepts, { ...zoned, cron });
     return finish(
@@ -113,15 +127,15 @@ function timesOf(timing: Timing, zoned: Zoned): Times {
       }),
     );
   };
-  const horizonMs = selectsDays && !("years" in cron) ? POSITION_HORIZON_MS : undefined;
+  const horizonMs = selectsDays && !("years" in Object(cron)) ? SELECTION_HORIZON_MS : undefined;
   return {
-    ...onDays((day) => !days.has(day) && isSelected(day, days), horizonMs),
+    ...onDays((day) => isSelected(day, isIncluded), horizonMs),
     excluded: (after, through) =>
       [...days].flatMap((day) => {
         // In every zone, a local date lies within a day of the same date in UTC.
         const from = Math.max(after + 1, (day - 1) * DAY_MS);
         const until = Math.min(through, (day + 2) * DAY_MS);
-        if (from > until || !isSelected(day)) return [];
+        if (from > until || !isSelected(day, isInCycle)) return [];
         const removed = clamp(
           onDays((other) => other === day),
           from,

@@ -2,9 +2,12 @@ import {
   argumentRangeError,
   argumentTypeError,
   type Instant,
+  misnamedZone,
   parseInstant,
   quote,
+  refuseMisnamedZone,
 } from "@mesh/input";
+import { instantOf, type When } from "../model/instant.ts";
 import type { CronDialect } from "../model/schedule.ts";
 
 /** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
@@ -18,13 +21,23 @@ export interface Timing {
    * from `startAt`, rounded up to a whole second, or else from the Unix epoch.
    */
   readonly everySeconds?: number | undefined;
+  /**
+   * Of the days that match `schedule`, only those in every nth week: 1 to 1 000. It needs
+   * `startAt`, on whose date in the time zone the first week begins, whatever its weekday.
+   */
+  readonly everyWeeks?: number | undefined;
+  /**
+   * Of the days that match `schedule`, only those on every nth calendar day: 1 to 1 000. It needs
+   * `startAt`, whose date in the time zone is the first.
+   */
+  readonly everyDays?: number | undefined;
   /** An IANA name; `UTC` if absent. */
   readonly timezone?: string | undefined;
   /** If absent, the dialect's rule for clock changes, or `Literal` without a dialect. */
   readonly dst?: "Literal" | "Once" | undefined;
   /**
-   * Of the days in each month that match `schedule` and are not excluded, only the nth: 1 to 31,
-   * or -1 to -31 to count from the end.
+   * Of the days in each month that match `schedule`, `everyWeeks` or `everyDays` and are not
+   * excluded, only the nth: 1 to 31, or -1 to -31 to count from the end.
    */
   readonly monthlyPosition?: number | undefined;
   /** At most 1 000 dates without runs, as `YYYY-MM-DD` in the time zone. */
@@ -33,6 +46,14 @@ export interface Timing {
   readonly startAt?: string | undefined;
   /** The inclusive upper bound of occurrences, with a UTC offset. */
   readonly endAt?: string | undefined;
+}
+
+/** A timing as you write it: a bound can also be a `Date` or epoch milliseconds. */
+export interface TimingInput extends Omit<Timing, "startAt" | "endAt"> {
+  /** The inclusive lower bound of occurrences. A string needs a UTC offset. */
+  readonly startAt?: When | string | undefined;
+  /** The inclusive upper bound of occurrences. A string needs a UTC offset. */
+  readonly endAt?: When | string | undefined;
 }
 
 /** Ascending instants. `after` is exclusive and `through` inclusive. */
@@ -45,7 +66,7 @@ export interface Sequence {
 
 /** The time zone of a timing, in either spelling. Throws a `TypeError` for a misplaced one. */
 export function timeZoneOf(
-  timing: Timing & { readonly timeZone?: string | undefined; readonly tz?: unknown },
+  timing: TimingInput & { readonly timeZone?: string | undefined; readonly tz?: unknown },
   options: object | undefined,
 ): string | undefined {
   if (typeof timing !== "object" || timing === null) {
@@ -55,15 +76,28 @@ export function timeZoneOf(
   if (tz !== undefined || timezone !== timeZone) {
     throw argumentTypeError("timing must have one of timezone and timeZone, and no tz");
   }
+  if (timezone === undefined) refuseMisnamedZone(timing, "timezone", "timing");
   if (typeof options === "string") throw argumentTypeError("options must be an object: { zones }");
   const given: Readonly<Record<string, unknown>> = Object(options);
-  if ((given.timeZone ?? given.timezone ?? given.tz ?? timezone) !== timezone) {
+  const misplaced = given.timeZone ?? given.timezone ?? given.tz;
+  if ((misplaced ?? timezone) !== timezone || (!timezone && misnamedZone(given))) {
     throw argumentTypeError("timezone or timeZone belongs in the timing, not in the options");
   }
   if ((given.dialect ?? timing.dialect) !== timing.dialect) {
     throw argumentTypeError("dialect belongs in the timing, not in the options");
   }
   return timezone;
+}
+
+/** The timing with its bounds as strings. Throws for an invalid `Date` or number. */
+export function withTextBounds(timing: TimingInput): Timing {
+  const { startAt, endAt } = timing;
+  const isText = (bound: When | string | undefined): bound is string | undefined =>
+    typeof (bound ?? "") === "string";
+  if (isText(startAt) && isText(endAt)) return timing as Timing;
+  const textOf = (bound: When | string | undefined, field: string): string | undefined =>
+    isText(bound) ? bound : new Date(instantOf(bound, `timing.${field}`)).toISOString();
+  return { ...timing, startAt: textOf(startAt, "startAt"), endAt: textOf(endAt, "endAt") };
 }
 
 /** The instant of `startAt` or `endAt`. Throws a `RangeError` if it is invalid. */

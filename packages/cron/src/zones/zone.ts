@@ -1,4 +1,4 @@
-import { argumentRangeError, argumentTypeError } from "@mesh/input";
+import { argumentRangeError, argumentTypeError, refuseMisnamedZone } from "@mesh/input";
 import { DAY_MINUTES, PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import { ENGINE } from "./engine.ts";
 import { isRefused, zoneError } from "./names.ts";
@@ -46,8 +46,8 @@ interface ZoneOptions {
 
 /**
  * The zone that the options ask for, by default UTC. Throws a `TimeZoneError` for an unknown name.
- * Throws a `TypeError` if the option is called `timezone` or `tz`: ignoring it would silently give
- * the times in UTC.
+ * Throws a `TypeError` if the option has another name, such as `timezone`: ignoring it would
+ * silently give the times in UTC.
  */
 export function zoneIn(options: ZoneOptions | undefined): Zone {
   if (options === undefined) return zoneOf("UTC", ENGINE);
@@ -59,6 +59,7 @@ export function zoneIn(options: ZoneOptions | undefined): Zone {
       `write timeZone, not ${"tz" in options ? "tz" : "timezone"}, in the options`,
     );
   }
+  if (options.timeZone === undefined) refuseMisnamedZone(options, "timeZone", "options");
   return zoneOf(options.timeZone ?? "UTC", options.zones ?? ENGINE);
 }
 

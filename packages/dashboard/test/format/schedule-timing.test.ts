@@ -10,6 +10,10 @@ it.each([
   [{ schedule: "*/5 * * * * *", dialect: "cron-parser" as const }, "Every 5 seconds"],
   [{ schedule: "0 9 * * MON", dialect: "vixie" as const }, "At 09:00 on Monday"],
   [{ ...daily, monthlyPosition: -1 }, "At 09:00, only on the last matching day of the month"],
+  [
+    { ...daily, everyDays: 3, startAt: "2027-01-02T00:00Z" },
+    "At 09:00, every 3 days, from 2 Jan 2027 00:00",
+  ],
   [{ ...daily, excludedDates: ["2027-01-07"] }, "09:00 every day, except on 2027-01-07"],
   [{ ...daily, spreadSeconds: 300 }, "09:00 every day, delayed by up to 5 minutes"],
   [

@@ -1,3 +1,4 @@
+import { checkSchedule as checkSpec } from "@mesh/concurrency";
 import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
@@ -48,9 +49,20 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }
+    warnOfSettings(findings, manifest);
   }
   checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
   return findings.all;
+}
+
+/** Adds the warnings about settings that do not do what they seem to say. */
+function warnOfSettings(findings: Findings, manifest: CronJobManifest): void {
+  const { name, schedule, dialect, everySeconds, timezone, startingDeadlineSeconds } = manifest;
+  const spec = { name, schedule, dialect, everySeconds, timezone, startingDeadlineSeconds };
+  for (const found of checkSpec(spec)) {
+    const { code, pointer = "" } = found;
+    if (code.startsWith("schedule.")) findings.add([pointer.slice(1)], problemOf(found));
+  }
 }
 
 function checkTimeZone(timeZone: string): Problem | undefined {

@@ -193,6 +193,8 @@ export const cronJobSchema = closedMap("CronJob", {
   schedule: nonEmpty,
   dialect: v.optional(v.picklist(CRON_DIALECTS)),
   everySeconds: v.optional(whole(1, MAX_SECONDS)),
+  everyWeeks: v.optional(whole(1, 1_000)),
+  everyDays: v.optional(whole(1, 1_000)),
   monthlyPosition: v.optional(whole(-31, 31)),
   excludedDates: v.optional(v.array(text)),
   startAt: v.optional(nonEmpty),

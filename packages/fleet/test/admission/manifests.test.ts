@@ -296,12 +296,13 @@ describe("what is accepted arrives whole (R5)", () => {
       suspended: true,
       successfulJobsHistoryLimit: 3,
       failedJobsHistoryLimit: 1,
+      everyWeeks: 2,
       monthlyPosition: -1,
       excludedDates: ["2030-12-31"],
       startAt: "2030-01-01T00:00:00.000Z",
       endAt: "2040-01-01T00:00:00.000Z",
       spreadSeconds: 60,
-    } as const satisfies Required<Omit<ScheduleSpec, "everySeconds" | "dialect">>;
+    } as const satisfies Required<Omit<ScheduleSpec, "everySeconds" | "everyDays" | "dialect">>;
     await mesh.createCronJob("default", { kind: "CronJob", ...timing, jobTemplate: work });
     const view = await mesh.cronJob("default", "all");
     expect(view.schedule.spec).toEqual(timing);

@@ -11,12 +11,13 @@ import type { StoreAt } from "./flow.ts";
 
 type Handler = (context: HandlerContext) => unknown;
 
-/** The calls that change when a Job runs next. */
+/** The calls and fields that change when a Job runs next. */
 export function timingContract(name: string, storeAt: StoreAt): void {
   describe(`RetryAfterError on ${name}`, () => retryAfter(storeAt));
   describe(`reschedule of a new Job on ${name}`, () => newJobs(storeAt));
   describe(`reschedule of a Job that has run on ${name}`, () => startedJobs(storeAt));
   describe(`the deadline of a rescheduled Job on ${name}`, () => deadlines(storeAt));
+  describe(`a schedule with everyWeeks on ${name}`, () => cycle(storeAt));
 }
 
 const JOB = { work: "w", id: "j" } as const;
@@ -220,5 +221,26 @@ function deadlines(storeAt: StoreAt): void {
     await expectStart(100);
     await scheduler.retry("j");
     expect(await deadline()).toBe(105);
+  });
+}
+
+function cycle(storeAt: StoreAt): void {
+  it("runs every other Tuesday at its local time, and warns if a deploy moves it", async () => {
+    const { scheduler, runAt } = worldOf(storeAt);
+    const payroll = {
+      name: "payroll",
+      schedule: "30 15 * * 2",
+      timezone: "Europe/Berlin",
+      everyWeeks: 2,
+      startAt: new Date(START),
+      jobTemplate: { work: "w" },
+    };
+    expect(await scheduler.apply(payroll)).toMatchObject({ warnings: [] });
+    const runs: string[] = [];
+    for (let day = 1; day <= 35; day++) runs.push(...(await runAt(day * 86_400)));
+    expect(runs).toEqual(["10131330", "10271430", "11101430"].map((at) => `payroll-2026${at}`));
+
+    const moved = await scheduler.apply({ ...payroll, startAt: new Date(START + 35 * 86_400_000) });
+    expect(moved.warnings).toMatchObject([{ code: "timing.cycle-moved" }]);
   });
 }
