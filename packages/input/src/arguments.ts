@@ -65,7 +65,8 @@ export function checkNumber(value: unknown, argument: string): number {
 
 /** Accepts epoch milliseconds. Unlike `checkInstant`, also fractions and `Infinity` for "never". */
 export function checkTime(value: unknown, argument: string): number {
-  if (isNumber(value)) return value;
+  // Without a call of `isNumber`, V8 inlines this check into a Job's transition.
+  if (typeof value === "number" && !Number.isNaN(value)) return value;
   throw wrongTime(value, argument);
 }
 

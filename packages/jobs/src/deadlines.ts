@@ -1,6 +1,7 @@
 // Not an entry of the published package: the packages that use it bundle these functions.
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
+export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
 export {
   attemptDeadlineOf,
   attemptLimits,

@@ -89,5 +89,5 @@ export {
 export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";
 export { explainFailure, explainJobReason, failureReasonOf } from "./queries/failure.ts";
 export { crashIsolationMs, lateSuccess } from "./queries/lost-attempts.ts";
-export { nextRetry } from "./queries/next-retry.ts";
+export { type NextRetryOptions, nextRetry } from "./queries/next-retry.ts";
 export { decideStart, type StartFacts } from "./queries/start.ts";

@@ -337,7 +337,7 @@ describe("a slip in the policy of a spec of your own (J1)", () => {
     ["attemptDeadline", "write attemptDeadlineSeconds"],
     ["ttlSecondsAfterFinish", "write ttlSecondsAfterFinished"],
     ["retries", "write backoffLimit"],
-    ["retryDelay", "write backoff"],
+    ["retryDelay", "write backoff, and set backoffLimit: without it there is no retry"],
     ["attempts", "write backoffLimit, which counts the retries: 2 for 3 attempts"],
     ["tries", "write backoffLimit, which counts the retries: 2 for 3 attempts"],
     ["retryCount", "write backoffLimit"],
@@ -386,11 +386,10 @@ describe("a slip in the policy of a spec of your own (J1)", () => {
 describe("a programming mistake", () => {
   it.each<[string, object, ErrorConstructor | RangeErrorConstructor]>([
     ["now", { now: Number.NaN }, RangeError],
-    ["now", { now: 0.5 }, RangeError],
     ["now", { now: 8.64e15 + 1 }, RangeError],
     ["now", { now: new Date(0) }, TypeError],
     ["jobId", { jobId: "" }, TypeError],
-    ["namespace", { namespace: undefined }, TypeError],
+    ["namespace", { namespace: "" }, TypeError],
     ["taskId", { taskId: "" }, TypeError],
   ])("is thrown with the argument's name: %s %j", (name, wrong, kind) => {
     const create = () => createJob({ name: "a" }, { ...context, ...wrong });

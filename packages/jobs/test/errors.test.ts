@@ -88,7 +88,7 @@ const texts: readonly [string, () => Error, string][] = [
   [
     "job.event",
     () => thrownBy(() => transitionJob(atlas(), { type: "lost", at: 0 } as unknown as JobEvent)),
-    "invalid job event\n  this is not a job event\n    help: read untyped data with parseJobEvent, which says what is wrong with it",
+    'invalid job event\n  /type: must be the type of a job event, such as taskReported, found "lost"',
   ],
   [
     "job.task-id-used",
@@ -156,7 +156,7 @@ describe("an error", () => {
   });
 
   it("has a name and goes into JSON with its problems", () => {
-    const error = thrownBy(() => parseJobEvent({ type: "timeReached", at: 0.5 }));
+    const error = thrownBy(() => parseJobEvent({ type: "timeReached", at: "noon" }));
     expect(error.name).toBe("TransitionError");
     expect(JSON.parse(JSON.stringify(error))).toEqual({
       name: "TransitionError",

@@ -63,11 +63,6 @@ describe("parseJobEvent", () => {
     ],
     ["a code in words", { ...base, status: "stopped", exitCode: "3" }, ["shape.type /exitCode"]],
     ["null as code", { ...base, status: "stopped", exitCode: null }, ["shape.type /exitCode"]],
-    [
-      "a code of 33 bits",
-      { ...base, status: "failed", exitCode: 2 ** 32 },
-      ["limit.range /exitCode"],
-    ],
     ["an unknown reason", { ...base, status: "failed", reason: "tired" }, ["shape.enum /reason"]],
     [
       "a reason of what has not failed",
@@ -86,7 +81,6 @@ describe("parseJobEvent", () => {
     ],
     ["a time in words", { type: "timeReached", at: "09:00" }, ["shape.type /at"]],
     ["a time beyond Date", { type: "timeReached", at: 8.64e15 + 1 }, ["limit.range /at"]],
-    ["a fraction of a time", { type: "timeReached", at: 0.5 }, ["shape.type /at"]],
     [
       "a cancel of one task",
       { type: "cancelRequested", at: 0, taskId: "t1" },
@@ -108,25 +102,23 @@ describe("parseJobEvent", () => {
 describe("transitionJob refuses what is no event", () => {
   const base = { type: "taskReported", at: 0, taskId: "t1" };
 
-  it.each<[string, object]>([
-    ["an unknown type", { type: "taskLost", at: 0 }],
-    ["no time", { type: "timeReached" }],
-    ["a fraction of a time", { type: "timeReached", at: 0.5 }],
-    ["a time beyond Date", { type: "timeReached", at: 8.64e15 + 1 }],
-    ["a time before Date", { type: "timeReached", at: -8.64e15 - 1 }],
-    ["no node", { type: "taskAssigned", at: 0, taskId: "t1" }],
-    ["an empty node", { type: "taskAssigned", at: 0, taskId: "t1", nodeId: "" }],
-    ["no task to assign", { type: "taskAssigned", at: 0, nodeId: "a" }],
-    ["no task", { type: "taskReported", at: 0, status: "removed" }],
-    ["an unknown status", { ...base, status: "exited" }],
-    ["an empty container", { ...base, status: "running", containerId: "" }],
-    ["a fraction of a code", { ...base, status: "stopped", exitCode: 0.5 }],
-    ["a code of 33 bits", { ...base, status: "stopped", exitCode: 2 ** 32 }],
-    ["a code below 32 bits", { ...base, status: "stopped", exitCode: -(2 ** 31) - 1 }],
-    ["a failed code in words", { ...base, status: "failed", exitCode: "1" }],
-    ["an unknown reason", { ...base, status: "failed", reason: "tired" }],
-  ])("%s", (_, event) => {
-    expect(problemsOf(() => transitionJob(atlas(), event as JobEvent))).toEqual(["job.event "]);
+  it.each<[string, object, string]>([
+    ["an unknown type", { type: "taskLost", at: 0 }, "/type"],
+    ["no time", { type: "timeReached" }, "/at"],
+    ["a time beyond Date", { type: "timeReached", at: 8.64e15 + 1 }, "/at"],
+    ["a time before Date", { type: "timeReached", at: -8.64e15 - 1 }, "/at"],
+    ["no node", { type: "taskAssigned", at: 0, taskId: "t1" }, "/nodeId"],
+    ["an empty node", { type: "taskAssigned", at: 0, taskId: "t1", nodeId: "" }, "/nodeId"],
+    ["no task to assign", { type: "taskAssigned", at: 0, nodeId: "a" }, "/taskId"],
+    ["no task", { type: "taskReported", at: 0, status: "removed" }, "/taskId"],
+    ["an unknown status", { ...base, status: "exited" }, "/status"],
+    ["a number as container", { ...base, status: "running", containerId: 1 }, "/containerId"],
+    ["a failed code in words", { ...base, status: "failed", exitCode: "1" }, "/exitCode"],
+    ["a delay in words", { ...base, status: "failed", retryAfterMs: "1" }, "/retryAfterMs"],
+    ["an unknown reason", { ...base, status: "failed", reason: "tired" }, "/reason"],
+  ])("%s", (_, event, pointer) => {
+    const problems = problemsOf(() => transitionJob(atlas(), event as JobEvent));
+    expect(problems).toEqual([`job.event ${pointer}`]);
   });
 });
 

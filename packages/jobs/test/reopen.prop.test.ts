@@ -72,5 +72,7 @@ it("a retry can set the deadline of its budget (J8)", () => {
   const { state } = exhaust(create({ name: "j", activeDeadlineSeconds: 60 }), 1);
   const event = { type: "retryRequested", at: 5000, deadlineSeconds: 2 } as const;
   expect(deadlineOf(parseJobState(transitionJob(state, event).state).job)).toBe(7000);
-  expect(() => transitionJob(state, { ...event, deadlineSeconds: 0 })).toThrow("not a job event");
+  expect(() => transitionJob(state, { ...event, deadlineSeconds: 0 })).toThrow(
+    "/deadlineSeconds: must be a positive number, found 0",
+  );
 });

@@ -337,14 +337,8 @@ describe("what a report says of the end (J3)", () => {
     expect(parseJobState(JSON.parse(JSON.stringify(ended)))).toEqual(ended);
   });
 
-  it("has at most 4 KiB of UTF-8; a longer one is refused, not cut without a word", () => {
-    const longest = "ä".repeat(2048);
+  it("must be a string", () => {
     const event = (text: string) => ({ ...failed("09:02"), message: text });
-    expect(taskOf(after(atlas(), event(longest)), "t1").message).toBe(longest);
-    expect(() => step(atlas(), event(`${longest}a`))).toThrow(notAnEvent);
-    expect(() => parseJobEvent(event(`${longest}a`))).toThrow(
-      "/message: must be at most 4096 bytes of UTF-8, found 4097 bytes",
-    );
     expect(() => step(atlas(), event(5 as unknown as string))).toThrow(notAnEvent);
   });
 });

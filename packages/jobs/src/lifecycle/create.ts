@@ -6,11 +6,11 @@ import {
   type Instant,
   problem,
 } from "@mesh/input";
-import { currentTask, type Job, type JobState, type Mutable, type Task } from "../model/job.ts";
+import { type Job, type JobState, lastTask, type Mutable, type Task } from "../model/job.ts";
 import type { JobPolicy, JobSpec } from "../model/spec.ts";
+import { fitDelayMs, fitWaitEnd, floorTime } from "../parse/bounds.ts";
 import { TransitionError } from "../parse/errors.ts";
 import { fillSpec } from "../parse/spec.ts";
-import { retryDelaySeconds } from "../policy/retry.ts";
 import { startEffect } from "./effect.ts";
 import { advanced, type Transition } from "./outcome.ts";
 
@@ -23,15 +23,20 @@ export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {
  * A new `pending` Job with one pending task. It keeps a copy of the spec in which `backoffLimit` is
  * 0 if it was absent. A spec with an `image` also gets the default `resources`: 100m cpu and 128Mi
  * memory. Custom fields are copied unchanged; a misspelled field of `JobPolicy` is an error.
- * `taskId` is `<jobId>-1` if absent. Set `nameInUse` if an active Job of the namespace has the same
- * name: the spec is then rejected. Whether the namespace exists is not checked. Throws a
- * `JobSpecError` that lists every problem with its JSON pointer.
+ *
+ * Three custom fields delay the first attempt: `delaySeconds` if it is a number, and `startAt` or
+ * `notBefore` if it is epoch milliseconds or an ISO 8601 time with an offset. The latest of them
+ * applies, and `activeDeadlineSeconds` still counts from `now`.
+ *
+ * `namespace` is `default` and `taskId` is `<jobId>-1` if absent. Set `nameInUse` if an active Job
+ * of the namespace has the same name: the spec is then rejected. Whether the namespace exists is
+ * not checked. Throws a `JobSpecError` that lists every problem with its JSON pointer.
  */
 export function createJob<S extends JobPolicy>(
   spec: S,
   context: {
     readonly jobId: string;
-    readonly namespace: string;
+    readonly namespace?: string | undefined;
     readonly now: Instant;
     readonly taskId?: string | undefined;
     readonly nameInUse?: boolean | undefined;
@@ -39,7 +44,7 @@ export function createJob<S extends JobPolicy>(
 ): Creation<S> {
   const {
     jobId,
-    namespace,
+    namespace = "default",
     taskId = `${jobId}-1`,
     nameInUse = false,
   } = checkObject(context, "context");
@@ -47,7 +52,7 @@ export function createJob<S extends JobPolicy>(
   checkText(jobId, "jobId");
   checkText(namespace, "namespace");
   checkText(taskId, "taskId");
-  const now = checkInstant(context.now, "now");
+  const now = checkInstant(floorTime(context.now), "now");
   const job: Job<S> = {
     id: jobId,
     namespace,
@@ -59,7 +64,8 @@ export function createJob<S extends JobPolicy>(
     createdAt: now,
     updatedAt: now,
   };
-  const task = newTask({ id: taskId, jobId, restartCount: 0, now });
+  const notBefore = delayedStartOf(job.spec, now);
+  const task = newTask({ id: taskId, jobId, restartCount: 0, now, notBefore });
   const state: JobState<S> = { v: 1, job, tasks: [task] };
   return { ...advanced(state, [startEffect(task)]), state };
 }
@@ -86,15 +92,15 @@ export function newTask(task: {
   return fresh;
 }
 
-/** The task for the next attempt. It waits for the backoff only if the failure `isCounted`. */
+/** The task for the next attempt. */
 export function retryTask(
   state: JobState<JobPolicy>,
-  isCounted: boolean,
   at: Instant,
   nextTaskId: string | undefined,
+  notBefore?: Instant,
 ): Task {
   const { job } = state;
-  const restartCount = currentTask(state).restartCount + 1;
+  const restartCount = lastTask(state).restartCount + 1;
   const id = nextTaskId ?? `${job.id}-${restartCount + 1}`;
   checkText(id, "nextTaskId");
   if (job.taskIds.includes(id)) {
@@ -105,14 +111,23 @@ export function retryTask(
       }),
     ]);
   }
-  const delaySeconds = isCounted
-    ? retryDelaySeconds(job.spec.backoff, { failures: job.attempts, jobId: job.id })
-    : 0;
-  return newTask({
-    id,
-    jobId: job.id,
-    restartCount,
-    now: at,
-    notBefore: delaySeconds > 0 ? at + Math.round(delaySeconds * 1000) : undefined,
-  });
+  return newTask({ id, jobId: job.id, restartCount, now: at, notBefore });
+}
+
+/** Without an offset, `Date.parse` would use the machine's time zone. */
+const ISO_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
+
+/**
+ * When the spec asks to start, if that is after `now`. The fields are not part of `JobPolicy`,
+ * because a caller's spec may use their names for values of other types.
+ */
+function delayedStartOf(spec: object, now: Instant): Instant | undefined {
+  const { startAt, notBefore, delaySeconds } = spec as Readonly<Record<string, unknown>>;
+  let start = now;
+  if (typeof delaySeconds === "number") start += fitDelayMs(delaySeconds * 1000) ?? 0;
+  for (const time of [startAt, notBefore]) {
+    const at = typeof time === "string" && ISO_TIME.test(time) ? Date.parse(time) : time;
+    if (typeof at === "number" && at > start) start = fitWaitEnd(at, start);
+  }
+  return start > now ? start : undefined;
 }

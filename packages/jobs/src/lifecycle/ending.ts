@@ -3,18 +3,19 @@ import type { TaskEnding } from "../model/event.ts";
 import {
   copyJob,
   copyLiveTask,
-  currentTask,
-  isTerminalJob,
-  isTerminalTask,
+  hasJobEnded,
+  hasTaskEnded,
   type Job,
   type JobReason,
   type JobState,
+  lastTask,
   type Mutable,
   type Task,
   withJob,
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
+import { fitExitCode, fitText } from "../parse/bounds.ts";
 import { deadlineOf, startDeadlineOf, ttlSecondsOf, wakeAt } from "../policy/deadlines.ts";
 import { stopEffect } from "./effect.ts";
 import { advanced, ignored, removed, type Transition } from "./outcome.ts";
@@ -25,7 +26,7 @@ export function cancel<S extends JobPolicy>(
   at: Instant,
   message?: string,
 ): Transition<S> {
-  if (isTerminalJob(state.job.status)) return ignored(state, "jobEnded");
+  if (hasJobEnded(state.job.status)) return ignored(state, "jobEnded");
   return end(state, { status: "cancelled", at, message });
 }
 
@@ -33,11 +34,11 @@ export function cancel<S extends JobPolicy>(
 export function remove<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { job } = state;
   if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
-  const marked = isTerminalJob(job.status)
+  const marked = hasJobEnded(job.status)
     ? advanced(withJob(state, deletedJob(job, at)))
     : end(state, { status: "cancelled", deletedAt: at, at });
-  const { actualStatus } = currentTask(marked.state ?? state);
-  return isTerminalTask(actualStatus) ? removed(job) : marked;
+  const { actualStatus } = lastTask(marked.state ?? state);
+  return hasTaskEnded(actualStatus) ? removed(job) : marked;
 }
 
 /** Applies the deadline of the Job or of its attempt, or removes a record after its retention. */
@@ -45,7 +46,7 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
   const { job } = state;
   if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
   const due = wakeAt(state);
-  const hasEnded = isTerminalJob(job.status);
+  const hasEnded = hasJobEnded(job.status);
   if (due === undefined || at < due) {
     const isKept = hasEnded && ttlSecondsOf(job.spec, job.status) === undefined;
     return ignored(state, isKept ? "jobEnded" : "tooEarly");
@@ -73,7 +74,7 @@ export function finishAfterEnd<S extends JobPolicy>(
 ): Transition<S> {
   const { job } = state;
   if (job.deletedAt !== undefined) return removed(job);
-  const task = currentTask(state);
+  const task = lastTask(state);
   const at = Math.max(acceptedAt, task.updatedAt);
   return advanced(withTask(state, job, endedTask(task, report, at)));
 }
@@ -85,8 +86,8 @@ export function endedTask(task: Task, report: TaskEnding, at: Instant): Mutable<
   ended.updatedAt = at;
   ended.finishedAt = at;
   if (report.status === "removed") return ended;
-  ended.exitCode = (report.exitCode ?? 1) + 0;
-  if (report.message !== undefined) ended.message = report.message;
+  ended.exitCode = fitExitCode(report.exitCode);
+  if (typeof report.message === "string") ended.message = fitText(report.message);
   if (report.status === "failed" && report.reason !== undefined) {
     ended.failureReason = report.reason;
   }
@@ -111,12 +112,12 @@ function end<S extends JobPolicy>(
   if (deletedAt !== undefined) job.deletedAt = deletedAt;
   job.updatedAt = at;
   job.completedAt = at;
-  const task = currentTask(state);
+  const task = lastTask(state);
   if (task.actualStatus === "pending") {
     // No node has the task, so nobody will report its end.
     const ended = endedTask(task, { status: "removed" }, at);
     ended.desiredStatus = "removed";
-    if (ending.message !== undefined) ended.message = ending.message;
+    if (ending.message !== undefined) ended.message = fitText(ending.message);
     return advanced(withTask(state, job, ended));
   }
   // An attempt that took too long was asked to stop before.
@@ -132,7 +133,7 @@ function end<S extends JobPolicy>(
 function stopAttempt<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const job = copyJob(state.job);
   job.updatedAt = at;
-  const stopping = askToStop(currentTask(state), at);
+  const stopping = askToStop(lastTask(state), at);
   return advanced(withTask(state, job, stopping), [stopEffect(stopping)]);
 }
 

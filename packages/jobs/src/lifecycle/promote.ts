@@ -1,4 +1,4 @@
-import { checkTime, type Instant } from "@mesh/input";
+import { checkInstant, checkTime, type Instant } from "@mesh/input";
 import {
   assignableAt,
   checkState,
@@ -9,6 +9,7 @@ import {
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
+import { floorTime } from "../parse/bounds.ts";
 
 /**
  * The state in which a Job's backoff or snooze ends at `at`, or `undefined` if the Job waits for
@@ -19,10 +20,10 @@ export function promoteJob<S extends JobPolicy>(
   at: Instant,
 ): JobState<S> | undefined {
   checkState(state);
-  const now = Math.max(checkTime(at, "at"), state.job.updatedAt);
+  const now = floorTime(Math.max(checkTime(at, "at"), state.job.updatedAt));
   if ((assignableAt(state) ?? now) <= now) return undefined;
   const job = copyJob(state.job);
-  job.updatedAt = now;
+  job.updatedAt = checkInstant(now, "at");
   const task = copyLiveTask(currentTask(state));
   task.notBefore = now;
   task.updatedAt = now;

@@ -3,14 +3,16 @@ import type { SnoozeEvent, TaskBeginning, TaskEnding, TaskReport } from "../mode
 import {
   copyJob,
   copyLiveTask,
-  currentTask,
-  isTerminalJob,
+  hasJobEnded,
   type JobState,
+  type JobWaitFor,
+  lastTask,
   type Task,
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { decideRetry, type RetryDecision } from "../policy/retry.ts";
+import { fitDelayMs, fitText, fitWaitEnd } from "../parse/bounds.ts";
+import { backoffMs, decideRetry, type RetryDecision } from "../policy/retry.ts";
 import { newTask, retryTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
 import { endedTask, finishAfterEnd } from "./ending.ts";
@@ -33,7 +35,7 @@ export function applyReport<S extends JobPolicy>(
     case "stopped":
     case "failed":
     case "removed":
-      return isTerminalJob(state.job.status)
+      return hasJobEnded(state.job.status)
         ? finishAfterEnd(state, report, at)
         : finish(state, report, at, nextTaskId);
   }
@@ -46,12 +48,12 @@ export function snooze<S extends JobPolicy>(
   at: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
-  const { id, jobId, restartCount, createdAt, actualStatus, desiredStatus } = currentTask(state);
+  const { id, jobId, restartCount, createdAt, actualStatus, desiredStatus } = lastTask(state);
   if (actualStatus === "pending") return ignored(state, "notForward");
   // A task that was asked to stop cannot escape its cancellation or deadline.
   if (desiredStatus === "removed") return applyReport(state, { status: "removed" }, at, nextTaskId);
   const task = {
-    ...newTask({ id, jobId, restartCount, now: at, notBefore: Math.max(until, at) }),
+    ...newTask({ id, jobId, restartCount, now: at, notBefore: fitWaitEnd(until, at) }),
     createdAt,
     snoozedAt: at,
   };
@@ -60,12 +62,23 @@ export function snooze<S extends JobPolicy>(
   job.updatedAt = at;
   if (job.snooze || isCounted || reason || waits?.length) {
     const count = (job.snooze?.count ?? 0) + (isCounted ? 1 : 0);
-    job.snooze = { count, ...(reason && { reason }), ...(waits?.length && { waits }) };
+    job.snooze = {
+      count,
+      ...(reason && { reason: fitText(reason) }),
+      ...(waits?.length && { waits: waits.map(storedWait) }),
+    };
   }
   return advanced(
     withTask(state, job, task),
     job.suspendedAt === undefined ? [startEffect(task)] : undefined,
   );
+}
+
+/** Only the known fields, because `parseJobState` refuses others. */
+function storedWait(wait: JobWaitFor): JobWaitFor {
+  const { kind, name } = wait;
+  if (kind === "message") return { kind, name, until: fitWaitEnd(wait.until) };
+  return { kind, name, call: wait.call, count: wait.count + 0, onFailure: wait.onFailure };
 }
 
 /** The task has started: the report says `running` or `healthy`. */
@@ -74,8 +87,8 @@ function begin<S extends JobPolicy>(
   report: TaskBeginning,
   at: Instant,
 ): Transition<S> {
-  const task = currentTask(state);
-  if (isTerminalJob(state.job.status)) return ignored(state, "jobEnded");
+  const task = lastTask(state);
+  if (hasJobEnded(state.job.status)) return ignored(state, "jobEnded");
   if (rank[report.status] <= rank[task.actualStatus as keyof typeof rank]) {
     return ignored(state, "notForward");
   }
@@ -86,7 +99,7 @@ function begin<S extends JobPolicy>(
   begun.actualStatus = report.status;
   begun.updatedAt = at;
   begun.startedAt ??= at;
-  if (report.containerId !== undefined) begun.containerId = report.containerId;
+  if (report.containerId) begun.containerId = report.containerId;
   return advanced(withTask(state, job, begun));
 }
 
@@ -97,7 +110,7 @@ function finish<S extends JobPolicy>(
   at: Instant,
   nextTaskId: string | undefined,
 ): Transition<S> {
-  const task = currentTask(state);
+  const task = lastTask(state);
   const ending = effectiveEnding(task, report);
   const ended = endedTask(task, ending, at);
   const job = copyJob(state.job);
@@ -108,10 +121,9 @@ function finish<S extends JobPolicy>(
     job.completedAt = at;
     return advanced(withTask(state, job, ended));
   }
-  const decision: RetryDecision =
-    ending.status === "failed" && ending.isPermanent
-      ? { retry: false, reason: "failurePolicy" }
-      : decideRetry(state.job, ended, at, ending.status === "failed" && ending.isWorkerError);
+  const decision: RetryDecision = ending.isPermanent
+    ? { retry: false, reason: "failurePolicy" }
+    : decideRetry(state.job, ended, at, ending.isWorkerError);
   if (decision.retry === false) {
     job.status = "failed";
     job.reason = decision.reason;
@@ -119,14 +131,17 @@ function finish<S extends JobPolicy>(
     return advanced(withTask(state, job, ended));
   }
   const isCounted = decision.retry === "counted";
-  const usual = retryTask(state, isCounted, at, nextTaskId);
-  const delayMs = ending.status === "failed" ? ending.retryAfterMs : undefined;
-  const next = delayMs === undefined ? usual : { ...usual, notBefore: at + delayMs };
+  const requestedMs = fitDelayMs(ending.retryAfterMs);
+  const delayMs = requestedMs ?? (isCounted ? backoffMs(state.job) : 0);
+  const isDelayed = delayMs > 0 || requestedMs !== undefined;
+  const next = retryTask(state, at, nextTaskId, isDelayed ? at + delayMs : undefined);
   job.status = "pending";
   if (isCounted) job.attempts += 1;
   else job.ignoredFailures += 1;
   job.taskIds = [...job.taskIds, next.id];
-  const tasks = [...state.tasks.slice(0, -1), ended, next];
+  const tasks = state.tasks.slice();
+  tasks[tasks.length - 1] = ended;
+  tasks.push(next);
   return advanced(
     { v: 1, job, tasks },
     job.suspendedAt === undefined ? [startEffect(next)] : undefined,

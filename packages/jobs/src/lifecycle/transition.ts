@@ -1,20 +1,23 @@
-import { type Diagnostic, type Instant, instant, problem } from "@mesh/input";
+import { type Instant, problem } from "@mesh/input";
 import type { CancelEvent, RetryEvent, TransitionEvent } from "../model/event.ts";
 import {
   checkState,
   copyJob,
   copyLiveTask,
-  currentTask,
-  isTerminalJob,
-  isTerminalTask,
+  hasJobEnded,
+  hasTaskEnded,
   type Job,
   type JobState,
+  lastTask,
+  type Mutable,
+  type RetryBudget,
   withJob,
   withTask,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
-import { StateError, TransitionError } from "../parse/errors.ts";
-import { isJobEvent } from "../parse/event.ts";
+import { floorTime, MAX_SECONDS } from "../parse/bounds.ts";
+import { StateError } from "../parse/errors.ts";
+import { checkEvent } from "../parse/event.ts";
 import { retryTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
 import { applyTime, cancel, remove } from "./ending.ts";
@@ -26,20 +29,23 @@ import { applyReport, snooze } from "./report.ts";
  * `timeReached`. Events that are late, repeated or about an earlier task are normal: the outcome is
  * `ignored`, the state does not change, and `reason` says why. If `event.at` is earlier than the
  * Job's `updatedAt`, the time of `updatedAt` is used. `nextTaskId` is the id of the new task if the
- * event leads to a retry; `<jobId>-<n>` if absent. Throws a `TransitionError` for a value that is
- * not an event, and for a task id that was used before, and a `StateError` for a value that is
- * not a state.
+ * event leads to a retry; `<jobId>-<n>` if absent.
+ *
+ * An event is not refused over a detail: a long message is cut, a delay is rounded up, a time that
+ * has passed means now, and `at` loses its fraction. Throws a `TransitionError` that names the field
+ * for a value of the wrong type, an empty id, an `at` that is no instant, an `until` that is `NaN`
+ * or a task id that was used before, and a `StateError` for a value that is not a state.
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
   event: TransitionEvent,
   options: { readonly nextTaskId?: string | undefined } = {},
 ): Transition<S> {
-  if (!isJobEvent(event)) throw notAnEvent(event);
+  checkEvent(event);
   if (typeof state?.job !== "object") throw notAState();
   checkState(state);
-  // A Job's time never runs backwards. Adding 0 turns -0, which JSON cannot represent, into 0.
-  const at = Math.max(event.at, state.job.updatedAt) + 0;
+  // A Job's time never runs backwards.
+  const at = floorTime(Math.max(event.at, state.job.updatedAt));
   const { nextTaskId } = options;
   switch (event.type) {
     case "taskAssigned":
@@ -68,8 +74,8 @@ function ignoreIfStale<S extends JobPolicy>(
   state: JobState<S>,
   taskId: string,
 ): Transition<S> | undefined {
-  const task = currentTask(state);
-  if (task.id === taskId && !isTerminalTask(task.actualStatus)) return undefined;
+  const task = lastTask(state);
+  if (task.id === taskId && !hasTaskEnded(task.actualStatus)) return undefined;
   const isKnown = task.id === taskId || state.job.taskIds.includes(taskId);
   return ignored(state, isKnown ? "taskOver" : "unknownTask");
 }
@@ -81,8 +87,8 @@ function assign<S extends JobPolicy>(
   at: Instant,
 ): Transition<S> {
   const { job } = state;
-  const task = currentTask(state);
-  if (isTerminalJob(job.status)) return ignored(state, "jobEnded");
+  const task = lastTask(state);
+  if (hasJobEnded(job.status)) return ignored(state, "jobEnded");
   if (task.actualStatus !== "pending") return ignored(state, "notForward");
   if (job.suspendedAt !== undefined) return ignored(state, "suspended");
   if (task.notBefore !== undefined && at < task.notBefore) return ignored(state, "tooEarly");
@@ -109,24 +115,26 @@ function reopen<S extends JobPolicy>(
     suspendedAt: _suspendedAt,
     ...job
   } = state.job;
-  const last = currentTask(state);
+  const last = lastTask(state);
   if (job.deletedAt !== undefined) return ignored(state, "alreadyDeleted");
-  if (!isTerminalJob(job.status)) return ignored(state, "notForward");
+  if (!hasJobEnded(job.status)) return ignored(state, "notForward");
   const mayReopen = job.status === "failed" || (includesCancelled && job.status === "cancelled");
   if (!mayReopen) return ignored(state, "jobEnded");
   // A Job fails at its deadline while its attempt is still stopping. Attempts must not overlap.
-  if (!isTerminalTask(last.actualStatus)) return ignored(state, "tooEarly");
+  if (!hasTaskEnded(last.actualStatus)) return ignored(state, "tooEarly");
   const at = Math.max(acceptedAt, last.updatedAt);
-  const isCounted = false;
-  const task = retryTask(state, isCounted, at, nextTaskId);
-  const budget = { startedAt: at, earlierTasks: task.restartCount };
+  const task = retryTask(state, at, nextTaskId);
+  const budget: Mutable<RetryBudget> = { startedAt: at, earlierTasks: task.restartCount };
+  if (deadlineSeconds !== undefined) {
+    budget.deadlineSeconds = Math.min(Math.ceil(deadlineSeconds), MAX_SECONDS);
+  }
   const reopened: Job<S> = {
     ...job,
     status: "pending",
     attempts: 1,
     ignoredFailures: 0,
     taskIds: [...job.taskIds, task.id],
-    budget: deadlineSeconds === undefined ? budget : { ...budget, deadlineSeconds },
+    budget,
     updatedAt: at,
   };
   return advanced({ v: 1, job: reopened, tasks: [...state.tasks, task] }, [startEffect(task)]);
@@ -135,7 +143,7 @@ function reopen<S extends JobPolicy>(
 /** Keeps tasks from being assigned. A task that already runs is not stopped. */
 function suspend<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { job } = state;
-  if (isTerminalJob(job.status)) return ignored(state, "jobEnded");
+  if (hasJobEnded(job.status)) return ignored(state, "jobEnded");
   if (job.suspendedAt !== undefined) return ignored(state, "alreadySuspended");
   const next = copyJob(job);
   next.suspendedAt = at;
@@ -146,29 +154,15 @@ function suspend<S extends JobPolicy>(state: JobState<S>, at: Instant): Transiti
 /** Ends a suspension, and requests the start of a pending task again. */
 function resume<S extends JobPolicy>(state: JobState<S>, at: Instant): Transition<S> {
   const { suspendedAt, ...job } = state.job;
-  if (isTerminalJob(job.status)) return ignored(state, "jobEnded");
+  if (hasJobEnded(job.status)) return ignored(state, "jobEnded");
   if (suspendedAt === undefined) return ignored(state, "notSuspended");
   const next = copyJob<S>(job);
   next.updatedAt = at;
-  const task = currentTask(state);
+  const task = lastTask(state);
   if (task.actualStatus !== "pending") return advanced(withJob(state, next));
   const startable = copyLiveTask(task);
   startable.updatedAt = at;
   return advanced(withTask(state, next, startable), [startEffect(startable)]);
-}
-
-function notAnEvent(event: TransitionEvent): TransitionError {
-  const times: Diagnostic[] = [];
-  if (event?.type !== undefined) instant(event.at, "/at", times);
-  if (event?.type === "taskSnoozed") instant(event.until, "/until", times);
-  const causes = times.map(
-    ({ pointer, message, found }) => `; ${pointer} ${message}, found ${found}`,
-  );
-  return new TransitionError([
-    problem("job.event", "", `this is not a job event${causes.join("")}`, {
-      help: "read untyped data with parseJobEvent, which says what is wrong with it",
-    }),
-  ]);
 }
 
 function notAState(): StateError {

@@ -7,18 +7,23 @@ export interface TaskBeginning {
   readonly containerId?: string | undefined;
 }
 
-/** A report that a task has ended. */
+/**
+ * A report that a task has ended: the work exited by itself (`stopped`), it could not run or finish
+ * (`failed`), or the task is gone (`removed`). Only `stopped` with exit code 0 is a success.
+ *
+ * `isPermanent`, `isWorkerError` and `retryAfterMs` decide what follows a failure. They have no
+ * effect on a success, or on a Job that has already ended, for example by a cancellation.
+ */
 export type TaskEnding =
   | {
       readonly status: "stopped";
+      /** A number that is not an integer of 32 bits counts as 1. */
       readonly exitCode: number;
-      /** A string to store with the task, such as an error message: at most 4 KiB of UTF-8. */
+      /**
+       * A string to store with the task, such as an error message. It is cut to 4 KiB of UTF-8,
+       * NUL is removed, and half a surrogate pair becomes U+FFFD.
+       */
       readonly message?: string | undefined;
-    }
-  | {
-      readonly status: "failed";
-      readonly exitCode?: number | undefined;
-      readonly reason?: FailureReason | undefined;
       /** Fails the Job without a retry, like a failure rule with the action `Fail`. */
       readonly isPermanent?: boolean | undefined;
       /**
@@ -26,9 +31,25 @@ export type TaskEnding =
        * `maxIgnored` applies. `isPermanent` takes precedence.
        */
       readonly isWorkerError?: boolean | undefined;
-      /** Replaces the backoff, if a retry follows: whole milliseconds, from 0 to 10^12. */
+      /**
+       * Replaces the backoff, if a retry follows. It is rounded up and limited to 10^12, about 31
+       * years. A negative delay means now, and with `NaN` the backoff applies.
+       */
       readonly retryAfterMs?: number | undefined;
+    }
+  | {
+      readonly status: "failed";
+      /** Defaults to 1. */
+      readonly exitCode?: number | undefined;
+      readonly reason?: FailureReason | undefined;
+      /** Is cut to 4 KiB of UTF-8, as in a `stopped` report. */
       readonly message?: string | undefined;
+      /** Fails the Job without a retry. */
+      readonly isPermanent?: boolean | undefined;
+      /** The worker failed, not the work, so the failure is ignored up to `maxIgnored` times. */
+      readonly isWorkerError?: boolean | undefined;
+      /** Replaces the backoff, as in a `stopped` report. */
+      readonly retryAfterMs?: number | undefined;
     }
   | { readonly status: "removed" };
 
@@ -51,24 +72,31 @@ export type JobEvent = { readonly at: Instant } & (
 
 /**
  * Reopens a failed Job. It is the only event that undoes an end, so it is not a `JobEvent`, and
- * `parseJobEvent` does not accept it from a worker.
+ * `parseJobEvent` does not accept it from a worker. The Job gets a new task, and its `attempts`,
+ * `ignoredFailures`, backoff and deadline start again. The event is ignored for an active Job
+ * (`notForward`), a succeeded or cancelled one (`jobEnded`), a deleted one (`alreadyDeleted`), and
+ * while the last task is live (`tooEarly`).
  */
 export interface RetryEvent {
   readonly type: "retryRequested";
   readonly at: Instant;
-  /** Whole seconds from `at` to the new deadline; the spec's `activeDeadlineSeconds` by default. */
+  /** Seconds from `at` to the new deadline, rounded up; `activeDeadlineSeconds` by default. */
   readonly deadlineSeconds?: number | undefined;
   /** Also reopens a cancelled Job, such as the child of a parent that is retried. */
   readonly includesCancelled?: boolean | undefined;
 }
 
-/** A running task asks to start again later, which costs no attempt. */
+/**
+ * A running task asks to start again later, which costs no attempt. The task keeps its id, so drop
+ * late reports of the earlier start yourself.
+ */
 export interface SnoozeEvent {
   readonly type: "taskSnoozed";
   readonly taskId: string;
   readonly at: Instant;
+  /** Is rounded up. A time that has passed means `at`, and `Infinity` the end of the year 9999. */
   readonly until: Instant;
-  /** These three are recorded in the Job's `snooze`. */
+  /** These three are recorded in the Job's `snooze`; `isCounted` adds one to its `count`. */
   readonly isCounted?: boolean | undefined;
   readonly reason?: string | undefined;
   readonly waits?: readonly JobWaitFor[] | undefined;

@@ -127,19 +127,31 @@ export interface Task {
 
 /** True if a Job with this status has ended. Only `retryRequested` can then change it. */
 export function isTerminalJob(status: JobStatus): boolean {
-  checkString(status, "status");
-  return status === "succeeded" || status === "failed" || status === "cancelled";
+  return hasJobEnded(checkString(status, "status"));
 }
 
 /** True if a task with this status has ended. A task that has not ended is live. */
 export function isTerminalTask(status: TaskStatus): boolean {
-  checkString(status, "status");
-  return status === "stopped" || status === "failed" || status === "removed";
+  return hasTaskEnded(checkString(status, "status"));
 }
 
 /** The newest task. Every Job has one, and no other task can be live. */
 export function currentTask(state: JobState<JobPolicy>): Task {
-  const tasks = checkList(state?.tasks, "state.tasks");
+  checkList(state?.tasks, "state.tasks");
+  return lastTask(state);
+}
+
+// A transition checks its arguments once, and then asks these three many times.
+
+export function hasJobEnded(status: JobStatus): boolean {
+  return status === "succeeded" || status === "failed" || status === "cancelled";
+}
+
+export function hasTaskEnded(status: TaskStatus): boolean {
+  return status === "stopped" || status === "failed" || status === "removed";
+}
+
+export function lastTask({ tasks }: JobState<JobPolicy>): Task {
   return tasks[tasks.length - 1] as Task;
 }
 

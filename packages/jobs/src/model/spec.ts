@@ -47,6 +47,7 @@ export interface JobPolicy {
   readonly name: string;
   /** How many times the Job is retried after a failure, from 0 to 10 000. Defaults to 0. */
   readonly backoffLimit?: number | undefined;
+  /** The delay before a retry. It allows none: without `backoffLimit` it has no effect. */
   readonly backoff?: Backoff | undefined;
   /** How long the Job may take in all, from its creation. After that it fails without a retry. */
   readonly activeDeadlineSeconds?: number | undefined;

@@ -3,66 +3,87 @@ import {
   flag,
   instant,
   isInstant,
+  isPlainMap,
   mapOf,
+  numberFrom,
+  problem,
+  quote,
   readPlain,
   text,
-  utf8Length,
   variantOf,
-  wholeNumber,
 } from "@mesh/input";
 import type { CancelEvent, JobEvent, TaskReport, TransitionEvent } from "../model/event.ts";
+import type { JobWaitFor } from "../model/job.ts";
 import {
   exitCode,
   failureReason,
   failureReasons,
-  MAX_CODE,
-  MAX_MESSAGE,
-  MIN_CODE,
+  fitDelayMs,
+  fitExitCode,
+  fitText,
+  floorTime,
+  MAX_SECONDS,
   message,
 } from "./bounds.ts";
 import { TransitionError } from "./errors.ts";
 
-const MAX_DELAY_MS = 1e12;
-
 const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 
 /**
- * Parses an event from untyped data, such as the body of a request. A `stopped` report without an
- * exit code gets exit code 0; a `failed` one stays without, and `transitionJob` counts it as 1.
- * Throws a `TransitionError` that lists every problem. An unknown field is a problem too.
+ * Parses an event from untyped data, such as the body of a request. Details such as a long message
+ * are adjusted as `transitionJob` adjusts them. A `stopped` report without an exit code gets exit
+ * code 0; a `failed` one stays without, and `transitionJob` counts it as 1.
+ * Throws a `TransitionError` that lists every problem. An unknown field is a problem too, because a
+ * misspelled `exitCode` would turn a failure into a success.
  */
 export function parseJobEvent(value: unknown): JobEvent {
-  const { copy, problems } = readPlain(value, eventShape);
+  const { copy, problems } = readPlain(isPlainMap(value) ? fitDetails(value) : value, eventShape);
   if (problems.length > 0) throw new TransitionError(problems);
   const event = copy as JobEvent;
   if (event.type !== "taskReported" || event.status !== "stopped") return event;
   return { ...event, exitCode: event.exitCode ?? 0 };
 }
 
-/** Whether this is a valid event. The check runs before each transition, so it must be cheap. */
-export function isJobEvent(event: TransitionEvent): boolean {
-  if (typeof event !== "object" || event === null) return false;
-  if (!isInstant(event.at)) return false;
+/**
+ * Throws a `TransitionError` that names the first field for which no value can be substituted.
+ * The check runs before each transition, so it must be cheap.
+ */
+export function checkEvent(event: TransitionEvent): void {
+  if (typeof event !== "object" || event === null) refuse("", "a job event", event);
+  if (!isInstant(floorTime(event.at))) {
+    refuse("/at", "epoch milliseconds within the years 0000 to 9999", event.at);
+  }
   switch (event.type) {
     case "taskAssigned":
-      return isText(event.taskId) && isText(event.nodeId);
+      checkId(event.taskId, "/taskId");
+      checkId(event.nodeId, "/nodeId");
+      break;
     case "taskReported":
-      return isText(event.taskId) && isReport(event);
+      checkId(event.taskId, "/taskId");
+      checkReport(event);
+      break;
     case "retryRequested": {
-      const { deadlineSeconds = 1 } = event;
-      return Number.isSafeInteger(deadlineSeconds) && deadlineSeconds >= 1;
+      const { deadlineSeconds: seconds = 1 } = event;
+      const isPositive = typeof seconds === "number" && seconds > 0;
+      if (!isPositive) refuse("/deadlineSeconds", "a positive number", seconds);
+      break;
     }
     case "taskSnoozed":
-      return isText(event.taskId) && isInstant(event.until) && isMessage(event.reason);
+      checkId(event.taskId, "/taskId");
+      checkWaitEnd(event.until, "/until");
+      checkOptional(event.reason, "/reason", "string");
+      checkWaits(event.waits ?? []);
+      break;
     case "cancelRequested":
-      return isMessage((event as CancelEvent).message);
+      checkOptional((event as CancelEvent).message, "/message", "string");
+      break;
     case "deleteRequested":
     case "suspendRequested":
     case "resumeRequested":
     case "timeReached":
-      return true;
+      break;
     default:
-      return false;
+      refuse("/type", "the type of a job event, such as taskReported", (event as JobEvent).type);
   }
 }
 
@@ -71,21 +92,23 @@ function shapeOfEvent(): Check {
   const request = mapOf(head);
   const report = { ...head, taskId: text, status: text };
   const begun = mapOf(report, { containerId: text });
-  const causes = {
+  const ending = {
+    exitCode,
+    message,
     isPermanent: flag,
     isWorkerError: flag,
-    retryAfterMs: wholeNumber(0, MAX_DELAY_MS),
+    retryAfterMs: numberFrom(0, MAX_SECONDS * 1000),
   };
   return variantOf("type", {
     taskAssigned: mapOf({ ...head, taskId: text, nodeId: text }),
     taskReported: variantOf("status", {
       running: begun,
       healthy: begun,
-      stopped: mapOf(report, { exitCode, message }),
-      failed: mapOf(report, { exitCode, reason: failureReason, message, ...causes }),
+      stopped: mapOf(report, ending),
+      failed: mapOf(report, { ...ending, reason: failureReason }),
       removed: mapOf(report),
     }),
-    cancelRequested: request,
+    cancelRequested: mapOf(head, { message }),
     deleteRequested: request,
     suspendRequested: request,
     resumeRequested: request,
@@ -93,40 +116,82 @@ function shapeOfEvent(): Check {
   });
 }
 
-function isReport(report: TaskReport): boolean {
+/** Values of the wrong type are left for the shape to refuse. */
+function fitDetails(event: Readonly<Record<string, unknown>>): object {
+  const { at, exitCode, message, retryAfterMs, containerId } = event;
+  return {
+    ...event,
+    ...(typeof at === "number" && { at: floorTime(at) }),
+    ...(typeof exitCode === "number" && { exitCode: fitExitCode(exitCode) }),
+    ...(typeof message === "string" && { message: fitText(message) }),
+    ...(typeof retryAfterMs === "number" && { retryAfterMs: fitDelayMs(retryAfterMs) }),
+    // JSON writes `NaN` as null.
+    ...(retryAfterMs === null && { retryAfterMs: undefined }),
+    ...(containerId === "" && { containerId: undefined }),
+  };
+}
+
+function checkReport(report: TaskReport): void {
   switch (report.status) {
     case "running":
     case "healthy":
-      return report.containerId === undefined || isText(report.containerId);
-    case "stopped":
-      return isExitCode(report.exitCode) && isMessage(report.message);
-    case "failed":
-      return (
-        (report.exitCode === undefined || isExitCode(report.exitCode)) &&
-        (report.reason === undefined || failureReasons.includes(report.reason)) &&
-        (report.retryAfterMs === undefined || isDelay(report.retryAfterMs)) &&
-        isMessage(report.message)
-      );
+      checkOptional(report.containerId, "/containerId", "string");
+      return;
     case "removed":
-      return true;
-    default:
-      return false;
+      return;
+    case "stopped":
+      if (report.exitCode === undefined) refuse("/exitCode", "a number", undefined);
+      break;
+    case "failed":
+      if (report.reason !== undefined && !failureReasons.includes(report.reason)) {
+        refuse("/reason", `one of ${failureReasons.join(", ")}`, report.reason);
+      }
+      break;
+    default: {
+      const { status } = report as TaskReport;
+      refuse("/status", "one of running, healthy, stopped, failed, removed", status);
+    }
+  }
+  checkOptional(report.exitCode, "/exitCode", "number");
+  checkOptional(report.message, "/message", "string");
+  checkOptional(report.retryAfterMs ?? undefined, "/retryAfterMs", "number");
+}
+
+function checkWaits(waits: readonly JobWaitFor[]): void {
+  if (!Array.isArray(waits)) refuse("/waits", "a list", waits);
+  for (const [i, wait] of waits.entries()) {
+    const pointer = `/waits/${i}`;
+    checkId(wait?.name, `${pointer}/name`);
+    if (wait.kind === "message") checkWaitEnd(wait.until, `${pointer}/until`);
+    else if (wait.kind !== "children") refuse(`${pointer}/kind`, "message or children", wait.kind);
+    else {
+      const { call, count, onFailure } = wait;
+      checkId(call, `${pointer}/call`);
+      if (!Number.isSafeInteger(count) || count < 0) {
+        refuse(`${pointer}/count`, "a whole number from 0", count);
+      }
+      if (onFailure !== "Fail" && onFailure !== "Continue") {
+        refuse(`${pointer}/onFailure`, "Fail or Continue", onFailure);
+      }
+    }
   }
 }
 
-function isText(value: unknown): boolean {
-  return typeof value === "string" && value !== "";
+function checkId(value: unknown, pointer: string): void {
+  if (typeof value !== "string" || value === "") refuse(pointer, "a non-empty string", value);
 }
 
-function isMessage(value: string | undefined): boolean {
-  if (value === undefined) return true;
-  return typeof value === "string" && utf8Length(value) <= MAX_MESSAGE;
+function checkWaitEnd(value: unknown, pointer: string): void {
+  if (typeof value !== "number" || Number.isNaN(value)) {
+    refuse(pointer, "epoch milliseconds", value);
+  }
 }
 
-function isDelay(ms: number): boolean {
-  return Number.isInteger(ms) && ms >= 0 && ms <= MAX_DELAY_MS;
+function checkOptional(value: unknown, pointer: string, type: "string" | "number"): void {
+  if (value !== undefined && typeof value !== type) refuse(pointer, `a ${type}`, value);
 }
 
-function isExitCode(value: number): boolean {
-  return Number.isInteger(value) && value >= MIN_CODE && value <= MAX_CODE;
+function refuse(pointer: string, expected: string, value: unknown): never {
+  const found = quote(value);
+  throw new TransitionError([problem("job.event", pointer, `must be ${expected}`, { found })]);
 }

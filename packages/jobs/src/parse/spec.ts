@@ -16,11 +16,10 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { exitCode } from "./bounds.ts";
+import { exitCode, MAX_SECONDS } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 
 const MAX_RETRIES = 10_000;
-const MAX_SECONDS = 1_000_000_000;
 
 const policyFields = /* @__PURE__ */ shapesOfPolicy();
 const policyNames = /* @__PURE__ */ Object.keys(policyFields);
@@ -51,24 +50,26 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
   return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
 }
 
-/** The checks for the fields of `RetryPolicy`. */
-export function shapesOfRetryPolicy(): Readonly<Record<string, Check>> {
+/** The checks for the fields that decide a retry. */
+export function shapesOfRetries(): Readonly<Record<string, Check>> & { failurePolicy: Check } {
+  const count = wholeNumber(0, MAX_RETRIES);
   return {
-    backoffLimit: wholeNumber(0, MAX_RETRIES),
+    backoffLimit: count,
     backoff: shapeOfBackoff(),
     activeDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
+    failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored: count }),
   };
 }
 
 function shapesOfPolicy(): Readonly<Record<string, Check>> {
-  const maxIgnored = wholeNumber(0, MAX_RETRIES);
+  const { failurePolicy, ...limits } = shapesOfRetries();
   return {
-    ...shapesOfRetryPolicy(),
+    ...limits,
     attemptDeadlineSeconds: wholeNumber(1, MAX_SECONDS),
     ttlSecondsAfterFinished: wholeNumber(0, MAX_SECONDS),
     ttlSecondsAfterSucceeded: wholeNumber(0, MAX_SECONDS),
     ttlSecondsAfterFailed: wholeNumber(0, MAX_SECONDS),
-    failurePolicy: mapOf({ rules: listOf(shapeOfRule()) }, { maxIgnored }),
+    failurePolicy,
   };
 }
 
@@ -127,12 +128,19 @@ function jobName(value: unknown, pointer: string, problems: Diagnostic[]): void 
  * as `retries`. If they were ignored, the Job would not be retried. All other unknown fields are
  * the caller's own.
  */
-function findMisspelled(spec: object, problems: Diagnostic[]): void {
+export function findMisspelled(spec: object, problems: Diagnostic[]): void {
   for (const name of Object.keys(spec)) {
     if (Object.hasOwn(policyFields, name) || customFields.has(name)) continue;
+    if (Reflect.get(spec, name) === undefined) continue;
     const suggestion = nearestName(name, policyNames, { sure: true });
-    if (suggestion !== undefined) problems.push(unknownName(name, "", policyNames, suggestion));
-    else if (customFields.size < 100) customFields.add(name);
+    if (suggestion === undefined) {
+      if (customFields.size < 100) customFields.add(name);
+      continue;
+    }
+    const unknown = unknownName(name, "", policyNames, suggestion);
+    const lacksLimit = suggestion === "backoff" && !("backoffLimit" in spec);
+    const help = "write backoff, and set backoffLimit: without it there is no retry";
+    problems.push(lacksLimit ? { ...unknown, help } : unknown);
   }
 }
 

@@ -1,24 +1,27 @@
 import { checkObject, checkTime, type Instant } from "@mesh/input";
 import {
-  currentTask,
-  isTerminalJob,
-  isTerminalTask,
+  hasJobEnded,
+  hasTaskEnded,
   type Job,
   type JobState,
   type JobStatus,
+  lastTask,
   type TaskStatus,
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
 /** The instant of the Job's deadline, if it has one. Each retry budget has its own. */
 export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
-  const spec = checkObject(job?.spec, "job.spec");
-  const seconds = job.budget?.deadlineSeconds ?? spec.activeDeadlineSeconds;
-  if (seconds === undefined) return undefined;
-  const startedAt = job.budget
-    ? checkTime(job.budget.startedAt, "job.budget.startedAt")
-    : checkTime(job.createdAt, "job.createdAt");
-  return startedAt + seconds * 1000;
+  checkObject(job?.spec, "job.spec");
+  if (job.budget) checkTime(job.budget.startedAt, "job.budget.startedAt");
+  else checkTime(job.createdAt, "job.createdAt");
+  return jobDeadlineOf(job);
+}
+
+/** `deadlineOf` for a Job that has been checked. */
+export function jobDeadlineOf({ spec, budget, createdAt }: Job<JobPolicy>): Instant | undefined {
+  const seconds = budget?.deadlineSeconds ?? spec.activeDeadlineSeconds;
+  return seconds === undefined ? undefined : (budget?.startedAt ?? createdAt) + seconds * 1000;
 }
 
 /**
@@ -28,7 +31,7 @@ export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
 export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefined {
   const seconds = state.job.spec.attemptDeadlineSeconds;
   if (seconds === undefined) return undefined;
-  const { startedAt, desiredStatus } = currentTask(state);
+  const { startedAt, desiredStatus } = lastTask(state);
   if (startedAt === undefined || desiredStatus === "removed") return undefined;
   return startedAt + seconds * 1000;
 }
@@ -80,8 +83,8 @@ function startDeadlineWhile(status: TaskStatus, state: JobState<RunPolicy>): Ins
  * the Job's deadline. 0 if it never can, or the Job has ended.
  */
 export function startWindowMs(state: JobState<JobPolicy>): number {
-  if (isTerminalJob(state.job.status)) return 0;
-  const { createdAt, notBefore = createdAt } = currentTask(state);
+  if (hasJobEnded(state.job.status)) return 0;
+  const { createdAt, notBefore = createdAt } = lastTask(state);
   return Math.max(0, (deadlineOf(state.job) ?? Infinity) - notBefore);
 }
 
@@ -99,8 +102,8 @@ export function ttlSecondsOf(spec: JobPolicy, status: JobStatus): number | undef
  */
 export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
   const { job } = state;
-  if (!isTerminalJob(job.status)) {
-    const deadline = deadlineOf(job);
+  if (!hasJobEnded(job.status)) {
+    const deadline = jobDeadlineOf(job);
     // An attempt has either started or not, so at most one of these applies.
     const attemptDeadline = attemptDeadlineOf(state) ?? startDeadlineOf(state);
     if (deadline === undefined || attemptDeadline === undefined) return deadline ?? attemptDeadline;
@@ -108,7 +111,7 @@ export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
   }
   const ttl = ttlSecondsOf(job.spec, job.status);
   if (ttl === undefined || job.completedAt === undefined) return undefined;
-  if (!isTerminalTask(currentTask(state).actualStatus)) return undefined;
+  if (!hasTaskEnded(lastTask(state).actualStatus)) return undefined;
   return job.completedAt + ttl * 1000;
 }
 

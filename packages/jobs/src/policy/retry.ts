@@ -8,14 +8,14 @@ import {
 } from "@mesh/input";
 import {
   checkState,
-  currentTask,
   isTerminalJob,
   type Job,
   type JobReason,
   type JobState,
   type Task,
 } from "../model/job.ts";
-import type { Backoff, FailureRule, JobPolicy } from "../model/spec.ts";
+import type { Backoff, FailurePolicy, FailureRule, JobPolicy } from "../model/spec.ts";
+import { MAX_SECONDS } from "../parse/bounds.ts";
 import { deadlineOf } from "./deadlines.ts";
 
 /** The fields of a policy that decide whether and when a counted failure is retried. */
@@ -31,10 +31,15 @@ export type RetryDecision =
   | { readonly retry: "counted" | "ignored" }
   | { readonly retry: false; readonly reason: JobReason };
 
+/** What the rules of a failure policy look at. */
+type Failure = Pick<Task, "exitCode" | "failureReason">;
+
+const DEFAULT_MAX_IGNORED = 10;
+
 /** What follows a failed attempt. Checks the deadline, the failure rules, then the retry limit. */
 export function decideRetry(
   job: Job<JobPolicy>,
-  failed: Task,
+  failed: Failure,
   at: Instant,
   isWorkerError = false,
 ): RetryDecision {
@@ -43,12 +48,12 @@ export function decideRetry(
     return { retry: false, reason: "deadlineExceeded" };
   }
   const policy = job.spec.failurePolicy;
-  const mayIgnore = job.ignoredFailures < (policy?.maxIgnored ?? 10);
+  const mayIgnore = job.ignoredFailures < (policy?.maxIgnored ?? DEFAULT_MAX_IGNORED);
   if (isWorkerError && mayIgnore) return { retry: "ignored" };
   const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
   if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
   if (rule?.action === "Ignore" && mayIgnore) return { retry: "ignored" };
-  if (isOverLimit(job.spec, job.attempts)) return { retry: false, reason: "backoffLimit" };
+  if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
   return { retry: "counted" };
 }
 
@@ -60,31 +65,39 @@ export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean 
   checkState(state);
   checkTime(at, "at");
   const { job } = state;
-  const { retry } = decideRetry(job, { ...currentTask(state), exitCode: 1 }, at);
-  if (retry === false || isTerminalJob(job.status)) return true;
-  if (retry === "ignored") return false;
-  const deadline = deadlineOf(job) ?? Infinity;
-  return !planRetry(job.spec, { failures: job.attempts, jobId: job.id, now: at, deadline }).retry;
+  return isTerminalJob(job.status) || !planRetry(job, at).retry;
 }
 
-/** What follows a counted failure at `now`, looking ahead to the end of its backoff. */
+/**
+ * What follows exit code 1 at `now`, looking ahead to the end of the delay. `delayMs` replaces the
+ * backoff.
+ */
 export function planRetry(
-  policy: RetryPolicy,
-  failure: { failures: number; jobId: string; now: Instant; deadline: number },
-): NextRetry {
-  const { failures, jobId, now, deadline } = failure;
-  if (now < deadline && isOverLimit(policy, failures)) {
-    return { retry: false, reason: "backoffLimit" };
-  }
-  const delaySeconds = retryDelaySeconds(policy.backoff, { failures, jobId });
-  const at = now + Math.round(delaySeconds * 1000);
-  if (at >= deadline) return { retry: false, reason: "deadlineExceeded" };
-  return { retry: true, at, delaySeconds };
+  job: Job<JobPolicy>,
+  now: Instant,
+  delayMs?: number,
+): NextRetry | { readonly retry: false; readonly reason: JobReason } {
+  const decision = decideRetry(job, { exitCode: 1 }, now);
+  if (decision.retry === false) return decision;
+  const waitMs = delayMs ?? (decision.retry === "counted" ? backoffMs(job) : 0);
+  const at = now + waitMs;
+  if (at >= (deadlineOf(job) ?? Infinity)) return { retry: false, reason: "deadlineExceeded" };
+  return { retry: true, at, delaySeconds: waitMs / 1000 };
+}
+
+/** How many of so many failures with exit code 1 the policy ignores. */
+export function ignoredAmong(failures: number, policy: FailurePolicy | undefined): number {
+  const rule = policy?.rules.find((candidate) => matchesRule(candidate, { exitCode: 1 }));
+  if (rule?.action !== "Ignore") return 0;
+  return Math.min(failures, policy?.maxIgnored ?? DEFAULT_MAX_IGNORED);
+}
+
+/** The delay that follows if the Job's current attempt fails and counts. */
+export function backoffMs({ id, spec, attempts }: Job<JobPolicy>): number {
+  return Math.round(retryDelaySeconds(spec.backoff, { failures: attempts, jobId: id }) * 1000);
 }
 
 const DEFAULT_MAX_SECONDS = 600;
-/** The longest delay that a spec can state. */
-const LONGEST_SECONDS = 1_000_000_000;
 
 /**
  * How many seconds to wait before the next attempt, rounded to milliseconds. `failures` is the
@@ -104,35 +117,33 @@ export function retryDelaySeconds(
     throw argumentRangeError(`failures must be a whole number from 1, found ${failures}`);
   }
   if (backoff === undefined || backoff.kind === "None") return 0;
-  checkNumber(backoff.delaySeconds, "backoff.delaySeconds");
-  if (backoff.jitter) checkString(jobId, "jobId");
-  // The factor must stay finite, because 0 seconds times infinity is not a number.
-  const seconds =
-    backoff.kind === "Constant"
-      ? backoff.delaySeconds
-      : Math.min(
-          backoff.maxSeconds ??
-            (backoff.delaySeconds < DEFAULT_MAX_SECONDS ? DEFAULT_MAX_SECONDS : LONGEST_SECONDS),
-          backoff.delaySeconds *
-            Math.min(Number.MAX_VALUE, (backoff.factor ?? 2) ** (failures - 1)),
-        );
-  const shortening = (backoff.jitter ?? 0) * fractionOf(`${jobId}/${failures}`);
-  return Math.round(seconds * (1 - shortening) * 1000) / 1000;
+  const seconds = Math.min(secondsBeforeJitter(backoff, failures), MAX_SECONDS);
+  const jitter = checkNumber(backoff.jitter ?? 0, "backoff.jitter");
+  const shortening =
+    jitter > 0 ? jitter * fractionOf(`${checkString(jobId, "jobId")}/${failures}`) : 0;
+  return seconds > 0 && shortening < 1 ? Math.round(seconds * (1 - shortening) * 1000) / 1000 : 0;
 }
 
-function isOverLimit({ backoffLimit = 0 }: RetryPolicy, failures: number): boolean {
-  return failures > backoffLimit;
+function secondsBeforeJitter(
+  backoff: Exclude<Backoff, { kind: "None" }>,
+  failures: number,
+): number {
+  const first = checkNumber(backoff.delaySeconds, "backoff.delaySeconds");
+  if (backoff.kind === "Constant" || first <= 0) return first;
+  const factor = checkNumber(backoff.factor ?? 2, "backoff.factor");
+  const usualMax = first < DEFAULT_MAX_SECONDS ? DEFAULT_MAX_SECONDS : MAX_SECONDS;
+  const maxSeconds = checkNumber(backoff.maxSeconds ?? usualMax, "backoff.maxSeconds");
+  return Math.min(maxSeconds, first * factor ** (failures - 1));
 }
 
 /** All conditions of the rule must hold. A condition on exit codes never holds for 0. */
-function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Task): boolean {
+function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Failure): boolean {
   const { onExitCodes, onReasons } = rule;
   if (onReasons !== undefined && !onReasons.some((named) => named === failureReason)) return false;
   if (onExitCodes === undefined) return true;
   if (exitCode === 0) return false;
-  return "in" in onExitCodes
-    ? onExitCodes.in.includes(exitCode)
-    : !onExitCodes.notIn.includes(exitCode);
+  const codes: { in?: readonly number[]; notIn?: readonly number[] } = onExitCodes;
+  return codes.in?.includes(exitCode) ?? !codes.notIn?.includes(exitCode);
 }
 
 /**

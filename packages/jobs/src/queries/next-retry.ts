@@ -5,44 +5,67 @@ import {
   describeProblems,
   type Instant,
   instant,
+  isPlainMap,
   later,
   mapOf,
+  nearestName,
+  problem,
+  quote,
   text,
+  unknownName,
   wholeNumber,
 } from "@mesh/input";
-import { shapesOfRetryPolicy } from "../parse/spec.ts";
-import { type NextRetry, planRetry, type RetryPolicy } from "../policy/retry.ts";
+import type { Job } from "../model/job.ts";
+import type { JobPolicy } from "../model/spec.ts";
+import { fitDelayMs, floorTime } from "../parse/bounds.ts";
+import { findMisspelled, shapesOfRetries } from "../parse/spec.ts";
+import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
 
-const policyShape: Check = /* @__PURE__ */ later(() => mapOf({}, shapesOfRetryPolicy()));
-const optionsShape: Check = /* @__PURE__ */ later(() =>
-  mapOf(
-    { failures: wholeNumber(1, Number.MAX_SAFE_INTEGER), now: instant },
-    { createdAt: instant, seed: text },
-  ),
-);
+/** The failure that `nextRetry` decides about. */
+export interface NextRetryOptions {
+  /** How many attempts have failed, including this one. */
+  readonly failures: number;
+  /** When this attempt failed. The delay counts from here. */
+  readonly now: Instant;
+  /** From when `activeDeadlineSeconds` counts. Required if the policy has it. */
+  readonly createdAt?: Instant | undefined;
+  /** What `jitter` is computed from, such as the work's id. Required if the backoff has it. */
+  readonly seed?: string | undefined;
+  /** Replaces the backoff, like the `retryAfterMs` of a report. */
+  readonly retryAfterMs?: number | undefined;
+}
+
+const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs"];
+
+const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
+const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
 
 /**
- * Whether to retry work that has just failed, and when. A Job with this policy does the same. There
- * is no retry if its delay would reach the deadline. Throws a `TypeError` that names each invalid,
- * missing or unknown field.
+ * Whether to retry work that has just failed, and when. A Job with this policy, and `seed` as its
+ * id, does the same if its attempts fail with exit code 1; so only a rule of `failurePolicy` that
+ * matches that code applies. There is no retry if its delay would reach the deadline, and none
+ * without `backoffLimit`, even with a `backoff`.
+ *
+ * The policy may be a whole spec or template. Unlike in a Job, `backoffLimit` may be `Infinity` and
+ * `activeDeadlineSeconds` may have a fraction. Throws a `TypeError` that names each invalid,
+ * missing or misspelled field.
  */
+export function nextRetry<
+  P extends object & Partial<JobPolicy> & { readonly failurePolicy?: undefined },
+>(policy: P, options: NextRetryOptions): NextRetry;
+/** The same under a `failurePolicy`, whose rule can be the reason why there is no retry. */
+export function nextRetry<P extends object & Partial<JobPolicy>>(
+  policy: P,
+  options: NextRetryOptions,
+): NextRetry | { readonly retry: false; readonly reason: "failurePolicy" };
 export function nextRetry(
-  policy: RetryPolicy,
-  options: {
-    /** How many attempts have failed, including this one. */
-    readonly failures: number;
-    /** When this attempt failed. The delay counts from here. */
-    readonly now: Instant;
-    /** From when `activeDeadlineSeconds` counts. Required if the policy has it. */
-    readonly createdAt?: Instant | undefined;
-    /** What `jitter` is computed from, such as the work's id. Required if the backoff has it. */
-    readonly seed?: string | undefined;
-  },
-): NextRetry {
+  policy: Partial<JobPolicy>,
+  options: NextRetryOptions,
+): ReturnType<typeof planRetry> {
   checkShape(policy, "policy", policyShape);
   checkShape(options, "options", optionsShape);
   const { backoff, activeDeadlineSeconds = Infinity } = policy;
-  const { failures, now, createdAt, seed } = options;
+  const { failures, createdAt, seed } = options;
   if (createdAt === undefined && activeDeadlineSeconds !== Infinity) {
     throw argumentTypeError("createdAt is required, because activeDeadlineSeconds counts from it");
   }
@@ -50,8 +73,64 @@ export function nextRetry(
   if (seed === undefined && backoff?.kind !== "None" && backoff?.jitter) {
     throw argumentTypeError("seed is required with jitter: pass the work's id or a random string");
   }
-  const deadline = (createdAt ?? now) + activeDeadlineSeconds * 1000;
-  return planRetry(policy, { failures, now, deadline, jobId: seed ?? "unused" });
+  const now = floorTime(options.now);
+  const ignoredFailures = ignoredAmong(failures - 1, policy.failurePolicy);
+  const job: Job<JobPolicy> = {
+    id: seed ?? "unused",
+    namespace: "unused",
+    spec: { ...policy, name: "unused" },
+    status: "running",
+    attempts: failures - ignoredFailures,
+    ignoredFailures,
+    taskIds: [],
+    createdAt: floorTime(createdAt ?? now),
+    updatedAt: now,
+  };
+  return planRetry(job, now, fitDelayMs(options.retryAfterMs));
+}
+
+/** Checks the fields that decide a retry. Of the others, only the spelling matters. */
+function shapeOfPolicy(): Check {
+  const count = wholeNumber(0, Infinity);
+  const backoffLimit: Check = (value, pointer, problems) => {
+    if (value !== Infinity) count(value, pointer, problems);
+  };
+  const activeDeadlineSeconds = numberThat("a positive number", (seconds) => seconds > 0);
+  const fields = { ...shapesOfRetries(), backoffLimit, activeDeadlineSeconds };
+  return openMapOf(mapOf({}, fields, { open: true }), findMisspelled);
+}
+
+function shapeOfOptions(): Check {
+  const time: Check = (value, pointer, problems) =>
+    instant(floorTime(value as number), pointer, problems);
+  const fields = mapOf(
+    { failures: wholeNumber(1, Number.MAX_SAFE_INTEGER), now: time },
+    { createdAt: time, seed: text, retryAfterMs: numberThat("a number", () => true) },
+    { open: true },
+  );
+  return openMapOf(fields, (options, problems) => {
+    for (const name of Object.keys(options)) {
+      const meant = nearestName(name, OPTIONS, { sure: true });
+      if (meant !== undefined && !(meant in options)) {
+        problems.push(unknownName(name, "", OPTIONS, meant));
+      }
+    }
+  });
+}
+
+/** Accepts a map with other fields too, unless `findTypos` objects to their names. */
+function openMapOf(fields: Check, findTypos: (map: object, problems: Diagnostic[]) => void): Check {
+  return (value, pointer, problems) => {
+    fields(value, pointer, problems);
+    if (isPlainMap(value)) findTypos(value, problems);
+  };
+}
+
+function numberThat(expected: string, holds: (value: number) => boolean): Check {
+  return (value, pointer, problems) => {
+    if (typeof value === "number" && holds(value)) return;
+    problems.push(problem("shape.type", pointer, `must be ${expected}`, { found: quote(value) }));
+  };
 }
 
 function checkShape(value: unknown, argument: string, shape: Check): void {

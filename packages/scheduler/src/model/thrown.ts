@@ -1,3 +1,5 @@
+import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/deadlines";
+
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
 export function exitCodeOf(error: unknown): number {
   try {
@@ -10,7 +12,6 @@ export function exitCodeOf(error: unknown): number {
   }
 }
 
-const MESSAGE_BYTES = 4096;
 const STACK_FRAMES = 8;
 /** How many nested errors are visited, and how many items of one array or object are shown. */
 const MAX_VISITS = 200;
@@ -34,12 +35,12 @@ export function messageOf(error: unknown): string {
   const nested = nestedLines(error, "", new Set([error]));
   const excess = nested.length - 2 * END_LINES;
   if (excess > 1) nested.splice(END_LINES, excess, `... ${excess} more lines`);
-  return fit([...own, ...nested], "\n", MESSAGE_BYTES);
+  return fit([...own, ...nested], "\n", MAX_MESSAGE_BYTES);
 }
 
 /** The name of a thrown value, and a one-line summary of it. Never throws. */
 export function headlineOf(error: unknown): { readonly name: string; readonly message: string } {
-  const [message = ""] = truncate(headOf(error), MESSAGE_BYTES).split("\n", 1);
+  const [message = ""] = fitText(headOf(error), MAX_MESSAGE_BYTES).split("\n", 1);
   return { name: nameOf(error), message };
 }
 
@@ -64,7 +65,7 @@ function nestedLines(error: unknown, indent: string, seen: Set<unknown>): string
 
 /** Each detail has its own line, so that it survives when the message is truncated. */
 function describe(value: unknown, label: string, indent: string): readonly string[] {
-  const lines = [`${indent}${label}${escapeLines(headOf(value).slice(0, MESSAGE_BYTES + 1))}`];
+  const lines = [`${indent}${label}${escapeLines(headOf(value).slice(0, MAX_MESSAGE_BYTES + 1))}`];
   const code = fieldOf(value, "code");
   if (typeof code === "string" || typeof code === "number") {
     // Quotes tell the SQLSTATE "23505" from the number, for `errorFrom`.
@@ -126,13 +127,13 @@ function fieldsOf(value: unknown, depth: number, omitted: readonly string[] = []
   });
   if (fields.length === 0) return "";
   if (keys.length > MAX_ITEMS) fields.push("...");
-  const list = fit(fields, ", ", MESSAGE_BYTES / 2 ** depth);
+  const list = fit(fields, ", ", MAX_MESSAGE_BYTES / 2 ** depth);
   return isArray(value) ? `[${list}]` : `{ ${list} }`;
 }
 
 /** Only plain data is expanded: an instance of a class may be a socket or a client. */
 function dataOf(value: unknown, depth: number): string {
-  if (typeof value === "string") return JSON.stringify(value.slice(0, MESSAGE_BYTES));
+  if (typeof value === "string") return JSON.stringify(value.slice(0, MAX_MESSAGE_BYTES));
   if (!isObject(value)) return String(value);
   if (depth < MAX_DEPTH && isArray(value)) return fieldsOf(value, depth + 1) || "[]";
   if (depth < MAX_DEPTH && isPlain(value)) return fieldsOf(value, depth + 1) || "{}";
@@ -145,28 +146,21 @@ function framesOf(error: unknown): readonly string[] {
   if (typeof stack !== "string") return [];
   const head = headOf(error);
   // A message may have megabytes: only what can be kept is looked at.
-  const calls = stack.slice(stack.startsWith(head) ? head.length : 0).slice(0, MESSAGE_BYTES);
+  const calls = stack.slice(stack.startsWith(head) ? head.length : 0).slice(0, MAX_MESSAGE_BYTES);
   const frames = calls.split("\n").filter((line) => /^\s+at /.test(line));
   return frames.length === 0 ? [] : [frames.slice(0, STACK_FRAMES).join("\n")];
 }
 
 /** Joins the parts within the limit: short ones stay whole, and long ones share the rest. */
 function fit(parts: readonly string[], separator: string, maxBytes: number): string {
-  const items = parts.map((part) => ({ text: truncate(part, maxBytes) }));
+  const items = parts.map((part) => ({ text: fitText(part, maxBytes) }));
   const bySize = [...items].sort((a, b) => Buffer.byteLength(a.text) - Buffer.byteLength(b.text));
   let left = maxBytes - separator.length * parts.length;
   for (const [i, item] of bySize.entries()) {
-    item.text = truncate(item.text, Math.floor(left / (bySize.length - i)));
+    item.text = fitText(item.text, Math.floor(left / (bySize.length - i)));
     left -= Buffer.byteLength(item.text);
   }
   return items.map(({ text }) => text).join(separator);
-}
-
-/** Also removes NULs and partial characters, which the databases cannot store. */
-function truncate(text: string, maxBytes: number): string {
-  const bytes = Buffer.from(text.slice(0, maxBytes + 1).replaceAll("\0", ""));
-  if (bytes.length <= maxBytes) return bytes.toString();
-  return `${bytes.toString("utf8", 0, maxBytes - 3).replace(/\ufffd+$/, "")}...`;
 }
 
 /** Getters and proxies can throw on any access. */

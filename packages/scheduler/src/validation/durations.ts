@@ -1,15 +1,14 @@
 import { type Check, type Instant, isPlainMap, problem, quote } from "@mesh/input";
 import type { JobPolicy } from "@mesh/jobs";
+import { wholeMs } from "@mesh/jobs/deadlines";
 import type { When } from "../model/enqueued-job.ts";
 import { optionalInstantOf } from "./instants.ts";
 
 // Callers compute durations from dates, so they can be negative and have any fraction. They are
-// normalized here, because the pure packages, the stores and earlier releases accept neither.
+// normalized here, because a Job's spec, the stores and earlier releases accept neither.
 
 /** About 31 years, which is less than any current timestamp. */
 const MAX_SECONDS = 1_000_000_000;
-/** Floating-point error is not rounded up: 2.007 * 1000 is slightly more than 2007. */
-const TOLERANCE_MS = 0.001;
 
 const DEADLINES = ["activeDeadlineSeconds", "attemptDeadlineSeconds"] as const;
 const TTLS = [
@@ -49,8 +48,7 @@ export const oneStart: Check = (value, pointer, problems) => {
 };
 
 /** A duration in whole milliseconds, rounded up. 0 if it has passed. */
-export const durationMs = (seconds: number): number =>
-  Math.max(0, Math.ceil(seconds * 1000 - TOLERANCE_MS));
+export const durationMs = (seconds: number): number => wholeMs(seconds * 1000);
 
 /** The earliest start that the options ask for, or undefined if they ask for no wait. */
 export function startAtOf(

@@ -1,0 +1,67 @@
+import { describe, expect, it } from "vitest";
+import { type NextRetry, nextRetry } from "../src/index.ts";
+
+const tenSeconds = { kind: "Constant", delaySeconds: 10 } as const;
+const limited = { backoffLimit: 1, backoff: tenSeconds, activeDeadlineSeconds: 60 };
+
+describe("nextRetry", () => {
+  it.each([
+    [{}, 1, 0, { retry: false, reason: "backoffLimit" }],
+    [{ backoffLimit: 1 }, 1, 5, { retry: true, at: 5, delaySeconds: 0 }],
+    [limited, 1, 49_999, { retry: true, at: 59_999, delaySeconds: 10 }],
+    [limited, 1, 50_000, { retry: false, reason: "deadlineExceeded" }],
+    [limited, 2, 59_999, { retry: false, reason: "backoffLimit" }],
+    [limited, 2, 60_000, { retry: false, reason: "deadlineExceeded" }],
+  ])("under %j, failure %d at %d gives %j (J4, J6)", (policy, failures, now, expected) => {
+    expect(nextRetry(policy, { failures, now, createdAt: 0 })).toEqual(expected);
+  });
+
+  const first = { failures: 1, now: 0 };
+
+  it("takes a whole spec, a template, and options with other fields", () => {
+    const spec = { ...limited, name: "mail", handler: "send", attemptDeadlineSeconds: 30 };
+    const row = { ...first, createdAt: 0, id: 7, failure: "timeout" };
+    expect(nextRetry(spec, row)).toEqual({ retry: true, at: 10_000, delaySeconds: 10 });
+    expect(nextRetry({ work: "mail" }, first)).toEqual({ retry: false, reason: "backoffLimit" });
+  });
+
+  it("takes an unlimited count and a deadline with a fraction", () => {
+    const policy = { backoffLimit: Infinity, activeDeadlineSeconds: 2.5 };
+    const retriesAt = (now: number) =>
+      nextRetry(policy, { failures: 1e6, now, createdAt: 0 }).retry;
+    expect([2499, 2500].map(retriesAt)).toEqual([true, false]);
+  });
+
+  it("retryAfterMs replaces the backoff, but not the limit or the deadline", () => {
+    const after = (retryAfterMs: number, failures = 1): NextRetry =>
+      nextRetry(limited, { failures, now: 0, createdAt: 0, retryAfterMs });
+    expect(after(1500)).toEqual({ retry: true, at: 1500, delaySeconds: 1.5 });
+    expect(after(1500, 2)).toEqual({ retry: false, reason: "backoffLimit" });
+    expect(after(60_000)).toEqual({ retry: false, reason: "deadlineExceeded" });
+  });
+
+  it.each([
+    [undefined, first, "invalid policy"],
+    [{ retries: 3 }, first, "backoffLimit"],
+    [{ backoffLimit: "3" }, first, "/backoffLimit"],
+    [{ backoff: { kind: "Constant" } }, first, "/backoff/delaySeconds"],
+    [{ failurePolicy: {} }, first, "/failurePolicy/rules"],
+    [{}, undefined, "invalid options"],
+    [{}, 1, "invalid options"],
+    [{}, { now: 0 }, "/failures"],
+    [{}, { ...first, failures: 0 }, "/failures"],
+    [{}, { ...first, failures: "1" }, "/failures"],
+    [{}, { failures: 1 }, "/now"],
+    [{}, { ...first, now: new Date(0) }, "/now"],
+    [{}, { ...first, now: Number.NaN }, "/now"],
+    [{}, { ...first, createdAt: "2026-10-13" }, "/createdAt"],
+    [{}, { ...first, seed: 0.5 }, "/seed"],
+    [{}, { ...first, retryAfter: 1 }, "write retryAfterMs"],
+    [limited, first, "createdAt is required"],
+    [{ backoff: { ...tenSeconds, jitter: 0.5 } }, first, "seed is required"],
+  ])("refuses %j with %j: %s", (policy, options, message) => {
+    const call = (): NextRetry => nextRetry(policy as never, options as never);
+    expect(call).toThrow(message);
+    expect(call).toThrow(expect.objectContaining({ code: "invalidArgument" }));
+  });
+});
