@@ -32,9 +32,9 @@ import { applyReport, snooze } from "./report.ts";
  * event leads to a retry; `<jobId>-<n>` if absent.
  *
  * An event is not refused over a detail: a long message is cut, a delay is rounded up, a time that
- * has passed means now, and `at` loses its fraction. Throws a `TransitionError` that names the field
- * for a value of the wrong type, an empty id, an `at` that is no instant, an `until` that is `NaN`
- * or a task id that was used before, and a `StateError` for a value that is not a state.
+ * has passed means now, and `at` loses its fraction. Throws a `TransitionError` that names the
+ * field for a value of the wrong type, an empty id, an `at` that is no instant, an `until` that is
+ * `NaN` or a task id that was used before, and a `StateError` for a value that is not a state.
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
