@@ -28,6 +28,15 @@ describe("a string that a database cannot store unchanged (S5)", () => {
     expect(piece?.text).toBe(text.replace(/\0|\p{Surrogate}/u, "\ufffd"));
   });
 
+  it("of 4096 characters and more bytes in a task's message is cut", async () => {
+    const { mesh, host, settle } = await withHost();
+    await mesh.createJob("default", { kind: "Job", name: "x", image: IMAGE });
+    await settle();
+    await host.report(await onlyTask(host), { status: "failed", message: "é".repeat(4096) });
+    const { job, tasks } = (await mesh.job("default", "x")).state;
+    expect([job.status, tasks[0]?.message]).toEqual(["failed", `${"é".repeat(2046)}...`]);
+  });
+
   it.each(ODD)("in a container's run is taken: %j", async (text) => {
     const { mesh, host, clock } = await withHost();
     const at = clock.now();
