@@ -50,6 +50,7 @@ describe("a schedule with a dialect", () => {
     [{ schedule: "0 9 1 * 5" }, { schedule: "0 9 1 * 5", dialect: "kubernetes" }, 1],
     [{ schedule: "0 9 * * 5" }, { schedule: "1 0 9 ? * 6", dialect: "quartz" }, 1],
     [quartz("0 0 9 ? * 6 2027"), eventbridge("cron(0 9 ? * FRI 2027)"), undefined],
+    [quartz("0 0 9 1W * ?"), quartz("0 0 9 2W * ?"), 1],
     [quartz("0 0 9 ? * 6 2027"), quartz("0 0 9 ? * 6 2028"), 1],
     [quartz("0 0 9 ? * 6"), { ...quartz("0 0 9 ? * 6"), dst: "Literal" }, 1],
   ])("an edit from %j to %j skips a backlog only if it changes the times", (from, to, count) => {
@@ -59,13 +60,14 @@ describe("a schedule with a dialect", () => {
   });
 
   const [same, differs] = ["schedule.clock-change", "schedule.dialect-clock-change"];
+  const either = "crontab.either-day";
   const warningsOf = (fields: Fields) =>
     checkSchedule({ name: "s", timezone: "Europe/Belgrade", ...fields }, { now: START });
 
   it.each<[Fields, string[]]>([
     [{ schedule: "30 2 * * SUN", dialect: "vixie" }, [same, same]],
-    [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [differs, same]],
-    [{ schedule: "30 2 1 * MON", dialect: "cron-parser" }, []],
+    [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [either, differs, same]],
+    [{ schedule: "30 2 1 * MON", dialect: "cron-parser" }, [either]],
     [{ schedule: "* * * * * *", dialect: "cron-parser" }, []],
     [{ schedule: "0 30 2 * * ?", dialect: "quartz" }, [differs, differs]],
     [{ ...quartz("0 30 2 * * ?"), dst: "Literal" }, [same, differs]],
@@ -74,6 +76,8 @@ describe("a schedule with a dialect", () => {
     [{ ...eventbridge("30 2 * * ? *"), dst: "Literal" }, [same, differs]],
     [eventbridge("0 2,3 * * ? *"), [same, same]],
     [eventbridge("30 * * * ? *"), []],
+    [{ schedule: "0 30 2 * * *", dialect: "spring" }, [same, same]],
+    [{ schedule: "30 2 * * 1", dialect: "cloudflare" }, [same, same]],
     [eventbridge("30 2 28 3 ? 2027"), [differs]],
     [{ schedule: "0 30 * * * ?", dialect: "quartz" }, [differs]],
   ])("%j gets the warnings %j for clock changes", (fields, codes) => {

@@ -36,6 +36,8 @@ const DAILY: Readonly<Record<CronDialect, string>> = {
   kubernetes: "TIME * * *",
   quartz: "0,30 TIME * * ?",
   eventbridge: "cron(TIME * * ? *)",
+  cloudflare: "TIME * * *",
+  spring: "30 TIME * * *",
 };
 
 const minutes = fc.constantFrom("0", "15", "45", "10,50", "*/20");

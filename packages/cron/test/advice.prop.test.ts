@@ -45,6 +45,9 @@ const examples = [
 it.each([safeParseCron, admitCron, admitSchedule])("a rewrite by %o keeps every run", (parse) => {
   let followed = 0;
   const property = fc.property(scheduleText, ({ text, dialect }) => {
+    // The strict parser knows no dialects, and Cloudflare's weekday numbers look like its own.
+    if (parse === safeParseCron && dialect === "cloudflare" && /\d/.test(text.split(" ")[4] ?? ""))
+      return;
     const rewritten = follow(text, parse);
     if (rewritten === undefined || !admitSchedule(text, { dialect }).ok) return;
     followed += 1;

@@ -8,6 +8,7 @@ function only(text: string): Diagnostic {
   return found;
 }
 
+const CLOUDFLARE = 'set dialect to "cloudflare", where it runs at 00:00 on';
 const ONCE = "; with dst Once, a clock change neither skips nor repeats it";
 
 describe("what admission says to an expression of another program", () => {
@@ -35,24 +36,48 @@ describe("what admission says to an expression of another program", () => {
     ["cron(30 2 * * ? *)", `write 30 2 * * *${ONCE}`],
     ["rate(5 minutes)", "use an interval: everySeconds"],
     ["cron(0 9 ? * 2-6 *)", "write 0 9 * * 1-5"],
-    ["0/5 * * * * ?", 'set dialect to "cron-parser" or "quartz", where it runs every 5 seconds'],
-    ["30 0 9 * * *", 'set dialect to "cron-parser", where it runs at 09:00:30'],
+    [
+      "0/5 * * * * ?",
+      'set dialect to "cron-parser" or "quartz" or "spring", where it runs every 5 seconds',
+    ],
+    ["30 0 9 * * *", 'set dialect to "cron-parser" or "spring", where it runs at 09:00:30'],
     // The dialects disagree.
     [
       "0 0 9 ? * 2",
       "set the dialect that it was written for: " +
-        "in cron-parser it runs at 09:00 on Tuesday; in quartz it runs at 09:00 on Monday",
+        "in cron-parser and spring it runs at 09:00 on Tuesday (without a dialect: 0 9 * * 2); " +
+        "in quartz it runs at 09:00 on Monday (without a dialect: 0 9 * * 1)",
+    ],
+    [
+      "0 15 6 1-7 * MON",
+      "set the dialect that it was written for: " +
+        "in cron-parser it runs at 06:15 on the 1st through 7th of the month and on every Monday; " +
+        "in spring it runs at 06:15 on the first Monday of the month " +
+        "(without a dialect: 15 6 1-7 * 1)",
+    ],
+    [
+      "0 18 * * 6L",
+      "set the dialect that it was written for: " +
+        "in cron-parser it runs at 18:00 on the last Saturday of the month; " +
+        "in cloudflare it runs at 18:00 on the last Friday of the month",
+    ],
+    [
+      "0 9 * * 7",
+      "set the dialect that it was written for: " +
+        "in cron-parser and vixie it runs at 09:00 on Sunday (without a dialect: 0 9 * * 0); " +
+        "in cloudflare it runs at 09:00 on Saturday (without a dialect: 0 9 * * 6)",
     ],
     // Values that have an equivalent: the whole expression, all its errors fixed.
     ["0 9 ? JAN MON-FRI", "write 0 9 * 1 1-5"],
-    ["0 9 * * 7", "write 0 9 * * 0"],
-    ["0 9 * * 1#2", "write 0 9 8-14 * 1"],
+    ["0 9 * * MON#2", "write 0 9 8-14 * 1"],
     ["0 9 * * FRI#5", "write 0 9 29-31 * 5"],
     // Values that have none.
     ["H 3 * * *", "choose a number, or parse it as cron-parser with a seed"],
     ["0~30 3 * * *", "choose a number: nothing is picked at random"],
-    ["0 0 LW * *", "let the work check the date"],
-    ["0 0 15W * *", "use three schedules: day 15 with weekday 1-5, 14 with 5, 16 with 1"],
+    ["0 0 LW * *", `${CLOUDFLARE} the last weekday of the month`],
+    ["0 0 1W * *", `${CLOUDFLARE} the first weekday of the month`],
+    ["0 0 L-3 * *", `${CLOUDFLARE} the fourth-to-last day of the month`],
+    ["0 0 1W * ?", "set a dialect that has it, or select the day with monthlyPosition"],
     ["0 9\u201317 * * *", "write a plain hyphen"],
     ["0 22-6 * * *", "write 22-23,0-6"],
     ["TZ=UTC 0 9 * * *", "remove it and set timezone instead"],

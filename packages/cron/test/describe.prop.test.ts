@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { formatValues } from "../src/format/format.ts";
-import { type CronSchedule, describeCron, parseCron, parseSchedule } from "../src/index.ts";
+import {
+  type CronSchedule,
+  describeCron,
+  occurrencesBetween,
+  parseCron,
+  parseSchedule,
+} from "../src/index.ts";
 import { cronCase } from "../src/testing.ts";
 
 // Random schedules rarely resemble each other, so most of these tests take every combination of
@@ -59,6 +65,22 @@ describe("C13 descriptions are exact", () => {
     ];
     const record = meaningsBySentence();
     for (const schedule of schedules) record(describeCron(schedule), daysOf(schedule));
+  });
+
+  it("different nearest weekdays have different sentences, across dialects", () => {
+    const dates = "1W 2W 15W 28W 30W 31W LW L L-1 1 15".split(" ");
+    const texts = {
+      cloudflare: combine(["0 9"], [...dates, "L-1W", "L-2W"], ["*", "2,4"], ["*", "FRI", "6L"]),
+      spring: combine(["0 0 9"], [...dates, "1W,15", "15W,L"], ["*", "2,4"], ["*", "FRI", "1-3"]),
+    };
+    const record = meaningsBySentence();
+    const years = { after: Date.UTC(2027, 0), through: Date.UTC(2039, 0) };
+    for (const dialect of ["cloudflare", "spring"] as const) {
+      for (const schedule of texts[dialect].map((text) => parseSchedule(text, { dialect }))) {
+        const runs = occurrencesBetween(schedule, years, { limit: Infinity });
+        record(describeCron(schedule), runs.join());
+      }
+    }
   });
 
   it("an interval or a list of times, taken literally, gives the times of the schedule", () => {

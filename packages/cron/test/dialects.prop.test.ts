@@ -2,7 +2,7 @@ import { CronExpressionParser } from "cron-parser";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { dialectStarts } from "../src/crontab.ts";
-import { admitSchedule, timetable } from "../src/index.ts";
+import { admitSchedule, CRON_DIALECTS, timetable } from "../src/index.ts";
 import { dialectCase } from "./support/dialect-cases.ts";
 
 const FAR = Date.parse("2200-01-01T00:00Z");
@@ -128,7 +128,7 @@ describe("a schedule with a dialect", () => {
       minLength: 5,
       maxLength: 7,
     });
-    const dialects = fc.constantFrom("cron-parser", "vixie", "kubernetes", "quartz");
+    const dialects = fc.constantFrom(...CRON_DIALECTS);
     fc.assert(
       fc.property(words, dialects, (parts, dialect) => {
         const schedule = parts.join(" ");

@@ -11,6 +11,7 @@ import {
   type Timing,
   timetable,
 } from "../src/index.ts";
+import { readRows } from "./support/case-rows.ts";
 
 /** A Friday. */
 const START = Date.parse("2027-01-01T00:00Z");
@@ -55,6 +56,15 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     expect(next({ schedule, dialect }, 3)).toBe(expected);
   });
 
+  it.each(readRows<{ dialect: CronDialect; text: string; next: string }>("dialects.jsonl"))(
+    "$dialect: $text",
+    ({ dialect, text, next }) => {
+      const expected = next.split(" ").map((time) => Date.parse(`${time}Z`));
+      const found = timetable({ schedule: text, dialect });
+      expect(found.between(START - 1, Infinity, expected.length)).toEqual(expected);
+    },
+  );
+
   it("applies the other timing fields to all its days and seconds", () => {
     const either = { schedule: "0,30 0 9 5 * MON", dialect: "cron-parser" } as const;
     expect(next({ ...either, monthlyPosition: 2 }, 2)).toBe("01-05T09:00 01-05T09:00:30");
@@ -77,6 +87,7 @@ describe("a schedule with a dialect occurs when that program starts it (C14)", (
     ["quartz", "0 */30 2 * * ?", undefined, "10-31T00:30 11-01T01:00"],
     ["quartz", "0 30 0-23 * * ?", "Once", "10-31T00:30 10-31T02:30"],
     ["quartz", "0 30 * * * ?", undefined, "10-31T00:30 10-31T01:30"],
+    ["spring", "0 30 2 * * *", undefined, "10-31T00:30 10-31T01:30"],
     ["cron-parser", "*/30 2 * * *", undefined, "10-31T00:30 11-01T01:00"],
     ["cron-parser", "30 0-23 * * *", undefined, "10-31T00:30 10-31T01:30"],
   ])("%s: %j with dst %s, when an hour repeats", (dialect, schedule, dst, expected) => {
@@ -120,7 +131,26 @@ describe("what a dialect cannot convert exactly is refused (C14)", () => {
     ["kubernetes", "@every 5m", "no-equal", "@every 5m"],
     ["kubernetes", "TZ=UTC 0 9 * * *", "syntax", "TZ=UTC"],
     ["kubernetes", "0 9 * * 7", "range", "7"],
-    ["quartz", "0 0 9 15W * ?", "no-equal", "15W"],
+    ["quartz", "0 0 9 1,15W * ?", "no-equal", "15W"],
+    ["quartz", "0 0 9 32W * ?", "no-equal", "32W"],
+    ["quartz", "0 0 9 30W 2 ?", "never", "0 0 9 30W 2 ?"],
+    ["cron-parser", "0 9 15W * *", "no-equal", "15W"],
+    ["cloudflare", "0 9 * * 0", "range", "0"],
+    ["cloudflare", "0 9 ? * 2", "syntax", "?"],
+    ["cloudflare", "0 22-2 * * *", "range-order", "22-2"],
+    ["cloudflare", "0 9 * * SAT-SUN", "range-order", "SAT-SUN"],
+    ["cloudflare", "0 5,* * * *", "syntax", "*"],
+    ["cloudflare", "0 9 1,L * *", "no-equal", "L"],
+    ["cloudflare", "@daily", "syntax", "@daily"],
+    ["spring", "0 9 * * *", "fields", "0 9 * * *"],
+    ["spring", "0 0 9 * * 6-0", "range-order", "6-0"],
+    ["spring", "0 0 9 * * L", "no-equal", "L"],
+    ["spring", "0 0 9 L-28 * *", "no-equal", "L-28"],
+    ["spring", "0 0 9 L-2W * *", "no-equal", "L-2W"],
+    ["spring", "0 0 9 25 * 5L", "no-equal", "5L"],
+    ["spring", "0 0 9 1W * 1#1", "no-equal", "1#1"],
+    ["spring", "0 0 9 1 * 1#2", "never", "0 0 9 1 * 1#2"],
+    ["spring", "0 0 9 1 * 1,8#2", "range", "8"],
     ["quartz", "0 0 9 * * ? 2030-2027", "range-order", "2030-2027"],
     ["vixie", "0 9 * * FRI-MON", "range-order", "FRI-MON"],
     ["vixie", "0 9 * * FRI-SUN/2", "range-order", "FRI-SUN/2"],
@@ -150,7 +180,8 @@ describe("what a dialect cannot convert exactly is refused (C14)", () => {
   it("refuses an unknown dialect, and a dialect for an interval", () => {
     const dialect = "bullmq" as CronDialect;
     const message =
-      'dialect must be one of cron-parser, vixie, kubernetes, quartz, eventbridge, found "bullmq"';
+      "dialect must be one of cron-parser, vixie, kubernetes, quartz, eventbridge, cloudflare, " +
+      'spring, found "bullmq"';
     expect(() => timetable({ schedule: "* * * * *", dialect })).toThrow(message);
     expect(() => admitSchedule("* * * * *", { dialect })).toThrow(message);
     expect(checkTiming({ everySeconds: 5, dialect: "vixie" })).toMatchObject([
@@ -161,9 +192,9 @@ describe("what a dialect cannot convert exactly is refused (C14)", () => {
 
 describe("without a dialect", () => {
   it.each([
-    ["0 0 9 ? * MON", '"cron-parser" or "quartz"'],
-    ["0 9 * * 7", '"cron-parser" or "vixie"'],
-    ["@daily", '"cron-parser" or "vixie" or "kubernetes"'],
+    ["0 0 9 ? * MON", '"cron-parser" or "quartz" or "spring"'],
+    ["0 9 * * 0-7", '"cron-parser" or "vixie"'],
+    ["@daily", '"cron-parser" or "vixie" or "kubernetes" or "spring"'],
   ])("%j is refused, and the help names the dialects that accept it", (text, names) => {
     const strict = admitCron(text);
     const [before] = strict.ok ? [] : strict.diagnostics;

@@ -18,13 +18,14 @@ describe("the table of codes", () => {
     const never = admitCron("0 0 30 2 *");
     const both = admitCron("0 0 13 * 5");
     const step = admitCron("*/90 * * * *");
+    const short = admitCron("0 0 31 * *");
     const zone = admitTimeZone("Nope");
-    if (long.ok || never.ok || !both.ok || !step.ok || zone.ok)
+    if (long.ok || never.ok || !both.ok || !step.ok || !short.ok || zone.ok)
       throw new Error("a refusal is missing");
     const found = [long.diagnostics, never.diagnostics, both.warnings, step.warnings];
     const timings = [{ monthlyPosition: 1 }, { startAt: "soon" }, { endAt: "1960-01-01T00:00Z" }];
     const ofTiming = timings.map((fields) => checkTiming({ everySeconds: 1, ...fields }));
-    for (const list of [...found, ...ofTiming, zone.diagnostics]) {
+    for (const list of [...found, short.warnings, ...ofTiming, zone.diagnostics]) {
       for (const { code } of list) codes.add(code);
     }
     const rows = [...table.matchAll(/^\| `([a-z.-]+)` \|/gm)].map((match) => match[1] as string);

@@ -136,11 +136,11 @@ describe("a parsed schedule of any dialect", () => {
 
 describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
   const hasYear = dialect === "quartz" || dialect === "eventbridge";
-  const sunday = hasYear ? 1 : 0;
+  const sunday = hasYear || dialect === "cloudflare" ? 1 : 0;
   const field = (name: string, min: number, max: number, read: (at: Date) => number) => [
     { name, min, max, read },
   ];
-  const hasSecond = dialect === "quartz" || dialect === "cron-parser";
+  const hasSecond = ["quartz", "cron-parser", "spring"].includes(dialect);
   const fields = [
     ...(hasSecond ? field("second", 0, 59, (at) => at.getUTCSeconds()) : []),
     ...field("minute", 0, 59, (at) => at.getUTCMinutes()),
@@ -157,6 +157,8 @@ describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
     const edges = [Math.max(min - 1, 0), min, max, max + 1];
     const values = fc.oneof(fc.constantFrom(...edges), fc.integer({ min, max }));
     const property = fc.property(values, fc.constantFrom("N", "N,N", "N-N/2"), (value, form) => {
+      // Spring reads a range from 7 as one from 0.
+      fc.pre(!(dialect === "spring" && name === "weekday" && value === 7 && form === "N-N/2"));
       const item = form.replaceAll("N", `${value}`);
       const text = fields.map((one) => (one.name === name ? item : others(one.name))).join(" ");
       const result = safeParseSchedule(text, { dialect });

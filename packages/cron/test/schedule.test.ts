@@ -5,6 +5,7 @@ import {
   admitSchedule,
   type CronDialect,
   checkTiming,
+  describeCron,
   formatCron,
   isSatisfiable,
   nextOccurrence,
@@ -95,7 +96,7 @@ describe.each<[CronDialect, string]>([
 describe("a step that is longer than its field", () => {
   it.each<[CronDialect | undefined, string, string]>([
     [undefined, "0-59/90,7 * * * *", "0-59/90"],
-    ["cron-parser", "*/90 9-17 1 * MON", "*/90"],
+    ["cron-parser", "*/90 9-17 * * MON,5L", "*/90"],
     ["cron-parser", "*/90 * * * * *", "*/90"],
     ["quartz", "0 0/90 * * * ?", "0/90"],
     ["eventbridge", "cron(0 1/36 * * ? *)", "1/36"],
@@ -109,6 +110,49 @@ describe("a step that is longer than its field", () => {
     const [line] = convertCrontab("*/90 * * * * report", { dialect: "vixie" });
     expect(line?.notes).toMatchObject([{ code: "cron.step-unreached" }]);
   });
+});
+
+describe("a warning", () => {
+  it.each<[CronDialect | undefined, string, string, string]>([
+    [undefined, "0 0 13 * 5", "cron.both-day-fields", "0 0 13 * 5"],
+    [undefined, " 0  1,*/90 * * *", "cron.step-unreached", "*/90"],
+    [undefined, "0 0 30 2 *", "cron.never", "0 0 30 2 *"],
+    [undefined, "0 0 31 * *", "cron.short-months", "0 0 31 * *"],
+    ["quartz", "0 0 0 31W * ?", "cron.short-months", "0 0 0 31W * ?"],
+    ["cron-parser", "0 15 6 1-7 * MON", "crontab.either-day", "0 15 6 1-7 * MON"],
+  ])("in the dialect %s marks its part of %j", (dialect, text, code, part) => {
+    const result = safeParseSchedule(text, { dialect });
+    const marks = (result.ok ? result.warnings : []).map(({ code, range }) => [
+      code,
+      range && text.slice(range.start.offset, range.end.offset),
+    ]);
+    expect(marks).toEqual([[code, part]]);
+  });
+
+  it.each([
+    ["0 0 31 * *", "February, April, June, September and November: there is no day 31"],
+    ["0 0 30,31 1-4 *", "February: there is no day 30"],
+    ["0 0 29 * *", "February, except in a leap year: there is no day 29"],
+  ])("names the months in which %s does not run", (text, months) => {
+    expect(admitCron(text)).toMatchObject({
+      warnings: [{ message: `it does not run in ${months}` }],
+    });
+  });
+
+  it.each(["0 0 29 2 *", "0 0 31 1,3 *", "0 0 28-31 * *", "0 0 31,L * *", "0 0 * * 5#5"])(
+    "is not given for the months of %s",
+    (text) => {
+      expect(admitSchedule(text, { dialect: "cron-parser" })).toMatchObject({ warnings: [] });
+    },
+  );
+});
+
+it("describeCron refuses options, but not the index that map passes", () => {
+  const cron = parseCron("0 9 * * *");
+  for (const options of [{ locale: "de" }, { timeZone: "Asia/Tokyo" }, "de"]) {
+    expect(() => Reflect.apply(describeCron, undefined, [cron, options])).toThrow("no options");
+  }
+  expect([cron, cron].map(describeCron)).toEqual(["At 09:00.", "At 09:00."]);
 });
 
 describe("timetable", () => {

@@ -40,6 +40,7 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "cron.never": cron("0 0 30 2 *"),
   "cron.range": cron("0 24 * * *"),
   "cron.range-order": cron("0 22-6 * * *"),
+  "cron.short-months": cron("0 0 31 * *"),
   "cron.step": cron("*/0 * * * *"),
   "cron.step-on-value": cron("5/10 * * * *"),
   "cron.step-unreached": cron("*/90 * * * *"),

@@ -64,7 +64,7 @@ function dialectText(reporter: Reporter, { schedule, dialect }: CronJobManifest)
   const isPlain =
     years === undefined &&
     seconds.at(-1) === 0 &&
-    expressions.every((rule) => !rule.monthlyPosition);
+    expressions.every((rule) => !rule.monthlyPosition && !rule.monthDay);
   if (isPlain && first && !second) return cronText(reporter, ["schedule"], first.cron.source);
   if (
     isPlain &&
@@ -79,7 +79,7 @@ function dialectText(reporter: Reporter, { schedule, dialect }: CronJobManifest)
     return fields.with(2, `${first.cron.dayOfMonth}`).with(4, `${second.cron.dayOfWeek}`).join(" ");
   }
   reporter.fail("kubernetes.schedule", ["schedule"], {
-    message: "Kubernetes has no equivalent of seconds, years, L and #",
+    message: "Kubernetes has no equivalent of seconds, years, L, W and #",
     found: JSON.stringify(schedule),
     help: "use five plain fields, and check the time in the container",
   });

@@ -414,6 +414,8 @@ it.each([
   ["vixie", "0 9 1,15 * MON", "0 9 1,15 * 1"],
   ["quartz", "0 0 9 ? * 2", "0 9 * * 1"],
   ["eventbridge", "cron(0 9 ? * 2 *)", "0 9 * * 1"],
+  ["cloudflare", "0 9 * * 2", "0 9 * * 1"],
+  ["spring", "0 0 9 * * */2", "0 9 * * 0,1,3,5"],
 ] as const)("writes the %s schedule %j as %j", (dialect, schedule, expected) => {
   expect(at(only(cronJob({ schedule, dialect })), "spec", "schedule")).toBe(expected);
 });
@@ -423,6 +425,8 @@ it.each([
   ["cron-parser", "0 9 L * *"],
   ["quartz", "0 0 9 * * ? 2030"],
   ["eventbridge", "0 9 * * ? 2030-2032"],
+  ["cloudflare", "0 9 15W * *"],
+  ["spring", "0 0 9 L * FRI"],
 ] as const)("refuses the %s schedule %j", (dialect, schedule) => {
   const { objects, diagnostics } = toKubernetes(cronJob({ schedule, dialect }));
   expect(objects).toEqual([]);

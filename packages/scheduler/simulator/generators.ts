@@ -122,6 +122,8 @@ const IN_DIALECT = {
   kubernetes: "0/1 * ? * *",
   quartz: "45 * * ? * * 2026-2028",
   eventbridge: "cron(* * ? * 6,7 2027)",
+  cloudflare: "* * LW * 7,1",
+  spring: "15 * * 29W,30,L * FRI-SUN",
 };
 
 export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
@@ -130,7 +132,16 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
     name,
     key,
     schedule: one("* * * * *", "*/2 * * * *", "0 0 * * *"),
-    dialect: one("cron-parser", "cron-parser", "vixie", "kubernetes", "quartz", "eventbridge"),
+    dialect: one(
+      "cron-parser",
+      "cron-parser",
+      "vixie",
+      "kubernetes",
+      "quartz",
+      "eventbridge",
+      "cloudflare",
+      "spring",
+    ),
     everySeconds: one(7, 20),
     everyWeeks: one(2),
     everyDays: one(1, 2),

@@ -46,6 +46,8 @@ export interface ScheduleRow {
       | "kubernetes"
       | "quartz"
       | "eventbridge"
+      | "cloudflare"
+      | "spring"
       | undefined;
     readonly everySeconds?: number | undefined;
     readonly everyWeeks?: number | undefined;

@@ -140,9 +140,9 @@ type Fields = { readonly source: string } & {
 
 /** The values of each field. The day fields are absent if two lists cannot express the days. */
 function fieldsOf({ source, expressions, hasSeconds, seconds, years }: CronSchedule): Fields {
-  const { cron, monthlyPosition } = expressions[0] as DayRule;
+  const { cron, monthlyPosition, monthDay } = expressions[0] as DayRule;
   const { minute, hour, month } = cron;
-  const hasPlainDays = expressions.length === 1 && monthlyPosition === undefined;
+  const hasPlainDays = expressions.length === 1 && !monthlyPosition && !monthDay;
   return {
     ...(hasPlainDays ? cron : { minute, hour, month }),
     source,

@@ -64,7 +64,7 @@ describe("mesh cron with a dialect", () => {
     });
 
     it.each([
-      ["spring", "0 9 * * *", "eventbridge"],
+      ["jenkins", "0 9 * * *", "eventbridge"],
       ["cron-parser", "H 9 * * *", "seed"],
       ["quartz", "0 0 9 30 2 ?", "never"],
     ])("refuses %s with %j", async (dialect, text, word) => {

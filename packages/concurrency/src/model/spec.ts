@@ -28,7 +28,7 @@ export interface ScheduleSpec extends Timing {
   readonly schedule: string;
   /** An IANA name, such as `Europe/Belgrade`; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** If absent, `Once` with every dialect except `kubernetes`, and otherwise `Literal`. */
+  /** If absent, `Once` with `cron-parser`, `vixie`, `quartz` and `eventbridge`, else `Literal`. */
   readonly dst?: DaylightSaving | undefined;
   /** Delays every run by a stable offset of less than this, at most 86 400. */
   readonly spreadSeconds?: number | undefined;

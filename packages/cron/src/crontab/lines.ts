@@ -1,5 +1,5 @@
 import type { Diagnostic } from "@mesh/input";
-import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "../dialects/fields.ts";
+import { type Dialect, KUBERNETES, QUARTZ, VIXIE } from "../dialects/dialect.ts";
 import {
   type AddNote,
   after,
@@ -210,7 +210,7 @@ export const readQuartz: ReadLine = (line, addNote) => {
   }
   const schedule = after(upTo(line, words[5]), words[0].text.length);
   const fields = convertNthWeekday(words.slice(1, 6), addNote);
-  const expressions = convertFields(schedule, fields, QUARTZ, addNote);
+  const expressions = convertFields(schedule, fields, { ...QUARTZ, positions: undefined }, addNote);
   return { schedule: line.text, expressions, dst: "Once" };
 };
 

@@ -1,5 +1,6 @@
 import { argumentRangeError, checkNumber, checkObject, checkString } from "@mesh/input";
-import { type Dialect, KUBERNETES, readField, VIXIE } from "../dialects/fields.ts";
+import { type Dialect, KUBERNETES, VIXIE } from "../dialects/dialect.ts";
+import { readField } from "../dialects/fields.ts";
 import { notesOfLine, splitWords } from "../dialects/notes.ts";
 import { monthOf } from "../model/calendar.ts";
 import { type FieldRule, MACROS } from "../model/field-rules.ts";

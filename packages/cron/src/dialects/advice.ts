@@ -1,8 +1,10 @@
 import type { Diagnostic } from "@mesh/input";
 import { describeCron } from "../format/describe.ts";
+import { join } from "../format/describe-words.ts";
 import type { CronSchedule } from "../model/schedule.ts";
 import { USE_DIALECT } from "../parse/diagnose.ts";
 import { bitsOf, isSatisfiable } from "../parse/parse.ts";
+import { extensionHelp } from "./fields.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
 import { macroAdvice } from "./steps.ts";
 
@@ -51,7 +53,7 @@ function readingsOf(text: string): Readings {
 function helpToRewrite([only, other]: Readings, takesDialect: boolean): string | undefined {
   if (only === undefined || other !== undefined) return undefined;
   const [meaning, schedules] = only;
-  const [shortest] = schedules.flatMap(strictText).sort((a, b) => a.length - b.length);
+  const shortest = shortestStrictText(schedules);
   if (shortest === undefined) return undefined;
   const write = [
     `write ${shortest}`,
@@ -69,17 +71,22 @@ const needsOnce = ({ dst, expressions }: CronSchedule): boolean =>
     ({ cron }) => bitsOf(cron).fixedTime && cron.hour.some((hour) => hour >= 1 && hour <= 3),
   );
 
+const shortestStrictText = (schedules: readonly CronSchedule[]): string | undefined =>
+  schedules.flatMap(strictText).sort((a, b) => a.length - b.length)[0];
+
 function strictText({ expressions: [rule, other], seconds, years }: CronSchedule): string[] {
-  const isStrict = rule && !other && !rule.monthlyPosition && !years && seconds.at(-1) === 0;
-  return isStrict ? [rule.cron.source] : [];
+  const isStrict = rule && !other && !rule.monthlyPosition && !rule.monthDay;
+  return isStrict && !years && seconds.at(-1) === 0 ? [rule.cron.source] : [];
 }
 
 function helpToChoose(readings: Readings): string | undefined {
   const [first, second] = readings;
   if (second === undefined) return first && `${setDialect(first[1])}, where it runs ${first[0]}`;
-  const each = readings.map(
-    ([meaning, all]) => `in ${all.map(({ dialect }) => dialect).join(" and ")} it runs ${meaning}`,
-  );
+  const each = readings.map(([meaning, all]) => {
+    const names = join(all.map(({ dialect }) => `${dialect}`));
+    const strict = shortestStrictText(all);
+    return `in ${names} it runs ${meaning}${strict ? ` (without a dialect: ${strict})` : ""}`;
+  });
   return `set the dialect that it was written for: ${each.join("; ")}`;
 }
 
@@ -96,15 +103,8 @@ const hasCommand = (words: readonly string[]): boolean => !SIXTH_FIELD.test(word
 /** Help for a text that no dialect accepts. */
 function helpWithout(words: readonly string[], error: Diagnostic): string | false {
   const { code, found = "", help } = error;
-  if (/[\u2010-\u2015\u2212]/.test(found)) return "write a plain hyphen";
   if (code === "cron.fields" && hasCommand(words)) return REMOVE_COMMAND;
   if (help !== USE_DIALECT) return false;
-  if (/^H/.test(found)) return "choose a number, or parse it as cron-parser with a seed";
-  if (found.includes("~")) return "choose a number: nothing is picked at random";
-  const day = Number(/^(\d+)W$/.exec(found)?.[1]);
-  if (day > 1 && day < 28 && words[2] === found && /^[*?]$/.test(words[4] ?? "")) {
-    return `use three schedules: day ${day} with weekday 1-5, ${day - 1} with 5, ${day + 1} with 1`;
-  }
-  if (/^L|W$/.test(found)) return "let the work check the date";
+  if (code === "cron.extension" && /^[HL]|W$|~/.test(found)) return extensionHelp(found);
   return "no dialect accepts it either: set the one that it was written for to see why";
 }

@@ -1,113 +1,9 @@
-import { FIELDS, type FieldRule, MACROS, valueOfName } from "../model/field-rules.ts";
+import { type FieldRule, valueOfName } from "../model/field-rules.ts";
 import { correctedField } from "../parse/corrected-field.ts";
+import { characterMistake, invalidItemHelp, REMOVE_ZEROS } from "../parse/mistakes.ts";
+import { CLOUDFLARE, CRON_PARSER, type Dialect } from "./dialect.ts";
 import type { AddNote, Note, Part } from "./notes.ts";
 import { unreachedStep } from "./steps.ts";
-
-/** How a dialect reads the five fields, according to its source code. */
-export interface Dialect {
-  readonly name: string;
-  readonly fields: readonly FieldRule[];
-  /** Matches one item. Its groups: the sign for all values, first value, last value, step. */
-  readonly item: RegExp;
-  /** Whether `5/15` means every 15th value from 5 to the greatest value. */
-  readonly stepsFromValue: boolean;
-  /** Whether `22-4` continues after the greatest value. */
-  readonly wraps: boolean;
-  /** Whether a range of weekdays without a step can end at Sunday as 0, as in `SAT-SUN`. */
-  readonly endsAtSunday?: boolean;
-  /** Whether it has Quartz's `L-2` and `LW`. */
-  readonly isQuartzLike?: boolean;
-  /** Matches a day field with which the other day field alone decides. */
-  readonly anyDay: RegExp;
-  /** The fields for which each word such as `@daily` stands. */
-  readonly macros: Readonly<Record<string, string>>;
-  /**
-   * Whether the dialect starts the times of these minute and hour fields only once around a clock
-   * change. Absent if it treats all times alike.
-   */
-  readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
-}
-
-export const SECOND: FieldRule = { key: "minute", name: "second", min: 0, max: 59 };
-
-/** What Debian's cron and cronie have in common, and cronie's `SAT-SUN`. */
-export const VIXIE: Dialect = {
-  name: "cron",
-  fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
-  item: /* @__PURE__ */ itemPattern("\\*"),
-  stepsFromValue: false,
-  wraps: false,
-  endsAtSunday: true,
-  // Only the first character counts: `*/2` matches, but `1,*` does not.
-  anyDay: /^\*/,
-  macros: MACROS,
-  isFixedTime: (minute, hour) => !minute.startsWith("*") && !hour.startsWith("*"),
-};
-
-/** robfig/cron 3. */
-export const KUBERNETES: Dialect = {
-  name: "Kubernetes",
-  fields: FIELDS,
-  item: /* @__PURE__ */ itemPattern("[*?]"),
-  stepsFromValue: true,
-  wraps: false,
-  // Any item counts, but not one with a step: `1,*` matches, but `*/2` does not.
-  anyDay: /(^|,)[*?](\/0*1)?(,|$)/,
-  macros: MACROS,
-};
-
-/** Quartz 2. Its weekdays are 1 (Sunday) to 7. */
-export const QUARTZ: Dialect = {
-  name: "Quartz",
-  fields: /* @__PURE__ */ fieldsWithWeekdays(1, 7),
-  // Quartz ignores what follows a name, so a name with a step or a number is refused here.
-  item: /* @__PURE__ */ itemPattern("[*?]|(?=/)", "(?![a-z][a-z-]*[\\d/]|\\d+-[a-z])"),
-  stepsFromValue: true,
-  wraps: true,
-  // One of the two is always `?`, so the other one alone decides.
-  anyDay: /^/,
-  macros: {},
-  isQuartzLike: true,
-  isFixedTime: (minute, hour, hours) => hours.length < 24 || !/[*/]/.test(minute + hour),
-};
-
-/** Amazon EventBridge, according to its documentation: Quartz without seconds. */
-export const EVENTBRIDGE: Dialect = /* @__PURE__ */ Object.assign({}, QUARTZ, {
-  name: "EventBridge",
-});
-
-/** cron-parser 5, with which BullMQ and pg-boss read expressions. */
-export const CRON_PARSER: Dialect = {
-  name: "cron-parser",
-  fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
-  item: /* @__PURE__ */ itemPattern("[*?]"),
-  stepsFromValue: true,
-  wraps: false,
-  // Only the whole field counts: neither `*/1` nor `1,*` matches.
-  anyDay: /^[*?]$/,
-  macros: /* @__PURE__ */ cronParserMacros(),
-  isFixedTime: (_minute, _hour, hours) => hours.length < 24,
-};
-
-function cronParserMacros(): Dialect["macros"] {
-  const { "@midnight": _, ...common } = MACROS;
-  return {
-    ...common,
-    "@secondly": "* * * * * *",
-    "@minutely": "* * * * *",
-    "@weekdays": "0 0 * * 1-5",
-    "@weekends": "0 0 * * 0,6",
-  };
-}
-
-function fieldsWithWeekdays(min: number, max: number): readonly FieldRule[] {
-  return FIELDS.map((field) => (field.key === "dayOfWeek" ? { ...field, min, max } : field));
-}
-
-function itemPattern(every: string, before = ""): RegExp {
-  const value = "(\\d{1,4}|[a-z]{3})";
-  return new RegExp(`^${before}(?:(${every})|${value}(?:-${value})?)(?:/(\\d{1,4}))?$`, "i");
-}
 
 /**
  * The values that a dialect reads from a field, sorted and with Sunday as 0. `undefined`, and an
@@ -122,6 +18,13 @@ export function readField(
   const values = new Set<number>();
   let { at } = field;
   for (const text of field.text.split(",")) {
+    if (dialect.name === CLOUDFLARE.name && text === "*" && field.text !== "*") {
+      const message = `${rule.name} has * in a list, which is not every value in Cloudflare`;
+      return addNote(
+        { text, at },
+        { code: "syntax", message, help: "write * alone, or remove it" },
+      );
+    }
     const found = readItem({ text, at }, rule, dialect, addNote);
     if (found === undefined) return undefined;
     for (const value of found) values.add(value);
@@ -134,9 +37,8 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
   const match = dialect.item.exec(item.text);
   if (match === null) return addNote(item, syntaxNote(item.text, rule, dialect));
   const { name, min, max } = rule;
-  const [, every, from = "", to, by] = match;
-  const first = every === undefined ? valueIn(from, rule) : min;
-  const last = to !== undefined ? valueIn(to, rule) : from === "" || by ? max : first;
+  const [, , from = "", to, by] = match;
+  const [first, last] = boundsOf(match, rule, dialect);
   if (first === undefined || last === undefined) {
     const value = first === undefined ? from : to;
     const sunday = rule.key === "dayOfWeek" ? `, where Sunday is ${min}` : "";
@@ -165,15 +67,33 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
   const isWeekend = dialect.endsAtSunday && rule.key === "dayOfWeek" && last === 0 && !by;
   if (last < first && !dialect.wraps && !isWeekend) {
     const corrected = name !== "year" && correctedField(item.text, rule);
+    const why =
+      dialect.name === CLOUDFLARE.name
+        ? "wraps around, and Cloudflare can then run at a value outside it"
+        : `is in the wrong order for ${dialect.name}`;
     return addNote(item, {
       code: "range-order",
-      message: `${name} range ${item.text} is in the wrong order for ${dialect.name}`,
+      message: `${name} range ${item.text} ${why}`,
       help: corrected ? `write ${corrected}` : "list the values that are meant",
     });
   }
   const warning = unreachedStep(item.text, rule);
   if (warning) addNote(item, warning);
   return expandRange(first, last, step, rule);
+}
+
+/** The first and the last value of an item; `undefined` for one that the field does not have. */
+function boundsOf(
+  [, every, from = "", to, by]: RegExpExecArray,
+  rule: FieldRule,
+  dialect: Dialect,
+): readonly [number | undefined, number | undefined] {
+  const startsOnMonday = dialect.startsOnMonday && rule.key === "dayOfWeek";
+  if (every !== undefined) return [startsOnMonday ? 1 : rule.min, rule.max];
+  const read = (word: string) => (startsOnMonday && /^SUN$/i.test(word) ? 7 : valueIn(word, rule));
+  const first = read(from);
+  if (to === undefined) return [first, by ? rule.max : first];
+  return [startsOnMonday && first === 7 ? 0 : first, read(to)];
 }
 
 function valueIn(word: string, rule: FieldRule): number | undefined {
@@ -192,7 +112,15 @@ function expandRange(first: number, last: number, step: number, { key, min, max 
   return values;
 }
 
-function syntaxNote(text: string, { name }: FieldRule, dialect: Dialect): Note {
+/** What to write instead of an item with `H`, `~`, `L`, `W` or `#` that is not accepted. */
+export function extensionHelp(item: string): string {
+  if (/^H/i.test(item)) return "choose a number, or parse it as cron-parser with a seed";
+  if (item.includes("~")) return "choose a number: nothing is picked at random";
+  return "set a dialect that has it, or select the day with monthlyPosition";
+}
+
+function syntaxNote(text: string, rule: FieldRule, dialect: Dialect): Note {
+  const { name, key } = rule;
   if (dialect.name === CRON_PARSER.name && /^H(\(\d+-\d+\))?(\/\d+)?$/.test(text)) {
     return {
       code: "no-equal",
@@ -200,26 +128,31 @@ function syntaxNote(text: string, { name }: FieldRule, dialect: Dialect): Note {
       help: "pass a seed to parseSchedule; formatCron then gives a text that you can store",
     };
   }
-  if (dialect.isQuartzLike && /^\d+W$/i.test(text)) {
-    return {
-      code: "no-equal",
-      message: `${name} has ${text}, but the nearest weekday to a date is not supported`,
-      help: "let the work itself check the date",
-    };
+  const short = withShortNames(text, rule);
+  if (short !== text) {
+    const message = `${name} has ${text}, but a name has three letters`;
+    return { code: "syntax", message, help: `write ${short}` };
   }
   if (/[#~]|^L|^H\b|\d[LW]$|^[a-z]{3}L$/i.test(text)) {
-    return {
-      code: "no-equal",
-      message: `${name} has ${text}, which cannot be converted`,
-      help: "list the values that are meant, or let the work itself check the date",
-    };
+    const forms = key.startsWith("day") && !/^H|~/i.test(text) && dialect.positions?.forms;
+    const help = forms ? `use ${forms}` : extensionHelp(text);
+    return { code: "no-equal", message: `${name} has ${text}, which is not supported here`, help };
   }
   const found = text === "" ? "an empty item" : `${text}, which ${dialect.name} does not know`;
-  const help =
-    text === "?"
-      ? "write * for every value"
-      : /[^!-~]/.test(text)
-        ? "type it again: it has a character that only looks like a space or a digit"
-        : "use values, *, ranges such as 1-5 and steps such as */15";
-  return { code: "syntax", message: `${name} has ${found}`, help };
+  return { code: "syntax", message: `${name} has ${found}`, help: syntaxHelp(text) };
+}
+
+/** `Monday-Friday` as `MON-FRI`. An `L` at the end of a weekday stays. */
+function withShortNames(item: string, rule: FieldRule): string {
+  const longName = rule.key === "dayOfWeek" ? /\b[a-z]{3}[a-km-z]+/gi : /\b[a-z]{4,}/gi;
+  return item.replace(longName, (word) =>
+    valueOfName(word, rule) === undefined ? word : word.slice(0, 3).toUpperCase(),
+  );
+}
+
+function syntaxHelp(item: string): string {
+  if (item === "?") return "write * for every value";
+  if (/\d{5}/.test(item)) return REMOVE_ZEROS;
+  if (/[a-z]{3}.*[\d/]|\d-[a-z]{3}/i.test(item)) return "write this item with numbers only";
+  return characterMistake(item, 0)?.help ?? invalidItemHelp(item);
 }

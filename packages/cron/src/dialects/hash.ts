@@ -1,5 +1,5 @@
 import type { FieldRule } from "../model/field-rules.ts";
-import { CRON_PARSER, SECOND } from "./fields.ts";
+import { CRON_PARSER, SECOND } from "./dialect.ts";
 import type { AddNote } from "./notes.ts";
 import type { SixFields } from "./schedule.ts";
 

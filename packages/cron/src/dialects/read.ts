@@ -1,17 +1,20 @@
 import type { Diagnostic, ParseResult } from "@mesh/input";
 import { FIELD_ORDER, type FieldRule } from "../model/field-rules.ts";
 import type { CronDialect, CronSchedule } from "../model/schedule.ts";
-import { convertDays } from "./days.ts";
+import { characterMistake } from "../parse/mistakes.ts";
+import { convertDays, isEitherDay } from "./days.ts";
 import {
+  CLOUDFLARE,
   CRON_PARSER,
   type Dialect,
   EVENTBRIDGE,
   KUBERNETES,
   QUARTZ,
-  readField,
   SECOND,
+  SPRING,
   VIXIE,
-} from "./fields.ts";
+} from "./dialect.ts";
+import { readField } from "./fields.ts";
 import { resolveHashes } from "./hash.ts";
 import {
   type AddNote,
@@ -37,6 +40,8 @@ const DIALECTS: Readonly<Record<CronDialect, Dialect>> = {
   kubernetes: KUBERNETES,
   quartz: QUARTZ,
   eventbridge: EVENTBRIDGE,
+  cloudflare: CLOUDFLARE,
+  spring: SPRING,
 };
 
 /** The names of all dialects, for example for the choices of a form. */
@@ -56,6 +61,8 @@ export function readSchedule(
   const { addNote, notes } = notesOfLine(1, 0);
   const whole = after({ text: source.trimEnd(), at: 0 }, 0);
   if (source.length > MAX_SCHEDULE) noteTooLong(whole, addNote);
+  const mistake = characterMistake(whole.text, whole.at);
+  if (mistake) addNote(mistake, { code: "syntax", message: mistake.message, help: mistake.help });
   const split = notes.length > 0 ? undefined : splitFields(whole, dialect, addNote);
   if (split === undefined) return { ok: false, diagnostics: [notes[0] as Diagnostic] };
 
@@ -86,11 +93,25 @@ export function readSchedule(
   // read once for each rule, so its warnings repeat.
   const steps = notes.filter(({ code }) => code === STEP_UNREACHED);
   const warnings = [...new Map(steps.map((note) => [note.message, note])).values()];
+  if (isEitherDay(fields, dialect)) warnings.push(eitherDay(whole, fields));
   return { ok: true, value, warnings };
 }
 
+/** The warning that `1-7` with `MON` is not the first Monday. */
+function eitherDay(whole: Part, [, , , date, , weekday]: SixFields): Diagnostic {
+  const { addNote, notes } = notesOfLine(1, 0);
+  const days = `day ${date.text}, and also on weekday ${weekday.text}`;
+  addNote(whole, {
+    code: "either-day",
+    severity: "warning",
+    message: `one matching day field is enough: it runs on ${days}`,
+    help: "if a day must match both, use five fields without a dialect, or six in spring",
+  });
+  return notes[0] as Diagnostic;
+}
+
 function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | undefined {
-  const [zone] = /^(?:CRON_)?TZ=\S*/.exec(whole.text) ?? [];
+  const [zone] = /^(?:CRON_)?TZ=\S*/i.exec(whole.text) ?? [];
   if (zone !== undefined) {
     const help = "remove it, and set timezone in a schedule or timeZone in a search";
     const part = { text: zone, at: whole.at };
@@ -98,10 +119,14 @@ function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | u
   }
   if (dialect === QUARTZ) return splitQuartz(whole, dialect, addNote);
   if (dialect === EVENTBRIDGE) return splitEventBridge(whole, addNote);
-  const text = whole.text.startsWith("@") ? expandMacro(whole, dialect, addNote) : whole.text;
+  const macro = dialect === SPRING ? { ...whole, text: whole.text.toLowerCase() } : whole;
+  const text = whole.text.startsWith("@") ? expandMacro(macro, dialect, addNote) : whole.text;
   if (text === undefined) return undefined;
   const words = splitWords({ text, at: whole.at }, 7);
-  const hasSeconds = dialect === CRON_PARSER && words.length === 6;
+  if (dialect === SPRING && words.length !== 6) {
+    return noteWrongFields(whole, "six fields", addNote, `second, ${FIELD_ORDER}`);
+  }
+  const hasSeconds = (dialect === CRON_PARSER || dialect === SPRING) && words.length === 6;
   if (hasSeconds || words.length === 5) {
     const fields = hasSeconds ? words : [{ text: "0", at: whole.at }, ...words];
     return { fields: fields as unknown as SixFields, hasSeconds };

@@ -10,12 +10,13 @@ import { CronSyntaxError } from "../model/errors.ts";
 import type { CronExpression } from "../model/expression.ts";
 import { FIELDS, type FieldRule } from "../model/field-rules.ts";
 import type { CronDialect, CronSchedule } from "../model/schedule.ts";
-import { diagnose, formatProblem } from "../parse/diagnose.ts";
+import { diagnose, formatProblem, rangeOf } from "../parse/diagnose.ts";
 import { isSatisfiable, refuseOptions, safeParseCron } from "../parse/parse.ts";
 import { adviseDialect, adviseStrict } from "./advice.ts";
-import { after, notesOfLine } from "./notes.ts";
+import { after, type Note, notesOfLine } from "./notes.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
 import { NEVER } from "./schedule.ts";
+import { shortMonths } from "./short-months.ts";
 import { unreachedStep } from "./steps.ts";
 
 /** How to read the text of a schedule. */
@@ -38,7 +39,8 @@ export function parseSchedule(text: string, options: ParseScheduleOptions = {}):
 
 /**
  * Like `parseSchedule`, but returns an error in the text as a diagnostic. It warns of a step that
- * is longer than its field, of a schedule that never occurs, and of what `safeParseCron` warns.
+ * is longer than its field, of two restricted day fields, of months that are too short for the
+ * date, and of a schedule that never occurs.
  */
 export function safeParseSchedule(
   text: string,
@@ -113,7 +115,13 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
     return result.ok ? { ...result, value: frozen(strictSchedule(result.value)) } : result;
   }
   const result = readSchedule(text, dialect, seed);
-  if (result.ok) return { ...result, value: frozen(result.value) };
+  if (result.ok) {
+    const warnings = [
+      ...result.warnings,
+      ...warnOfAll(text, shortMonths(result.value.expressions)),
+    ];
+    return { ok: true, value: frozen(result.value), warnings };
+  }
   return { ok: false, diagnostics: result.diagnostics.map((one) => adviseDialect(text, one)) };
 }
 
@@ -134,13 +142,22 @@ function readStrict(text: string, takesDialect: boolean): ParseResult<CronExpres
     return { ok: false, diagnostics };
   }
   const warnings = [...result.warnings];
-  for (const [index, field] of text.trim().split(/\s+/).entries()) {
-    for (const found of field.split(",")) {
+  for (const [index, field] of [...text.matchAll(/\S+/g)].entries()) {
+    for (const { 0: found, index: offset } of field[0].matchAll(/[^,]+/g)) {
       const note = unreachedStep(found, FIELDS[index] as FieldRule);
-      if (note) warnings.push({ ...note, severity: "warning", found });
+      if (note === undefined) continue;
+      const range = rangeOf(text, { text: found, at: field.index + offset });
+      warnings.push({ ...note, severity: "warning", range, found });
     }
   }
+  warnings.push(...warnOfAll(text, shortMonths([{ cron: result.value }])));
   return { ...result, warnings };
+}
+
+/** A note about the whole text, if there is one, as a warning. */
+function warnOfAll(text: string, note: Note | undefined): readonly Diagnostic[] {
+  if (note === undefined) return [];
+  return [{ ...note, severity: "warning", range: rangeOf(text, { text, at: 0 }), found: text }];
 }
 
 function strictSchedule(cron: CronExpression): CronSchedule {
@@ -157,14 +174,16 @@ function strictSchedule(cron: CronExpression): CronSchedule {
 
 function frozen(schedule: CronSchedule): CronSchedule {
   const { expressions, seconds, years } = schedule;
-  for (const part of [...expressions, expressions, seconds, years]) Object.freeze(part);
+  const days = expressions.map(({ monthDay }) => monthDay);
+  for (const part of [...days, ...expressions, expressions, seconds, years]) Object.freeze(part);
   return Object.freeze(schedule);
 }
 
 function neverOccurs({ source, dialect }: Pick<CronSchedule, "source" | "dialect">): Diagnostic {
   if (dialect === undefined) {
     const help = "use a day that exists in one of the months";
-    return { ...NEVER, code: "cron.never", severity: "error", found: source, help };
+    const range = rangeOf(source, { text: source, at: 0 });
+    return { ...NEVER, code: "cron.never", severity: "error", range, found: source, help };
   }
   const { addNote, notes } = notesOfLine(1, 0);
   addNote(after({ text: source.trimEnd(), at: 0 }, 0), NEVER);

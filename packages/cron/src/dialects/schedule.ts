@@ -1,8 +1,10 @@
 import { formatValues } from "../format/format.ts";
 import type { CronExpression } from "../model/expression.ts";
-import { FIELD_ORDER, FIELDS, type FieldRule } from "../model/field-rules.ts";
+import { FIELD_ORDER, FIELDS, type FieldRule, MACROS } from "../model/field-rules.ts";
+import { SHORTEN } from "../parse/mistakes.ts";
 import { isSatisfiable, parseCron, safeParseCron } from "../parse/parse.ts";
-import { type Dialect, QUARTZ, readField } from "./fields.ts";
+import { type Dialect, QUARTZ } from "./dialect.ts";
+import { readField } from "./fields.ts";
 import {
   type AddNote,
   type Note,
@@ -40,9 +42,12 @@ export function expandMacro(
   const advice = macroAdvice(text.split(/[ \t]+/));
   if (advice !== undefined) return addNote(macro, { code: "no-equal", ...advice });
   const allowed = Object.keys(macros);
-  const near = allowed.find((known) => known === text.toLowerCase());
+  const word = text.toLowerCase();
+  // For a macro that the dialect lacks, the help has its fields. `SUN` is Sunday in all of them.
+  const near = allowed.includes(word) ? word : MACROS[word]?.replace(/ 0$/, " SUN");
   const message = `${text.slice(0, 40)} is not a known word`;
-  const help = `write ${near ?? "the five fields, or one of the known words"}`;
+  const otherwise = allowed.length > 0 ? "the fields, or one of the known words" : "the fields";
+  const help = `write ${near ?? otherwise}`;
   return addNote(macro, { code: "syntax", message, help, allowed });
 }
 
@@ -227,6 +232,6 @@ function eitherDay(date: Field, weekday: Field): readonly (readonly [string, str
 
 export function noteTooLong(whole: Part, addNote: AddNote): readonly CronExpression[] {
   const message = `the schedule has over ${MAX_SCHEDULE} characters`;
-  addNote(whole, { code: "too-long", message, help: "use ranges and steps, or several lines" });
+  addNote(whole, { code: "too-long", message, help: SHORTEN });
   return [];
 }

@@ -26,8 +26,7 @@ const MIN_STEPPED = 6;
  * only the months are restricted.
  */
 export function describeDays(rules: readonly DayRule[], months: Values): string {
-  const names =
-    alternating(months, 12, "month") ?? list(months, (month) => MONTHS[month - 1] as string);
+  const names = nameMonths(months);
   const inMonths = months.length === 12 ? "" : ` in ${names}`;
   const ofMonths = months.length === 12 ? "of the month" : `of ${names}`;
 
@@ -36,13 +35,21 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
   let weekdayMask = 0;
   const counted = new Set<string>();
   const conditional: string[] = [];
-  for (const { cron, monthlyPosition } of rules) {
+  for (const { cron, monthlyPosition, monthDay } of rules) {
     const { dayOfMonth, dayOfWeek } = bitsOf(cron);
     const dates = valuesOf(dayOfMonth);
     const weekdays = valuesOf(dayOfWeek);
     const weeks = weekdays.length === 1 ? wholeWeeksOf(dates) : undefined;
     const day = kindOfDay(weekdays);
-    if (monthlyPosition !== undefined) counted.add(fromEnd(monthlyPosition, day));
+    if (monthDay !== undefined) {
+      const conditions = [
+        weekdays.length < 7 ? `, if that day is a ${day}` : "",
+        // Spring leaves out the Friday to which such a Sunday would move.
+        dates.length < 31 ? `, unless the month ends on Sunday the ${ordinal(monthDay.date)}` : "",
+      ].join("");
+      if (conditions === "") counted.add(nameOf(monthDay));
+      else conditional.push(`on ${nameOf(monthDay)} ${ofMonths}${conditions}`);
+    } else if (monthlyPosition !== undefined) counted.add(fromEnd(monthlyPosition, day));
     else if (weekdays.length === 7) dateMask |= dayOfMonth;
     else if (dates.length === 31) weekdayMask |= dayOfWeek;
     else if (weeks) counted.add(`the ${join(weeks.map(ordinalWord))} ${day}`);
@@ -67,6 +74,11 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
   return join([...clauses, ...conditional]);
 }
 
+/** "February, April and June". */
+export function nameMonths(months: Values): string {
+  return alternating(months, 12, "month") ?? list(months, (month) => MONTHS[month - 1] as string);
+}
+
 /** A phrase of `describeDays`, restricted to these years. */
 export function withYears(days: string, years: Values | undefined): string {
   if (years === undefined) return days;
@@ -80,6 +92,13 @@ function wholeWeeksOf(dates: Values): Values | undefined {
   const weeks = [...new Set(dates.map((date) => Math.ceil(date / 7)))];
   const size = weeks.reduce((sum, week) => sum + (week === 5 ? 3 : 7), 0);
   return size === dates.length ? weeks : undefined;
+}
+
+function nameOf({ date, nearestWeekday }: NonNullable<DayRule["monthDay"]>): string {
+  const day = date > 0 ? `the ${ordinal(date)}` : fromEnd(date, "day");
+  if (!nearestWeekday) return day;
+  if (Math.abs(date) > 1) return `the weekday nearest ${day}`;
+  return date === 1 ? "the first weekday" : "the last weekday";
 }
 
 function fromEnd(position: number, day: string): string {

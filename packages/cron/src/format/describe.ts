@@ -1,7 +1,8 @@
+import { argumentTypeError } from "@mesh/input";
 import type { CronExpression } from "../model/expression.ts";
 import type { CronSchedule, Recurrence } from "../model/schedule.ts";
 import { minuteValues, valuesOf } from "../model/values.ts";
-import { bitsOf } from "../parse/parse.ts";
+import { bitsOf, hasOptions } from "../parse/parse.ts";
 import { describeDays, withYears } from "./describe-days.ts";
 import { describeTimes } from "./describe-times.ts";
 
@@ -12,7 +13,13 @@ import { describeTimes } from "./describe-times.ts";
  *
  * @example describeCron(parseCron("0 9 * * 1-5")) // "At 09:00 on Monday through Friday."
  */
-export function describeCron(cron: CronExpression | CronSchedule): string {
+export function describeCron(cron: CronExpression | CronSchedule): string;
+export function describeCron(cron: CronExpression | CronSchedule, options?: unknown): string {
+  if (hasOptions(options)) {
+    throw argumentTypeError(
+      "describeCron takes no options: it describes local times in English, on a 24-hour clock",
+    );
+  }
   const { possible } = bitsOf(cron);
   const text = describeValues(
     "expressions" in cron ? cron : { expressions: [{ cron }], seconds: [0] },

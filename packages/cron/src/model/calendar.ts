@@ -1,4 +1,5 @@
-import { type Bits, FULL_WEEKDAYS } from "./bits.ts";
+import { type Bits, FULL_DAYS, FULL_WEEKDAYS } from "./bits.ts";
+import type { DayRule } from "./schedule.ts";
 
 export const DAY_MINUTES = 1440;
 
@@ -72,6 +73,17 @@ export function nthDay(mask: number, position: number | undefined): number {
   const bits: number[] = [];
   for (let rest = mask; rest !== 0; rest &= rest - 1) bits.push(rest & -rest);
   return bits.at(position > 0 ? position - 1 : position) ?? 0;
+}
+
+/** The mask of a rule's `monthDay`: empty if the month is too short, and full without one. */
+export function monthDayMask(day: DayRule["monthDay"], first: number, length: number): number {
+  if (day === undefined) return FULL_DAYS;
+  const date = day.date > 0 ? day.date : length + 1 + day.date;
+  if (date < 1 || date > length) return 0;
+  const weekday = day.nearestWeekday && (((first + date) % 7) + 10) % 7;
+  if (weekday === 6) return 1 << (date === 1 ? 3 : date - 1);
+  if (weekday === 0) return 1 << (date === length ? date - 2 : date + 1);
+  return 1 << date;
 }
 
 /** Like `matchingDays`, for a schedule of any dialect. */

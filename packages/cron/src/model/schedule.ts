@@ -1,7 +1,14 @@
 import type { CronExpression } from "./expression.ts";
 
 /** A program whose reading of cron expressions a schedule can choose. */
-export type CronDialect = "cron-parser" | "vixie" | "kubernetes" | "quartz" | "eventbridge";
+export type CronDialect =
+  | "cron-parser"
+  | "vixie"
+  | "kubernetes"
+  | "quartz"
+  | "eventbridge"
+  | "cloudflare"
+  | "spring";
 
 /** An expression, and the one day of each month to which it is restricted, if any. */
 export interface DayRule {
@@ -9,6 +16,12 @@ export interface DayRule {
   readonly cron: CronExpression;
   /** Counted from the end of the expression's matching days: -1 is the last. */
   readonly monthlyPosition?: number;
+  /**
+   * Instead of a position, a date of the month, which the expression must match too. A negative one
+   * counts from the end. With `nearestWeekday`, it moves from a weekend to the nearest Friday or
+   * Monday of the same month.
+   */
+  readonly monthDay?: { readonly date: number; readonly nearestWeekday: boolean };
 }
 
 /** The meaning of a schedule's text, in strict expressions. */

@@ -8,6 +8,7 @@ import {
   valueOfName,
 } from "../model/field-rules.ts";
 import { correctedField } from "./corrected-field.ts";
+import { characterMistake, invalidItemHelp, REMOVE_ZEROS, SHORTEN } from "./mistakes.ts";
 import { MAX_LENGTH, type Stop, stopIn } from "./scan.ts";
 
 /** A syntax error: its diagnostic, and the details that only `CronSyntaxError` has. */
@@ -45,14 +46,10 @@ type Report = (part: Part, wording: Wording, field?: FieldRule) => Problem;
  */
 export function diagnose(text: string): Problem {
   const report: Report = (part, { code, why, ...wording }, field) => {
-    const range = {
-      start: position(text, part.at),
-      end: position(text, part.at + part.text.length),
-    };
     const diagnostic: Diagnostic = {
       code: `cron.${code}`,
       severity: "error",
-      range,
+      range: rangeOf(text, part),
       found: part.text,
       ...wording,
     };
@@ -66,7 +63,7 @@ export function diagnose(text: string): Problem {
         code: "too-long",
         message: `the text has ${size} characters`,
         why: `the limit is ${MAX_LENGTH}`,
-        help: "use ranges and steps, or several schedules",
+        help: SHORTEN,
         found: size,
       },
     );
@@ -95,26 +92,11 @@ export function formatProblem({ diagnostic, why }: Problem, text: string): strin
   return `${message}\n  ${shown.trimEnd()}\n  ${mark}\nhelp: ${help}`;
 }
 
-function characterProblem({ text, at }: Part, report: Report): Problem | undefined {
-  const index = text.search(/[^ -~\t]/);
-  if (index < 0) return undefined;
-  const character = String.fromCodePoint(text.codePointAt(index) as number);
-  const part = { text: character, at: at + index };
-  if (character === "\n" || character === "\r") {
-    return report(part, {
-      code: "syntax",
-      message: "the expression has a line break",
-      why: "only one line is allowed",
-      help: "write the five fields on one line",
-    });
-  }
-  const code = (character.codePointAt(0) as number).toString(16).toUpperCase().padStart(4, "0");
-  return report(part, {
-    code: "syntax",
-    message: `character U+${code} is not allowed`,
-    why: "only ASCII is allowed",
-    help: "type it again with plain spaces and digits",
-  });
+function characterProblem(whole: Part, report: Report): Problem | undefined {
+  const mistake = characterMistake(whole.text, whole.at);
+  if (mistake === undefined) return undefined;
+  const { text, at, ...wording } = mistake;
+  return report({ text, at }, { code: "syntax", ...wording });
 }
 
 function prefixProblem(whole: Part, report: Report): Problem | undefined {
@@ -193,7 +175,7 @@ function fieldProblem(
       return itemProblem(field, rule, from, report);
     case "digits": {
       const message = `${name} has a number with more than 4 digits`;
-      const help = "remove the leading zeros";
+      const help = REMOVE_ZEROS;
       return report(found, { code: "syntax", message, why: "at most 4 digits", help }, rule);
     }
     case "range": {
@@ -265,14 +247,14 @@ function itemProblem(field: Part, rule: FieldRule, stoppedAt: number, report: Re
     code: "syntax",
     message: `${name} has ${text === "" ? "an empty value" : `the invalid value ${text}`}`,
     why,
-    help:
-      text === ""
-        ? "remove the comma, or write a value next to it"
-        : /[+.]|^-|[-/]-/.test(text)
-          ? "use whole numbers without a sign"
-          : "use digits, *, -, / and commas",
+    help: invalidItemHelp(text),
   };
   return report(item, wording, rule);
+}
+
+/** Where a part lies in the whole text. */
+export function rangeOf(source: string, { text, at }: Part): NonNullable<Diagnostic["range"]> {
+  return { start: position(source, at), end: position(source, at + text.length) };
 }
 
 function position(text: string, offset: number) {

@@ -3,7 +3,7 @@ import { type Bits, FULL_DAYS, FULL_WEEKDAYS } from "../model/bits.ts";
 import { CronSyntaxError } from "../model/errors.ts";
 import { type CronExpression, expressionOf, storedBits } from "../model/expression.ts";
 import type { CronSchedule } from "../model/schedule.ts";
-import { diagnose, formatProblem } from "./diagnose.ts";
+import { diagnose, formatProblem, rangeOf } from "./diagnose.ts";
 import { scan } from "./scan.ts";
 import { scheduleBits } from "./schedule-bits.ts";
 
@@ -39,9 +39,14 @@ export function isSatisfiable(cron: CronExpression | CronSchedule): boolean {
   return bitsOf(cron).possible;
 }
 
-/** Throws if a strict parser is given an option. The index that `map` passes is none. */
+/** Whether a second argument sets an option. The index that `map` passes does not. */
+export function hasOptions(options: unknown): boolean {
+  return Boolean(options) && Object.values(options as object).some(Boolean);
+}
+
+/** Throws if a strict parser is given an option. */
 export function refuseOptions(options: unknown): void {
-  if (options && Object.values(options).some(Boolean)) {
+  if (hasOptions(options)) {
     throw argumentTypeError(
       "no options are allowed: pass a dialect to parseSchedule, and a timeZone to the search",
     );
@@ -84,6 +89,7 @@ function bothDayFields(bits: Bits): Diagnostic | undefined {
     code: "cron.both-day-fields",
     severity: "warning",
     message: "day of month and weekday are both restricted: a day must match both",
+    range: rangeOf(bits.source, { text: bits.source, at: 0 }),
     found: bits.source,
     help: "other crons run when either matches; for that, use two schedules",
   };

@@ -1,5 +1,5 @@
 import type { Bits } from "../model/bits.ts";
-import { DAY_MINUTES, matchingDays, monthLength, nthDay } from "../model/calendar.ts";
+import { DAY_MINUTES, matchingDays, monthDayMask, monthLength, nthDay } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
 import type { CronSchedule } from "../model/schedule.ts";
 
@@ -19,8 +19,9 @@ export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpressi
     // A search needs a match at which to stop. Its caller discards one beyond the bounds.
     if (first * DAY_MINUTES < from || first * DAY_MINUTES > through) return 2;
     let mask = 0;
-    for (const { cron, monthlyPosition } of years?.includes(year) === false ? [] : expressions) {
-      mask |= nthDay(matchingDays(bitsOf(cron), month, first, length), monthlyPosition);
+    for (const rule of years?.includes(year) === false ? [] : expressions) {
+      const matching = matchingDays(bitsOf(rule.cron), month, first, length);
+      mask |= nthDay(matching, rule.monthlyPosition) & monthDayMask(rule.monthDay, first, length);
     }
     return mask;
   };

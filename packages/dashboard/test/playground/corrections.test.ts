@@ -4,13 +4,14 @@ import { correctionsOf } from "../../src/playground/corrections.ts";
 
 describe("what is offered for a refused expression", () => {
   it.each([
-    ["0 9 * * MON-FRI", [["cron-parser", "vixie", "kubernetes"]]],
-    ["0 9 */2 * MON", [["cron-parser", "kubernetes"], ["vixie"]]],
+    ["0 9 * * MON-FRI", [["cron-parser", "vixie", "kubernetes", "cloudflare"]]],
+    ["0 9 */2 * MON", [["cron-parser", "kubernetes", "cloudflare"], ["vixie"]]],
     ["0 12 * * ? *", [["cron-parser"], ["eventbridge"]]],
-    ["0 0 12 ? * 2-6", [["cron-parser"], ["quartz"]]],
+    ["0 0 12 ? * 2-6", [["cron-parser", "spring"], ["quartz"]]],
     ["0 0 9 * * ? 2030", [["quartz"]]],
     ["cron(0 12 * * ? *)", [["eventbridge"]]],
-    ["0 0 L * *", [["cron-parser"]]],
+    ["0 0 L * *", [["cron-parser", "cloudflare"]]],
+    ["0 18 * * 6L", [["cron-parser"], ["cloudflare"]]],
   ])("%s is kept, with one description for each of %j", (text, groups) => {
     const corrections = correctionsOf(text);
     expect(corrections.map(({ dialects }) => dialects)).toEqual(groups);
@@ -23,7 +24,7 @@ describe("what is offered for a refused expression", () => {
   });
 
   it.each([
-    ["0 9 * *\u00a01", { expression: "0 9 * * 1" }],
+    ["0 9 1\u00a0* *", { expression: "0 9 1 * *" }],
     ["# 0 9 * * *", { expression: "0 9 * * *" }],
     ["0 9 1 * 1 /usr/bin/report -x", { expression: "0 9 1 * 1", dialects: ["vixie"] }],
     [
