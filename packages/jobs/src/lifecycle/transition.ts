@@ -14,8 +14,8 @@ import {
   withJob,
   withTask,
 } from "../model/job.ts";
-import type { JobPolicy } from "../model/spec.ts";
-import { floorTime, MAX_SECONDS } from "../parse/bounds.ts";
+import { type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
+import { floorTime } from "../parse/bounds.ts";
 import { StateError } from "../parse/errors.ts";
 import { checkEvent } from "../parse/event.ts";
 import { retryTask } from "./create.ts";

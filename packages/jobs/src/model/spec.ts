@@ -1,3 +1,6 @@
+/** The longest duration, about 31 years. */
+export const MAX_SECONDS = 1_000_000_000;
+
 /** How long to wait before a retry. Defaults to `None`: the retry may start immediately. */
 export type Backoff =
   | { readonly kind: "None" }

@@ -1,4 +1,5 @@
 import { type Check, type Instant, oneOf, textUpTo, utf8Length, wholeNumber } from "@mesh/input";
+import { MAX_SECONDS } from "../model/spec.ts";
 
 // What a state can hold, and how a detail of an event is made to fit. An event that ends an attempt
 // must not be refused over a detail: the attempt would count as lost, and the work would run again.
@@ -9,9 +10,6 @@ const MAX_CODE = 0xffff_ffff;
 
 /** The maximum length of a report's message, in bytes of UTF-8. */
 export const MAX_MESSAGE_BYTES = 4096;
-
-/** The longest duration, about 31 years. */
-export const MAX_SECONDS = 1_000_000_000;
 
 /** The start of the year 0000 and the end of the year 9999. */
 const FIRST_INSTANT = -62_167_219_200_000;

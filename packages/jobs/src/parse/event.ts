@@ -14,6 +14,7 @@ import {
 } from "@mesh/input";
 import type { CancelEvent, JobEvent, TaskReport, TransitionEvent } from "../model/event.ts";
 import type { JobWaitFor } from "../model/job.ts";
+import { MAX_SECONDS } from "../model/spec.ts";
 import {
   exitCode,
   failureReason,
@@ -22,7 +23,6 @@ import {
   fitExitCode,
   fitText,
   floorTime,
-  MAX_SECONDS,
   message,
 } from "./bounds.ts";
 import { TransitionError } from "./errors.ts";

@@ -16,7 +16,8 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { exitCode, MAX_SECONDS } from "./bounds.ts";
+import { MAX_SECONDS } from "../model/spec.ts";
+import { exitCode } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 
 const MAX_RETRIES = 10_000;

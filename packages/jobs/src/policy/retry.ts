@@ -14,8 +14,13 @@ import {
   type JobState,
   type Task,
 } from "../model/job.ts";
-import type { Backoff, FailurePolicy, FailureRule, JobPolicy } from "../model/spec.ts";
-import { MAX_SECONDS } from "../parse/bounds.ts";
+import {
+  type Backoff,
+  type FailurePolicy,
+  type FailureRule,
+  type JobPolicy,
+  MAX_SECONDS,
+} from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
 /** The fields of a policy that decide whether and when a counted failure is retried. */
