@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { JobDefaults, SchedulerEvent } from "../../src/index.ts";
+import type { JobDefaults, JobHandlers, SchedulerEvent } from "../../src/index.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 
 const now = Date.UTC(2027, 2, 1);
@@ -11,7 +11,7 @@ function schedulerWith(defaults: JobDefaults) {
   const onEvent = ({ code, work }: SchedulerEvent): void => {
     if (code === "backoffWithoutLimit") warned.push(work);
   };
-  const work = { a: { handler, defaults }, b: handler };
+  const work: JobHandlers = { a: { handler, defaults }, b: handler };
   return { test: createTestScheduler({ now, work, onEvent }), warned };
 }
 
