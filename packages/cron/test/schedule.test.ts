@@ -106,6 +106,12 @@ describe("a step that is longer than its field", () => {
     expect(admitSchedule(text, { dialect })).toMatchObject({ warnings });
   });
 
+  it("names Monday for Spring's weekdays", () => {
+    expect(admitSchedule("0 0 9 * * */8", { dialect: "spring" })).toMatchObject({
+      warnings: [{ message: "weekday has 7 values, so */8 matches only 1" }],
+    });
+  });
+
   it("gets it in a crontab too", () => {
     const [line] = convertCrontab("*/90 * * * * report", { dialect: "vixie" });
     expect(line?.notes).toMatchObject([{ code: "cron.step-unreached" }]);

@@ -77,7 +77,7 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
       help: corrected ? `write ${corrected}` : "list the values that are meant",
     });
   }
-  const warning = unreachedStep(item.text, rule);
+  const warning = unreachedStep(item.text, rule, first);
   if (warning) addNote(item, warning);
   return expandRange(first, last, step, rule);
 }

@@ -9,8 +9,12 @@ export const STEP_UNREACHED = "cron.step-unreached";
 const NINETY_MINUTES = "0 */3 * * * and 30 1-22/3 * * *";
 
 /** The warning for an item such as `*\/90`, whose step is longer than its whole field. */
-export function unreachedStep(item: string, { key, name, min, max }: FieldRule): Note | undefined {
-  const [, first = min, step] = /^(\w+)?.*\/(\d+)$/.exec(item) ?? [];
+export function unreachedStep(
+  item: string,
+  { key, name, min, max }: FieldRule,
+  start = min,
+): Note | undefined {
+  const [, first = start, step] = /^(\w+)?.*\/(\d+)$/.exec(item) ?? [];
   const count = key === "dayOfWeek" ? 7 : max - min + 1;
   if (step === undefined || Number(step) <= count) return undefined;
   return {
