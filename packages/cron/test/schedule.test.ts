@@ -153,11 +153,13 @@ describe("a warning", () => {
   );
 });
 
-it("describeCron refuses options, but not the index that map passes", () => {
+it("describeCron refuses an option for another sentence, but not unrelated ones", () => {
   const cron = parseCron("0 9 * * *");
-  for (const options of [{ locale: "de" }, { timeZone: "Asia/Tokyo" }, "de"]) {
-    expect(() => Reflect.apply(describeCron, undefined, [cron, options])).toThrow("no options");
+  const describeWith = (options: object) => Reflect.apply(describeCron, undefined, [cron, options]);
+  for (const options of [{ locale: "de" }, { use24HourTimeFormat: false }]) {
+    expect(() => describeWith(options)).toThrow("no options");
   }
+  expect(describeWith({ locale: "en-GB", timeZone: "Asia/Tokyo" })).toBe("At 09:00.");
   expect([cron, cron].map(describeCron)).toEqual(["At 09:00.", "At 09:00."]);
 });
 

@@ -2,7 +2,7 @@ import { argumentTypeError } from "@mesh/input";
 import type { CronExpression } from "../model/expression.ts";
 import type { CronSchedule, Recurrence } from "../model/schedule.ts";
 import { minuteValues, valuesOf } from "../model/values.ts";
-import { bitsOf, hasOptions } from "../parse/parse.ts";
+import { bitsOf } from "../parse/parse.ts";
 import { describeDays, withYears } from "./describe-days.ts";
 import { describeTimes } from "./describe-times.ts";
 
@@ -15,7 +15,9 @@ import { describeTimes } from "./describe-times.ts";
  */
 export function describeCron(cron: CronExpression | CronSchedule): string;
 export function describeCron(cron: CronExpression | CronSchedule, options?: unknown): string {
-  if (hasOptions(options)) {
+  // These are the options of cronstrue that would change the sentence.
+  const { locale = "en", use24HourTimeFormat } = Object(options);
+  if (!/^en/i.test(locale) || use24HourTimeFormat === false) {
     throw argumentTypeError(
       "describeCron takes no options: it describes local times in English, on a 24-hour clock",
     );

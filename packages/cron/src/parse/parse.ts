@@ -39,14 +39,9 @@ export function isSatisfiable(cron: CronExpression | CronSchedule): boolean {
   return bitsOf(cron).possible;
 }
 
-/** Whether a second argument sets an option. The index that `map` passes does not. */
-export function hasOptions(options: unknown): boolean {
-  return Boolean(options) && Object.values(options as object).some(Boolean);
-}
-
-/** Throws if a strict parser is given an option. */
+/** Throws if a strict parser is given an option. The index that `map` passes is none. */
 export function refuseOptions(options: unknown): void {
-  if (hasOptions(options)) {
+  if (options && Object.values(options).some(Boolean)) {
     throw argumentTypeError(
       "no options are allowed: pass a dialect to parseSchedule, and a timeZone to the search",
     );

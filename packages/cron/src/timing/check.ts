@@ -30,21 +30,25 @@ const MAX_EXCLUDED_DATES = 1000;
  * and the expression and zone must have passed `admitSchedule` and `admitTimeZone`.
  */
 export function checkTiming(
-  input: TimingInput,
+  timing: TimingInput,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
-  timeZoneOf(input, checkOptions(options, "after"));
-  const timing = withTextBounds(input);
+  timeZoneOf(timing, checkOptions(options, "after"));
   const after = options.after === undefined ? -1 : instantOf(options.after, "after");
-  const problems = [...findConflicts(timing), ...checkNumbers(timing), ...checkDates(timing)];
-  if (problems.length > 0) return problems;
+  const fields = withTextBounds(timing);
+  const problems = [...findConflicts(fields), ...checkNumbers(fields), ...checkDates(fields)];
+  return problems.length > 0 ? problems : checkOccurs(fields, after, options.zones);
+}
+
+/** An error for the field that leaves no occurrence later than `after`. */
+function checkOccurs(timing: Timing, after: Instant, zones: ZoneSource | undefined): Diagnostic[] {
   const hasYears = timing.dialect !== undefined && "years" in (cronOf(timing) ?? {});
   const field = (["endAt", "monthlyPosition", "startAt", "schedule"] as const).find((name) =>
     name === "schedule" ? hasYears : timing[name] !== undefined,
   );
   if (field === undefined) return [];
   // Without its end, the search has a horizon even if `endAt` is thousands of years away.
-  const first = timetable({ ...timing, endAt: undefined }, options).first(after);
+  const first = timetable({ ...timing, endAt: undefined }, { zones }).first(after);
   if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
   const selection = timing.monthlyPosition ? "monthlyPosition" : cycleFieldOf(timing);
   const withoutEnd = hasYears ? "schedule" : (selection ?? field);
