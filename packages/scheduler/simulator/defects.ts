@@ -28,7 +28,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "last-attempt-ignores-backoff": {
     file: "jobs/src/policy/retry.ts",
-    edit: ["if (at >= deadline) return", "if (now >= deadline) return"],
+    edit: ["if (at >= (deadlineOf(job)", "if (now >= (deadlineOf(job)"],
   },
   "sibling-step-repeats": inScheduler(
     "handlers/context",
@@ -106,8 +106,8 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "order by priority,",
   ),
   "retry-starts-late": {
-    file: "jobs/src/lifecycle/create.ts",
-    edit: ["const delaySeconds = isCounted\n    ? ", "const delaySeconds = isCounted ? 20 + "],
+    file: "jobs/src/policy/retry.ts",
+    edit: ["return Math.round(retryDelaySeconds(", "return 20_000 + Math.round(retryDelaySeconds("],
   },
   "parent-wakes-late": inScheduler(
     "jobs/notices",
