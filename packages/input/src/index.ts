@@ -8,8 +8,6 @@ export {
   checkString,
   checkTime,
   checkTimes,
-  misnamedZone,
-  refuseMisnamedZone,
 } from "./arguments.ts";
 export { formatDiagnostic, type SourceDiagnostic } from "./code-frame.ts";
 export { copyPlain, type Path, pointerTo, readPlain, setOwn } from "./copy-plain.ts";

@@ -98,17 +98,42 @@ describe("the causes in a stopped report (J7)", () => {
 
 describe("a delayed start (J1)", () => {
   it.each([
-    [{ delaySeconds: 1.5 }, 1500],
-    [{ delaySeconds: -1 }, 0],
-    [{ startAt: now + 60_000 }, 60_000],
-    [{ startAt: 0 }, 0],
-    [{ notBefore: "2026-10-13T11:06+02:00" }, 60_000],
-    [{ startAt: now + 1000, notBefore: now + 3000, delaySeconds: 2 }, 3000],
-    [{ startAt: "chapter 3", notBefore: { page: 1 }, delaySeconds: null }, 0],
-  ])("%j waits for %d ms, and stays in the spec", (fields, delayMs) => {
-    const { state } = createJob({ name: "a", ...fields }, { jobId: "a", now });
+    [now + 60_000, 60_000],
+    [now + 0.5, 1],
+    [0, 0],
+  ])("at %d waits for %d ms", (startAt, delayMs) => {
+    const { state } = createJob({ name: "a" }, { jobId: "a", now, startAt });
     expect(assignableAt(parseJobState(state))).toBe(now + delayMs);
+  });
+
+  it("is refused unless it is epoch milliseconds", () => {
+    const context = { jobId: "a", now, startAt: "2027-03-02" as never };
+    expect(() => createJob({ name: "a" }, context)).toThrow("startAt must be epoch milliseconds");
+  });
+
+  it("is not read from the custom fields of a spec", () => {
+    const fields = { startAt: now + 60_000, notBefore: now + 60_000, delaySeconds: 60 };
+    const { state } = createJob({ name: "a", ...fields }, { jobId: "a", now });
+    expect(assignableAt(state)).toBe(now);
     expect(state.job).toMatchObject({ namespace: "default", spec: fields });
+  });
+});
+
+describe("a report with null, as from JSON or a killed process", () => {
+  const { state } = createJob({ name: "a" }, { jobId: "a", now });
+  const report = { type: "taskReported", taskId: "a-1", at: now };
+
+  it.each(["stopped", "failed"])("is a failure if it says %s", (status) => {
+    const event = { ...report, status, exitCode: null, message: null } as never;
+    for (const one of [event, parseJobEvent(event)]) {
+      const { job } = parseJobState(transitionJob(state, one).state);
+      expect(job).toMatchObject({ status: "failed", lastExitCode: 1 });
+    }
+  });
+
+  it.each(["isPermanent", "isWorkerError"])("is no success with %s and no exit code", (field) => {
+    const event = parseJobEvent({ ...report, status: "stopped", [field]: true });
+    expect(event).toMatchObject({ exitCode: 1 });
   });
 });
 

@@ -22,7 +22,24 @@ describe("nextRetry", () => {
     const spec = { ...limited, name: "mail", handler: "send", attemptDeadlineSeconds: 30 };
     const row = { ...first, createdAt: 0, id: 7, failure: "timeout" };
     expect(nextRetry(spec, row)).toEqual({ retry: true, at: 10_000, delaySeconds: 10 });
-    expect(nextRetry({ work: "mail" }, first)).toEqual({ retry: false, reason: "backoffLimit" });
+    const template = { work: "mail", delaySeconds: 5, backoffLimit: 0 };
+    expect(nextRetry(template, first)).toEqual({ retry: false, reason: "backoffLimit" });
+    expect(nextRetry({ name: "mail", handler: "send" }, first).retry).toBe(false);
+  });
+
+  it("does not compile with a misspelled field in a literal", () => {
+    // @ts-expect-error: the field is backoffLimit
+    expect(() => nextRetry({ backofLimit: 5, backoff: tenSeconds }, first)).toThrow("backoffLimit");
+  });
+
+  it("does not retry a permanent failure, and reads null as no delay", () => {
+    const policy = { backoffLimit: 1, backoff: tenSeconds };
+    const permanent = nextRetry(policy, { ...first, isPermanent: true });
+    expect(permanent).toEqual({ retry: false, reason: "failurePolicy" });
+    expect(nextRetry(policy, { ...first, retryAfterMs: null as never })).toHaveProperty(
+      "at",
+      10_000,
+    );
   });
 
   it("takes an unlimited count and a deadline with a fraction", () => {
@@ -57,6 +74,10 @@ describe("nextRetry", () => {
     [{}, { ...first, createdAt: "2026-10-13" }, "/createdAt"],
     [{}, { ...first, seed: 0.5 }, "/seed"],
     [{}, { ...first, retryAfter: 1 }, "write retryAfterMs"],
+    [{}, { ...first, retryAfterSeconds: 1 }, "write retryAfterMs"],
+    [{ backoffLimit: 3, kind: "Exponential", delaySeconds: 9 }, first, "move it into backoff"],
+    [{ backoff: tenSeconds, jitter: 0.5 }, first, "/jitter"],
+    [{ backoffLimit: 3, retryAfterMs: 5 }, first, "move it into the options"],
     [limited, first, "createdAt is required"],
     [{ backoff: { ...tenSeconds, jitter: 0.5 } }, first, "seed is required"],
   ])("refuses %j with %j: %s", (policy, options, message) => {

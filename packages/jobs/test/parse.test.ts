@@ -62,7 +62,7 @@ describe("parseJobEvent", () => {
       ["shape.unknown-key /exitcode"],
     ],
     ["a code in words", { ...base, status: "stopped", exitCode: "3" }, ["shape.type /exitCode"]],
-    ["null as code", { ...base, status: "stopped", exitCode: null }, ["shape.type /exitCode"]],
+    ["a flag as code", { ...base, status: "stopped", exitCode: false }, ["shape.type /exitCode"]],
     ["an unknown reason", { ...base, status: "failed", reason: "tired" }, ["shape.enum /reason"]],
     [
       "a reason of what has not failed",

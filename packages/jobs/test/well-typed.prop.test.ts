@@ -52,11 +52,11 @@ it("a value that compiles is accepted, or is refused by its field's name (J3, J4
 
 /** Fails each attempt until the Job ends, and asks `nextRetry` each time. */
 function expectSameRetries(first: State, policy: JobPolicy, options: NextRetryOptions): void {
-  const { retryAfterMs } = options;
+  const { retryAfterMs, isPermanent } = options;
   let state = first;
   let now = Math.max(options.now, first.job.createdAt);
   for (let failures = 1; failures <= 20 && now < 1e14; failures += 1) {
-    state = apply(state, { ...reportOf(state, now), status: "failed", retryAfterMs });
+    state = apply(state, { ...reportOf(state, now), status: "failed", retryAfterMs, isPermanent });
     const start = assignableAt(state);
     if (start !== undefined && start < 1e14) {
       state = transitionJob(state, { type: "timeReached", at: start }).state ?? ended(state);

@@ -125,6 +125,7 @@ export const retryOptions: fc.Arbitrary<NextRetryOptions> = recordOf<NextRetryOp
   createdAt: time,
   seed: id,
   retryAfterMs: optional(anyNumber),
+  isPermanent: flag,
 });
 
 const ending = {

@@ -1,4 +1,3 @@
-import { argumentTypeError } from "@mesh/input";
 import type { CronExpression } from "../model/expression.ts";
 import type { CronSchedule, Recurrence } from "../model/schedule.ts";
 import { minuteValues, valuesOf } from "../model/values.ts";
@@ -13,15 +12,7 @@ import { describeTimes } from "./describe-times.ts";
  *
  * @example describeCron(parseCron("0 9 * * 1-5")) // "At 09:00 on Monday through Friday."
  */
-export function describeCron(cron: CronExpression | CronSchedule): string;
-export function describeCron(cron: CronExpression | CronSchedule, options?: unknown): string {
-  // These are the options of cronstrue that would change the sentence.
-  const { locale = "en", use24HourTimeFormat } = Object(options);
-  if (!/^en/i.test(locale) || use24HourTimeFormat === false) {
-    throw argumentTypeError(
-      "describeCron takes no options: it describes local times in English, on a 24-hour clock",
-    );
-  }
+export function describeCron(cron: CronExpression | CronSchedule): string {
   const { possible } = bitsOf(cron);
   const text = describeValues(
     "expressions" in cron ? cron : { expressions: [{ cron }], seconds: [0] },

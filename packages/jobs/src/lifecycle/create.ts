@@ -3,12 +3,13 @@ import {
   checkMisplaced,
   checkObject,
   checkText,
+  checkTime,
   type Instant,
   problem,
 } from "@mesh/input";
 import { type Job, type JobState, lastTask, type Mutable, type Task } from "../model/job.ts";
 import type { JobPolicy, JobSpec } from "../model/spec.ts";
-import { fitDelayMs, fitWaitEnd, floorTime } from "../parse/bounds.ts";
+import { fitWaitEnd, floorTime } from "../parse/bounds.ts";
 import { TransitionError } from "../parse/errors.ts";
 import { fillSpec } from "../parse/spec.ts";
 import { startEffect } from "./effect.ts";
@@ -24,9 +25,8 @@ export type Creation<S extends JobPolicy = JobSpec> = Transition<S> & {
  * 0 if it was absent. A spec with an `image` also gets the default `resources`: 100m cpu and 128Mi
  * memory. Custom fields are copied unchanged; a misspelled field of `JobPolicy` is an error.
  *
- * Three custom fields delay the first attempt: `delaySeconds` if it is a number, and `startAt` or
- * `notBefore` if it is epoch milliseconds or an ISO 8601 time with an offset. The latest of them
- * applies, and `activeDeadlineSeconds` still counts from `now`.
+ * `startAt` delays the first attempt; `activeDeadlineSeconds` still counts from `now`. A field with
+ * that name in the spec is a custom one, and has no effect.
  *
  * `namespace` is `default` and `taskId` is `<jobId>-1` if absent. Set `nameInUse` if an active Job
  * of the namespace has the same name: the spec is then rejected. Whether the namespace exists is
@@ -38,6 +38,7 @@ export function createJob<S extends JobPolicy>(
     readonly jobId: string;
     readonly namespace?: string | undefined;
     readonly now: Instant;
+    readonly startAt?: Instant | undefined;
     readonly taskId?: string | undefined;
     readonly nameInUse?: boolean | undefined;
   },
@@ -64,7 +65,8 @@ export function createJob<S extends JobPolicy>(
     createdAt: now,
     updatedAt: now,
   };
-  const notBefore = delayedStartOf(job.spec, now);
+  const startAt = fitWaitEnd(checkTime(context.startAt ?? now, "startAt"), now);
+  const notBefore = startAt > now ? startAt : undefined;
   const task = newTask({ id: taskId, jobId, restartCount: 0, now, notBefore });
   const state: JobState<S> = { v: 1, job, tasks: [task] };
   return { ...advanced(state, [startEffect(task)]), state };
@@ -112,22 +114,4 @@ export function retryTask(
     ]);
   }
   return newTask({ id, jobId: job.id, restartCount, now: at, notBefore });
-}
-
-/** Without an offset, `Date.parse` would use the machine's time zone. */
-const ISO_TIME = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/;
-
-/**
- * When the spec asks to start, if that is after `now`. The fields are not part of `JobPolicy`,
- * because a caller's spec may use their names for values of other types.
- */
-function delayedStartOf(spec: object, now: Instant): Instant | undefined {
-  const { startAt, notBefore, delaySeconds } = spec as Readonly<Record<string, unknown>>;
-  let start = now;
-  if (typeof delaySeconds === "number") start += fitDelayMs(delaySeconds * 1000) ?? 0;
-  for (const time of [startAt, notBefore]) {
-    const at = typeof time === "string" && ISO_TIME.test(time) ? Date.parse(time) : time;
-    if (typeof at === "number" && at > start) start = fitWaitEnd(at, start);
-  }
-  return start > now ? start : undefined;
 }

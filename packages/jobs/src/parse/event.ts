@@ -32,7 +32,8 @@ const eventShape: Check = /* @__PURE__ */ shapeOfEvent();
 /**
  * Parses an event from untyped data, such as the body of a request. Details such as a long message
  * are adjusted as `transitionJob` adjusts them. A `stopped` report without an exit code gets exit
- * code 0; a `failed` one stays without, and `transitionJob` counts it as 1.
+ * code 0, unless it names a cause of failure; a `failed` one stays without, and `transitionJob`
+ * counts it as 1.
  * Throws a `TransitionError` that lists every problem. An unknown field is a problem too, because a
  * misspelled `exitCode` would turn a failure into a success.
  */
@@ -41,7 +42,8 @@ export function parseJobEvent(value: unknown): JobEvent {
   if (problems.length > 0) throw new TransitionError(problems);
   const event = copy as JobEvent;
   if (event.type !== "taskReported" || event.status !== "stopped") return event;
-  return { ...event, exitCode: event.exitCode ?? 0 };
+  const hasFailed = event.isPermanent || event.isWorkerError;
+  return { ...event, exitCode: event.exitCode ?? (hasFailed ? 1 : 0) };
 }
 
 /**
@@ -125,7 +127,9 @@ function fitDetails(event: Readonly<Record<string, unknown>>): object {
     ...(typeof exitCode === "number" && { exitCode: fitExitCode(exitCode) }),
     ...(typeof message === "string" && { message: fitText(message) }),
     ...(typeof retryAfterMs === "number" && { retryAfterMs: fitDelayMs(retryAfterMs) }),
-    // JSON writes `NaN` as null.
+    // JSON writes `NaN` as null, and a killed process has null as its exit code.
+    ...(exitCode === null && { exitCode: 1 }),
+    ...(message === null && { message: undefined }),
     ...(retryAfterMs === null && { retryAfterMs: undefined }),
     ...(containerId === "" && { containerId: undefined }),
   };
@@ -152,8 +156,8 @@ function checkReport(report: TaskReport): void {
       refuse("/status", "one of running, healthy, stopped, failed, removed", status);
     }
   }
-  checkOptional(report.exitCode, "/exitCode", "number");
-  checkOptional(report.message, "/message", "string");
+  checkOptional(report.exitCode ?? undefined, "/exitCode", "number");
+  checkOptional(report.message ?? undefined, "/message", "string");
   checkOptional(report.retryAfterMs ?? undefined, "/retryAfterMs", "number");
 }
 

@@ -3,6 +3,7 @@ import {
   type Check,
   type Diagnostic,
   describeProblems,
+  flag,
   type Instant,
   instant,
   isPlainMap,
@@ -33,9 +34,12 @@ export interface NextRetryOptions {
   readonly seed?: string | undefined;
   /** Replaces the backoff, like the `retryAfterMs` of a report. */
   readonly retryAfterMs?: number | undefined;
+  /** Prevents the retry, with the reason `failurePolicy`, like the `isPermanent` of a report. */
+  readonly isPermanent?: boolean | undefined;
 }
 
-const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs"];
+const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
+const BACKOFF_FIELDS = ["kind", "delaySeconds", "factor", "maxSeconds", "jitter"];
 
 const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
 const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
@@ -50,12 +54,13 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
  * `activeDeadlineSeconds` may have a fraction. Throws a `TypeError` that names each invalid,
  * missing or misspelled field.
  */
-export function nextRetry<
-  P extends object & Partial<JobPolicy> & { readonly failurePolicy?: undefined },
->(policy: P, options: NextRetryOptions): NextRetry;
-/** The same under a `failurePolicy`, whose rule can be the reason why there is no retry. */
-export function nextRetry<P extends object & Partial<JobPolicy>>(
-  policy: P,
+export function nextRetry(
+  policy: Partial<JobPolicy> & { readonly failurePolicy?: undefined },
+  options: NextRetryOptions & { readonly isPermanent?: undefined },
+): NextRetry;
+/** The same where a rule or a permanent failure can be the reason why there is no retry. */
+export function nextRetry<Spec extends JobPolicy>(
+  policy: Spec | Partial<JobPolicy>,
   options: NextRetryOptions,
 ): NextRetry | { readonly retry: false; readonly reason: "failurePolicy" };
 export function nextRetry(
@@ -73,6 +78,7 @@ export function nextRetry(
   if (seed === undefined && backoff?.kind !== "None" && backoff?.jitter) {
     throw argumentTypeError("seed is required with jitter: pass the work's id or a random string");
   }
+  if (options.isPermanent) return { retry: false, reason: "failurePolicy" };
   const now = floorTime(options.now);
   const ignoredFailures = ignoredAmong(failures - 1, policy.failurePolicy);
   const job: Job<JobPolicy> = {
@@ -97,20 +103,35 @@ function shapeOfPolicy(): Check {
   };
   const activeDeadlineSeconds = numberThat("a positive number", (seconds) => seconds > 0);
   const fields = { ...shapesOfRetries(), backoffLimit, activeDeadlineSeconds };
-  return openMapOf(mapOf({}, fields, { open: true }), findMisspelled);
+  return openMapOf(mapOf({}, fields, { open: true }), (policy, problems) => {
+    findMisspelled(policy, problems);
+    findMisplaced(policy, Object.keys(fields), problems);
+  });
+}
+
+/** In a spec or template, which has further fields, these names may be the caller's own. */
+function findMisplaced(policy: object, known: readonly string[], problems: Diagnostic[]): void {
+  const others = Object.keys(policy).filter((name) => !known.includes(name));
+  if (!others.every((name) => BACKOFF_FIELDS.includes(name) || OPTIONS.includes(name))) return;
+  for (const name of others) {
+    const help = `move it into ${OPTIONS.includes(name) ? "the options" : "backoff"}`;
+    problems.push(problem("shape.unknown-key", `/${name}`, "has no effect here", { help }));
+  }
 }
 
 function shapeOfOptions(): Check {
   const time: Check = (value, pointer, problems) =>
     instant(floorTime(value as number), pointer, problems);
+  const delay: Check = (value, pointer, problems) =>
+    numberThat("a number", () => true)(value ?? 0, pointer, problems);
   const fields = mapOf(
     { failures: wholeNumber(1, Number.MAX_SAFE_INTEGER), now: time },
-    { createdAt: time, seed: text, retryAfterMs: numberThat("a number", () => true) },
+    { createdAt: time, seed: text, retryAfterMs: delay, isPermanent: flag },
     { open: true },
   );
   return openMapOf(fields, (options, problems) => {
     for (const name of Object.keys(options)) {
-      const meant = nearestName(name, OPTIONS, { sure: true });
+      const meant = nearestName(name.replace(/Seconds$/, "Ms"), OPTIONS, { sure: true });
       if (meant !== undefined && !(meant in options)) {
         problems.push(unknownName(name, "", OPTIONS, meant));
       }
