@@ -16,6 +16,7 @@ import {
 import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
+import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
@@ -133,10 +134,11 @@ const BOUNDS = ["startAt", "endAt"] as const;
 
 /** Throws for an invalid schedule, without reading the store. */
 export function prepareSchedule(
-  { zones, store }: Runtime,
+  runtime: Runtime,
   cronJob: CronJobInput,
   namespace: string,
 ): PreparedSchedule {
+  const { zones, store, definitions } = runtime;
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const template = checkTemplate(storablePolicy(encodeInput(jobTemplate)));
@@ -152,6 +154,7 @@ export function prepareSchedule(
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
+  warnOfUnusedBackoff(runtime, definitions?.withDefaults(jobTemplate) ?? jobTemplate);
   return { identity, spec, template, work: jobTemplate.work };
 }
 

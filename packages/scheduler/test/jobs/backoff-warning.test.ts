@@ -38,6 +38,7 @@ it.each(ROWS)("Jobs with %j and the defaults %j warn of %j", async (own, default
 it.each(ROWS)("runs with %j and the defaults %j warn of %j", async (own, defaults, expected) => {
   const { test, warned } = schedulerWith(defaults);
   await test.apply({ name: "often", schedule: "* * * * *", jobTemplate: { work: "a", ...own } });
+  expect(warned).toEqual(expected);
   await test.runUntil(now + 180_000);
   expect(warned).toEqual(expected);
 });
