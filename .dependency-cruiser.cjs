@@ -210,7 +210,7 @@ module.exports = {
       to: {
         path: "^packages/",
         pathNot:
-          "^packages/($2/|config/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|deadlines)\\.ts$|package\\.json$|schema/))",
+          "^packages/($2/|config/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|deadlines|settings)\\.ts$|package\\.json$|schema/))",
       },
     },
     {

@@ -17,6 +17,7 @@ export function packageBuild(entry: string[]): Options {
         paths: {
           "@mesh/input": [sourceOf("input")],
           "@mesh/jobs/deadlines": [sourceOf("jobs", "deadlines")],
+          "@mesh/concurrency/settings": [sourceOf("concurrency", "settings")],
           "@mesh/views": [sourceOf("views")],
           "@mesh/dashboard": [sourceOf("dashboard")],
         },

@@ -1,5 +1,7 @@
+// Not an entry of the published package: `@mesh/declaration` bundles this function.
+
 import { type Diagnostic, problem } from "@mesh/input";
-import type { ScheduleSpec } from "../model/spec.ts";
+import type { ScheduleSpec } from "./model/spec.ts";
 
 const DAY_SECONDS = 86_400;
 

@@ -121,7 +121,5 @@ describe("a setting that does not do what it seems to say", () => {
   it.each(["zone", "TZ"])("%s is refused with the right name", (name) => {
     const fields = { [name]: "Asia/Tokyo" };
     expect(check(fields)[0]?.help).toContain("timezone");
-    const spec = { name: "a", schedule: "0 9 * * *" };
-    expect(() => createSchedule(spec, { uid: "s1", now, ...fields })).toThrow("write timezone");
   });
 });

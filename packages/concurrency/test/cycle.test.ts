@@ -41,14 +41,21 @@ it("an edit of the cycle applies only to the future", () => {
 });
 
 it.each([
-  ["03-08T12:00", ["the new startAt moves the run at 2027-03-16T10:30 to 2027-03-09T10:30"]],
+  ["03-08T12:00", ["2027-03-09T10:30 gets a run"]],
   ["03-01T00:00", []],
   ["03-30T08:30", []],
   ["02-16T09:30", []],
 ])("moving startAt to %s warns if that selects other weeks", (startAt, messages) => {
   const spec = { ...payroll, startAt: at(startAt) };
   const { warnings = [] } = updateSchedule(create(), spec, { now: at("03-08T12:00") });
-  expect(warnings.map(({ message }) => message.split(", and")[0])).toEqual(messages);
+  expect(warnings.map(({ message }) => message.split("so that ")[1])).toEqual(messages);
+});
+
+it("a new startAt that moves only the second of two weekdays gets the warning too", () => {
+  const twice = { schedule: "0 9 * * 1,4", startAt: at("03-01T00:00") };
+  const spec = { ...payroll, ...twice, startAt: at("03-03T12:00") };
+  const { warnings } = updateSchedule(create(twice), spec, { now: at("03-03T12:00") });
+  expect(warnings?.[0]?.message).toContain("2027-03-08T09:00 gets a run");
 });
 
 it("a cycle can be replaced by a monthly position without startAt", () => {

@@ -7,6 +7,7 @@ import {
   occurrences,
   occurrencesBetween,
   parseCron,
+  parseSchedule,
   previousOccurrence,
   timetable,
 } from "../src/index.ts";
@@ -102,7 +103,7 @@ describe("another spelling of timeZone (C7)", () => {
   });
 });
 
-describe.each(["zone", "TZ", "time_zone"])("a time zone under the name %s", (name) => {
+describe.each(["zone", "TZ", "zoneId", "time_zone"])("a time zone under the name %s", (name) => {
   const cron = parseCron("0 9 * * *");
   const window = { after: 0, through: 86_400_000 };
   const calls = (fields: object) => [
@@ -113,19 +114,29 @@ describe.each(["zone", "TZ", "time_zone"])("a time zone under the name %s", (nam
     () => timetable({ schedule: cron.source }, fields).first(0),
   ];
 
-  it.each(["Asia/Tokyo", "america/argentina/buenos_aires", "Etc/GMT+5", "CET", "EST5EDT"])(
+  it.each(["Asia/Tokyo", "america/argentina/buenos_aires", "Japan", "cet", "UTC+2", "Asia/Tokio"])(
     "is refused instead of reading %s as UTC",
     (zone) => {
       for (const call of calls({ [name]: zone })) expect(call).toThrow(/timezone/i);
     },
   );
 
-  it.each(["eu-west-1a", "example.com", "B", "UTC", 3, undefined])("can be %s", (value) => {
-    for (const call of calls({ [name]: value, id: 7 })) expect(call()).toBe(9 * 3_600_000);
-  });
+  it.each(["eu-west-1a", "eu/west", "DMZ", "Etc/UTC", "GMT", 3, undefined])(
+    "can be %s",
+    (value) => {
+      for (const call of calls({ [name]: value, id: 7 })) expect(call()).toBe(9 * 3_600_000);
+    },
+  );
 
   it("is only another field beside timeZone", () => {
     const options = { [name]: "Europe/Berlin", timeZone: "Asia/Tokyo" };
     expect(nextOccurrence(cron, -1, options)).toBe(0);
   });
+});
+
+it.each([
+  ["0 9 * * 1, 3", "without a space"],
+  ["'0 9 * * *'", "remove the quotes"],
+])("the help for %s does not lead to another schedule", (text, help) => {
+  expect(() => parseSchedule(text, { dialect: "cron-parser" })).toThrow(help);
 });

@@ -5,7 +5,6 @@ import {
   admitSchedule,
   type CronDialect,
   checkTiming,
-  describeCron,
   formatCron,
   isSatisfiable,
   nextOccurrence,
@@ -151,16 +150,6 @@ describe("a warning", () => {
       expect(admitSchedule(text, { dialect: "cron-parser" })).toMatchObject({ warnings: [] });
     },
   );
-});
-
-it("describeCron refuses an option for another sentence, but not unrelated ones", () => {
-  const cron = parseCron("0 9 * * *");
-  const describeWith = (options: object) => Reflect.apply(describeCron, undefined, [cron, options]);
-  for (const options of [{ locale: "de" }, { use24HourTimeFormat: false }]) {
-    expect(() => describeWith(options)).toThrow("no options");
-  }
-  expect(describeWith({ locale: "en-GB", timeZone: "Asia/Tokyo" })).toBe("At 09:00.");
-  expect([cron, cron].map(describeCron)).toEqual(["At 09:00.", "At 09:00."]);
 });
 
 describe("timetable", () => {

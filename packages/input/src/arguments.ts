@@ -28,24 +28,6 @@ export function checkMisplaced(spec: object, options: object, fields: readonly s
   }
 }
 
-/** A name such as `Asia/Tokyo` or `CET`, but not `eu-west-1a`. UTC is the default anyway. */
-const ZONE_NAME = /^(?!UTC$)[A-Z]{3}(\d\w*)?$|^[A-Za-z]+(\/[A-Za-z][\w+-]*){1,2}$/;
-
-/** The field that has a time zone under another library's name. `zone` can also be unrelated. */
-export function misnamedZone(fields: object): string | undefined {
-  const { zone, TZ, time_zone } = fields as Readonly<Record<string, unknown>>;
-  if ((zone ?? TZ ?? time_zone) === undefined) return undefined;
-  const isZone = ([, value]: readonly [string, unknown]): boolean =>
-    typeof value === "string" && ZONE_NAME.test(value);
-  return Object.entries({ zone, TZ, time_zone }).find(isZone)?.[0];
-}
-
-/** Throws for a {@link misnamedZone}: ignoring it would silently give the times in UTC. */
-export function refuseMisnamedZone(fields: object, name: string, argument: string): void {
-  const found = misnamedZone(fields);
-  if (found) throw argumentTypeError(`write ${name}, not ${found}, in the ${argument}`);
-}
-
 export function checkList<T>(value: readonly T[], argument: string): readonly T[] {
   if (Array.isArray(value)) return value;
   throw wrongArgument(value, argument, "a list");

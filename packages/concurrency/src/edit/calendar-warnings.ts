@@ -37,12 +37,17 @@ function cycleWarnings({ before, after, now, zones }: CalendarEdit): readonly Di
   const isSame = before.everyWeeks === after.everyWeeks && before.everyDays === after.everyDays;
   if (!hasCycle(after) || !isSame || before.startAt === after.startAt) return [];
   const from = Math.max(now, ...[before, after].map(({ startAt = "" }) => Date.parse(startAt) - 1));
-  const [old, next] = [before, after].map(({ startAt }) =>
-    timetable({ ...after, startAt }, { zones }).first(from),
-  );
-  if (old === undefined || next === undefined || old === next) return [];
-  const [was, is] = [old, next].map((at) => localOf(after, at, zones));
-  const message = `the new startAt moves the run at ${was} to ${is}, and all later runs with it`;
+  const [old, next] = [before, after].map(({ startAt }) => {
+    const times = timetable({ ...after, startAt }, { zones });
+    return times.between(from, (times.first(from) ?? from) + 7 * DAY, MAX_OCCURRENCES);
+  }) as [Instant[], Instant[]];
+  const lost = old.find((at, i) => at !== next[i]);
+  const gained = next.find((at, i) => at !== old[i]);
+  if (lost === undefined && gained === undefined) return [];
+  const first = Math.min(lost ?? Infinity, gained ?? Infinity);
+  const message =
+    "the new startAt selects other days, " +
+    `so that ${localOf(after, first, zones)} ${first === lost ? "loses its" : "gets a"} run`;
   const help = "to keep the cycle, give startAt a fixed value, not the current time";
   return [{ ...problem("timing.cycle-moved", "/startAt", message, { help }), severity: "warning" }];
 }

@@ -6,7 +6,6 @@ import {
   type Diagnostic,
   type Instant,
   problem,
-  refuseMisnamedZone,
 } from "@mesh/input";
 import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
 import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
@@ -50,7 +49,6 @@ export function createSchedule(
   const createdAt = checkInstant(options?.now, "now");
   const uid = checkText(options.uid, "uid");
   checkMisplaced(spec, options, ["timezone", "timeZone", "dst", "dialect", "concurrencyPolicy"]);
-  if (Object(spec).timezone === undefined) refuseMisnamedZone(options, "timezone", "spec");
   const admitted = admitSpec(spec, { zones: options.zones, suspended: false });
   if (!options.allowEnded) {
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });

@@ -38,7 +38,8 @@ export function characterMistake(source: string, start: number): CharacterMistak
 
 /** The help for an item that is not a value, a range or a step. */
 export function invalidItemHelp(item: string): string {
-  if (item === "") return "remove the comma, or write a value next to it";
+  if (item === "") return "write a value on each side of the comma, without a space";
+  if (/["'`]/.test(item)) return "remove the quotes";
   if (/[+.]|^-|[-/]-/.test(item)) return "use whole numbers without a sign";
   return "use digits, *, -, / and commas";
 }

@@ -1,10 +1,11 @@
-import { argumentRangeError, argumentTypeError, type Instant, misnamedZone } from "@mesh/input";
+import { argumentRangeError, argumentTypeError, type Instant } from "@mesh/input";
 import type { Bits } from "../model/bits.ts";
 import { PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import type { CronExpression } from "../model/expression.ts";
 import { instantOf, MAX_INSTANT, type When } from "../model/instant.ts";
 import type { CronSchedule } from "../model/schedule.ts";
 import { bitsOf } from "../parse/parse.ts";
+import { misnamedZone } from "../zones/misnamed.ts";
 import type { ZoneSource } from "../zones/source.ts";
 import { type Zone, zoneIn } from "../zones/zone.ts";
 import {

@@ -133,14 +133,15 @@ function checkDates({ excludedDates = [], startAt, endAt }: Timing): Diagnostic[
     return [problem("limit.range", "/excludedDates", message, details)];
   }
   const problems = excludedDates.flatMap((date, i) => {
-    if (dayOfDate(date) !== undefined) return [];
+    if (typeof date === "string" && dayOfDate(date) !== undefined) return [];
     const details = { found: quote(date), help: "write an existing date as YYYY-MM-DD" };
     return [problem("timing.date", `/excludedDates/${i}`, "the date is not valid", details)];
   });
   for (const [field, text] of Object.entries({ startAt, endAt })) {
     const parsed = text === undefined ? undefined : parseInstant(text);
     if (parsed?.ok !== false) continue;
-    const details = { found: quote(text), help: "write it like 2027-01-01T00:00Z" };
+    const example = field === "endAt" ? "2027-12-31T23:59Z" : "2027-01-01T00:00Z";
+    const details = { found: quote(text), help: `write it like ${example}` };
     const message = `${field} is not a valid instant: ${parsed.reason}`;
     problems.push(problem("timing.date", `/${field}`, message, details));
   }

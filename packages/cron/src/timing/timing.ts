@@ -2,13 +2,12 @@ import {
   argumentRangeError,
   argumentTypeError,
   type Instant,
-  misnamedZone,
   parseInstant,
   quote,
-  refuseMisnamedZone,
 } from "@mesh/input";
 import { instantOf, type When } from "../model/instant.ts";
 import type { CronDialect } from "../model/schedule.ts";
+import { misnamedZone, refuseMisnamedZone } from "../zones/misnamed.ts";
 
 /** When a schedule occurs: a cron expression or an interval, and the fields that restrict it. */
 export interface Timing {

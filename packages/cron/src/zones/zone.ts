@@ -1,6 +1,7 @@
-import { argumentRangeError, argumentTypeError, refuseMisnamedZone } from "@mesh/input";
+import { argumentRangeError, argumentTypeError } from "@mesh/input";
 import { DAY_MINUTES, PERIOD_MINUTES, PERIOD_START } from "../model/calendar.ts";
 import { ENGINE } from "./engine.ts";
+import { refuseMisnamedZone } from "./misnamed.ts";
 import { isRefused, zoneError } from "./names.ts";
 import type { ZoneSource } from "./source.ts";
 

@@ -1,4 +1,4 @@
-import { checkSchedule as checkSpec } from "@mesh/concurrency";
+import { ineffectiveSettings } from "@mesh/concurrency/settings";
 import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
@@ -45,24 +45,13 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    for (const found of checkTiming(manifest)) {
+    for (const found of [...checkTiming(manifest), ...ineffectiveSettings(manifest)]) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }
-    warnOfSettings(findings, manifest);
   }
   checkTemplate(findings, ["jobTemplate"], manifest.jobTemplate);
   return findings.all;
-}
-
-/** Adds the warnings about settings that do not do what they seem to say. */
-function warnOfSettings(findings: Findings, manifest: CronJobManifest): void {
-  const { name, schedule, dialect, everySeconds, timezone, startingDeadlineSeconds } = manifest;
-  const spec = { name, schedule, dialect, everySeconds, timezone, startingDeadlineSeconds };
-  for (const found of checkSpec(spec)) {
-    const { code, pointer = "" } = found;
-    if (code.startsWith("schedule.")) findings.add([pointer.slice(1)], problemOf(found));
-  }
 }
 
 function checkTimeZone(timeZone: string): Problem | undefined {

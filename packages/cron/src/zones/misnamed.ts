@@ -1,0 +1,25 @@
+import { argumentTypeError } from "@mesh/input";
+import { ENGINE } from "./engine.ts";
+
+/**
+ * The field that has a time zone other than UTC under another library's name. Each of these names
+ * can also be an unrelated field. Every search without `timeZone` calls this, so it must be cheap.
+ */
+export function misnamedZone(fields: object): string | undefined {
+  const { zone, TZ, zoneId, timeZoneId, time_zone } = fields as Readonly<Record<string, unknown>>;
+  if ((zone ?? TZ ?? zoneId ?? timeZoneId ?? time_zone) === undefined) return undefined;
+  const candidates = Object.entries({ zone, TZ, zoneId, timeZoneId, time_zone });
+  return candidates.find(([, value]) => typeof value === "string" && isOtherZone(value))?.[0];
+}
+
+/** Throws for a {@link misnamedZone}: ignoring it would silently give the times in UTC. */
+export function refuseMisnamedZone(fields: object, name: string, argument: string): void {
+  const found = misnamedZone(fields);
+  if (found) throw argumentTypeError(`write ${name}, not ${found}, in the ${argument}`);
+}
+
+/** A misspelled city and an offset count too, although `timeZone` would refuse them. */
+function isOtherZone(name: string): boolean {
+  if (/^(etc\/)?(utc|gmt|z)$/i.test(name)) return false;
+  return /^(America|Asia|Europe)\/|^(UTC|GMT)[+-]/.test(name) || Boolean(ENGINE.findZone(name));
+}
