@@ -25,10 +25,8 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
-    order: `quickstart tutorial jobs job-states handlers children flow-control schedules
-      transactions
-      workers postgres sqlite managing-jobs sql dashboard nestjs
-      observability retention testing production migrating`,
+    order: `quickstart tutorial jobs handlers children flow-control schedules transactions
+      workers postgres sqlite sql dashboard nestjs observability testing production migrating`,
   },
   {
     text: "Fleet",

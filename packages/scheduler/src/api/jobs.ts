@@ -189,7 +189,8 @@ export interface ManageCalls {
   /**
    * Reopens a failed Job with a fresh retry budget and deadline; its id and `idempotencyKey` stay.
    * Returns false for any other status. Rejects with the code `conflict` if its unique key is in
-   * use, its attempt is still stopping or its schedule was removed.
+   * use, a later Job of its debounce key is retained, its attempt is still stopping or its schedule
+   * was removed.
    */
   retry(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
@@ -204,7 +205,10 @@ export interface ManageCalls {
 
 /** The scheduler's methods for deleting finished Jobs before their retention ends. */
 export interface DeleteCalls {
-  /** Deletes a finished Job, which frees its id. Returns false if it has not finished. */
+  /**
+   * Deletes a finished Job, which frees its id. Returns false if it has not finished. Rejects with
+   * the code `conflict` for a child whose parent is unfinished.
+   */
   delete(
     jobId: string,
     options?: InNamespace & { readonly transaction?: unknown },
@@ -239,7 +243,8 @@ export interface RescheduleCalls {
   /**
    * Changes a Job's start or priority, and keeps its id and keys. Returns false if it is running,
    * finished or past its deadline. A time for a Job that waits for children or a message is
-   * rejected with the code `conflict`.
+   * rejected with the code `conflict`. The deadline moves only if the Job has not run yet, and the
+   * delay of a step is never shortened.
    */
   reschedule(jobId: string, options: RescheduleOptions): Promise<boolean>;
 }
