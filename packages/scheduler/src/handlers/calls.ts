@@ -21,6 +21,7 @@ import {
 } from "./call-state.ts";
 import { failuresOf } from "./failures.ts";
 import { type Journal, loadJournal } from "./journal.ts";
+import { rateLimitOf } from "./rate-limit.ts";
 
 /** A handler that catches this many suspensions and goes on is in an endless loop. */
 const MAX_CAUGHT_SNOOZES = 200;
@@ -251,7 +252,7 @@ function fail(run: CallState, item: PendingCall, error: unknown): void {
   const isUnseen =
     run.phase === "returned" ? useOf(run, item) === "unused" : run.phase !== "running";
   if (isUnseen && isPermanentError(error)) run.lateError ??= error;
-  // An error that the suspension or an abort has caused is not the step's own.
-  if (isOwn && !run.isInterrupted && !run.signal?.aborted)
+  // An error that the suspension, an abort or a rate limit has caused is not the step's own.
+  if (isOwn && !run.isInterrupted && !run.signal?.aborted && !rateLimitOf(error))
     run.failures?.add(item.call, position, error);
 }

@@ -20,6 +20,7 @@ import { attemptCalls, type Calls } from "./calls.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
 import { duringFailover } from "./outage.ts";
 import { reporterOf } from "./progress.ts";
+import type { RateLimit } from "./rate-limit.ts";
 import { receiveCall, receiverOf } from "./receive.ts";
 import { stepCall } from "./steps.ts";
 import { warnerOf } from "./warnings.ts";
@@ -28,6 +29,8 @@ import { warnerOf } from "./warnings.ts";
 export interface AttemptSource extends WatchedAttempt {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
+  /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
+  readonly pause: (limit: RateLimit) => Promise<boolean>;
 }
 
 const SOURCE = Symbol("source");

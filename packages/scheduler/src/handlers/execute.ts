@@ -1,3 +1,4 @@
+import { refusedEnding } from "../jobs/rate-limits.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { isPermanentError, PermanentError } from "../model/errors.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
@@ -10,6 +11,7 @@ import { parseInput } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt.ts";
 import { profileOf, watchAwaits } from "./awaits.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
+import { type RateLimit, rateLimitOf } from "./rate-limit.ts";
 import { retryAfterMsOf } from "./retry-after.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
@@ -46,6 +48,8 @@ export function runHandler(
   const end = (ending: AttemptEnding): unknown => {
     if (hasEnded) return undefined;
     hasEnded = true;
+    const limit = rateLimitOf(ending.error);
+    if (limit !== undefined) return endRefused(source, ending, limit).then(report);
     return remoteClock?.isStale()
       ? Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending))
       : finish(ending);
@@ -55,6 +59,23 @@ export function runHandler(
     (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
     (error: unknown) => end(failureOf(error)),
   );
+}
+
+/** The pause does not wait for running steps, and holds even if one of them fails the Job. */
+async function endRefused(
+  source: AttemptSource,
+  thrown: AttemptEnding,
+  limit: RateLimit,
+): Promise<AttemptEnding> {
+  const { runtime, attempt, tools } = source;
+  const [isPaused, ending] = await Promise.all([
+    source.pause(limit),
+    tools?.finish(thrown, failureOf) ?? thrown,
+  ]);
+  if (ending.error !== thrown.error) return ending;
+  const refusal = { record: attempt.record, seconds: limit.seconds };
+  const { completion } = ending;
+  return { ...refusedEnding(refusal, { isPaused, now: runtime.store.now() }), completion };
 }
 
 function successOf(value: unknown): AttemptEnding {

@@ -8,6 +8,7 @@ import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
+import { inFirstPlace } from "../model/waits.ts";
 import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
@@ -24,6 +25,8 @@ export interface PendingEvent {
   readonly event: TransitionEvent;
   /** What the handler threw; passed on to `onEvent`, not stored. */
   readonly error?: unknown;
+  /** As in `AttemptEnding`. */
+  readonly keepsPlace?: boolean | undefined;
   /** Stored if the event makes the Job succeed. */
   readonly result?: string | undefined;
   /**
@@ -119,7 +122,9 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   const events = items.map(({ pending }) => pending.event);
   const { steps, write } = advanceByAll(record, state, events, retention);
   const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
-  return { items, steps, write: withResult(write, returned?.pending.result) };
+  const keepsPlace = items.find(({ pending }) => pending.keepsPlace)?.pending.event;
+  const placed = keepsPlace ? inFirstPlace(write, keepsPlace.at) : write;
+  return { items, steps, write: withResult(placed, returned?.pending.result) };
 }
 
 /** Adds the Job that calls `onFailed` to each write that needs it. */
@@ -246,6 +251,8 @@ export type AttemptEnding = TaskEnding & {
   readonly result?: string | undefined;
   readonly snoozeUntil?: Instant | undefined;
   readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
+  /** With a snooze that is over at once: the Job goes back to its place in the queue. */
+  readonly keepsPlace?: boolean | undefined;
   /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
   readonly completion?: JobWrite | undefined;
 };
@@ -253,7 +260,7 @@ export type AttemptEnding = TaskEnding & {
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },
-  { error, result, snoozeUntil: until, snooze, completion, ...ending }: AttemptEnding,
+  { error, result, snoozeUntil: until, snooze, keepsPlace, completion, ...ending }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
   const state = readJob(record);
@@ -262,5 +269,5 @@ export function endOf(
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
       : { type: "taskSnoozed", taskId, at, until, ...snooze };
-  return { record, state, event, error, result, completion };
+  return { record, state, event, error, result, keepsPlace, completion };
 }

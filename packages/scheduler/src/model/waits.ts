@@ -40,6 +40,12 @@ export function wakeUp(job: JobRecord, now: Instant): JobWrite {
   return { before: job, next: { ...next, dueAt: Math.min(job.createdAt, now) } };
 }
 
+/** The write with that place for its Job, if it leaves the Job queued. */
+export function inFirstPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
+  if (write?.next === undefined || dueAtOf(write.next) === undefined) return write;
+  return { ...write, next: { ...write.next, dueAt: Math.min(write.next.createdAt, now) } };
+}
+
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */
 export const callPrefixOf = ({ createdAt }: JobRecord): string => `${createdAt.toString(36)}:`;
 

@@ -1,9 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { runHandler } from "../handlers/execute.ts";
+import type { RateLimit } from "../handlers/rate-limit.ts";
 import { resolveDependencies } from "../jobs/dependencies.ts";
 import { storeLateDefaults } from "../jobs/late-defaults.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { followNotices } from "../jobs/notices.ts";
+import { pauserOf, refusalOf } from "../jobs/rate-limits.ts";
 import { type AttemptEnding, endOf, isSameJob, sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import type { SchedulerEvent } from "../model/events.ts";
@@ -113,8 +115,11 @@ async function runAttempt(
     if (type === "job.cancelled") following = inNeutralContext(() => following.then(follow));
   };
   watchers.add(watch);
+  const queue = runtime.definitions?.queueOf(record.work) ?? record.work;
+  const pause = (limit: RateLimit): Promise<boolean> =>
+    pauserOf(runtime)(refusalOf(record, queue, limit));
   const ending = await new Promise<AttemptEnding>((end) =>
-    runHandler(handler, { runtime, attempt, spec, signal, tools: undefined }, end),
+    runHandler(handler, { runtime, attempt, spec, signal, pause, tools: undefined }, end),
   );
   watchers.delete(watch);
   await following;

@@ -6,13 +6,15 @@ import type { Instant } from "@mesh/input";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
+import type { FlowStore, Scope, WorkPause } from "./flow.ts";
 import type { QueuedCount } from "./monitor.ts";
 import type { Store } from "./store.ts";
 import type { UnreadMessage, WaitStore } from "./waits.ts";
 
-/** What only the built-in stores provide. The memory store has `waits` and `beginRound`. */
+/** What only built-in stores provide. The memory store has `waits`, `pauses` and `beginRound`. */
 export interface InternalStore {
   readonly waits: InternalWaits;
+  readonly pauses: InternalPauses;
   /**
    * The Jobs that a claim would take now, without taking them. They then go before other Jobs of
    * their priority and due time: a virtual clock cannot tell that a retry became due after them.
@@ -32,6 +34,17 @@ export interface InternalStore {
     since: Instant,
     limit: number,
   ): Promise<readonly JobRecord[]>;
+}
+
+/** What `FlowStore` lacks. Call it through `custom/`. */
+export interface InternalPauses {
+  /**
+   * Stores the pause unless the scope has one that lasts as long, and notifies with `pauseNotice`.
+   * True if it had none: of concurrent calls, that is only one.
+   */
+  extend(scope: Scope, pause: WorkPause): Promise<boolean>;
+  /** The public method that this stands in for, unless a wrapper has replaced it. */
+  readonly replaces: FlowStore["setPause"];
 }
 
 export interface WaitParts {

@@ -1,6 +1,7 @@
 import { isChild } from "../model/job-state.ts";
 import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
+import type { Scope } from "./flow.ts";
 
 /** The released name of `Topic`. `changes` concerns claimed Jobs and the definitions of workers. */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
@@ -20,6 +21,16 @@ export const HAS_DEPENDENCIES = "";
 export const HAS_NOTICES = "\t";
 /** Among the handlers of a notification, this says that it is the turn of every worker. */
 export const EVERY_WORKER = "\n";
+
+/** Among the handlers of a notification, this says that a queue or group was paused. */
+export const pauseNotice = ({ work, groupKey }: Scope): string => `\r${work}\r${groupKey}`;
+
+/** The scopes of the `pauseNotice` entries. */
+export const pausesIn = (works: readonly string[] = []): readonly Scope[] =>
+  works.flatMap((name) => {
+    const [, work, groupKey] = /^\r([^\r]+)\r(.*)$/s.exec(name) ?? [];
+    return work === undefined || groupKey === undefined ? [] : { work, groupKey };
+  });
 
 /** Messages between workers. They arrive in one order everywhere, also at their sender. */
 export interface PeerChannel {

@@ -1,6 +1,7 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
 import { attemptLimits, startWindowMs, ttlSecondsOf } from "@mesh/jobs/deadlines";
 import { runHandler } from "../handlers/execute.ts";
+import type { RateLimit } from "../handlers/rate-limit.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { firstSuccessEvent, jobEvent } from "../model/events.ts";
@@ -16,6 +17,7 @@ import { firstSuccess, keepSecondsOf } from "../model/writes.ts";
 import { MAX_TIMER_MS, waitAtMost } from "../runtime/clock.ts";
 import { callOnError, callOnSucceeded, recordAfter } from "./attempt-hooks.ts";
 import { recordAttempt } from "./pace.ts";
+import { pauseFor } from "./pauses.ts";
 import { queueOf } from "./queues.ts";
 import {
   attemptResultOf,
@@ -66,9 +68,10 @@ export function startAttempt(
   if (spec.activeDeadlineSeconds || spec.attemptDeadlineSeconds) watchDeadline(worker, attempt);
   const handler = worker.handlers.get(record.work) as Handler;
   const signal = (): AbortSignal => signalOf(attempt);
+  const pause = (limit: RateLimit): Promise<boolean> => pauseFor(worker, attempt.record, limit);
   runHandler(
     handler,
-    { runtime: worker.runtime, attempt, spec, signal, tools: undefined },
+    { runtime: worker.runtime, attempt, spec, signal, pause, tools: undefined },
     (ending) => {
       if (attempt.ending === undefined) finish(worker, attempt, ending);
       // It was abandoned. If its result cannot be stored, the retry does the work.

@@ -1,6 +1,7 @@
 import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import type { JobRecord } from "../model/records.ts";
 import { transientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
@@ -8,6 +9,7 @@ import { exchangeOfMethods, ownExchange } from "../stores/custom/exchange.ts";
 import type { ExchangeResult, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";
+import { isPausedSince } from "./pauses.ts";
 import { LONE_RESULTS_MS, nextPlan, type Plan } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
 import {
@@ -166,7 +168,7 @@ function changeQueues(
 
 /** Sends one exchange, settles its writes and starts its Jobs. Rejects if the store has failed. */
 async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Promise<void> {
-  const { runtime, clock } = worker;
+  const { runtime, clock, pauseMark } = worker;
   const { asks } = plan;
   const sentAt = runtime.store.now();
   beginClaim(asks.map(({ queue }) => queue));
@@ -200,9 +202,16 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       others.add(queue.name);
     }
     prefetch.add(reserved.filter((job) => !others.has(nameOf(job))));
+    // A report also covers a pause whose notification does not name it, or was lost.
+    const paused = result.queues.flatMap(({ name, state }) => (state === "paused" ? name : []));
+    const isPaused = (record: JobRecord): boolean =>
+      paused.includes(queueOf(worker.queues, record).name) ||
+      isPausedSince(worker, pauseMark, record);
+    if (paused.length > 0 || pauseMark.next) prefetch.release(isPaused);
     if (reserved.length > 0) prefetch.watch();
     const leased = result.jobs.flatMap(({ record }) => (record.worker === undefined ? [] : record));
-    const late = leased.length === 0 ? 0 : await startLeased(worker, leased, freePromised);
+    const claim = { freeSlots: freePromised, pauseMark };
+    const late = leased.length === 0 ? 0 : await startLeased(worker, leased, claim);
     if (result.failure !== undefined) throw result.failure.error;
     noteClaim(worker, late, clock.elapsed());
   };

@@ -1,8 +1,9 @@
 import { ownExchange } from "../stores/custom/exchange.ts";
 import { isShort } from "./pace.ts";
 import type { Prefetch } from "./prefetch.ts";
-import { dueQueues, type Queue } from "./queues.ts";
+import { dueQueues, findQueue, type Queue } from "./queues.ts";
 import { hasTooManyUnstored } from "./reserved-jobs.ts";
+import { siblingsOf } from "./siblings.ts";
 import type { PendingWrite, WorkerState } from "./state.ts";
 import { missingSuccessors, releaseSuccessors } from "./successors.ts";
 
@@ -62,7 +63,7 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
   const { pending, inFlight, now } = situation;
   const maxInFlight = worker.runtime.store.writers > 1 ? MAX_IN_FLIGHT : 1;
   if (inFlight.length >= maxInFlight) return undefined;
-  const due = mayClaim(worker, situation) ? dueQueues(worker.queues, now) : [];
+  const due = mayClaim(worker, situation) ? claimableQueues(worker, now) : [];
   const claim = planClaim(worker, situation, due);
   const alone = inFlight.filter(({ asks }) => asks.length === 0).length;
   const sinceLastMs = now - (inFlight.at(-1)?.plannedAt ?? -Infinity);
@@ -73,6 +74,15 @@ export function nextPlan(worker: WorkerState, situation: Situation): Plan | unde
     (pending.length >= MANY_RESULTS || (alone === 0 && sinceLastMs >= LONE_RESULTS_MS));
   if (claim.asks.length === 0 && !maySendAlone) return undefined;
   return { ...claim, writes: pending.splice(0, MAX_WRITES), plannedAt: now };
+}
+
+/** A claim must not overtake a pause that this process is storing. */
+function claimableQueues(worker: WorkerState, now: number): readonly Queue[] {
+  const due = dueQueues(worker.queues, now);
+  const { pausing } = siblingsOf(worker);
+  if (pausing.size === 0) return due;
+  const closed = new Set(Array.from(pausing, ({ work }) => findQueue(worker.queues, work)));
+  return due.filter((queue) => !closed.has(queue));
 }
 
 function mayClaim(worker: WorkerState, situation: Situation): boolean {

@@ -55,9 +55,9 @@ export interface Prefetch {
   watch(): void;
   /** Starts Jobs in the free slots. */
   fillSlots(): void;
-  /** Releases all Jobs, successors included. */
-  release(): void;
-  /** The same, and resolves when every write is stored or has failed. */
+  /** Releases all Jobs or those that match, successors included. */
+  release(matches?: (record: JobRecord) => boolean): void;
+  /** Releases all Jobs, and resolves when every write is stored or has failed. */
   stop(): Promise<void>;
 }
 
@@ -84,10 +84,15 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     const settled = write.catch(warn).finally(() => writes.delete(settled));
     writes.add(settled);
   };
-  const releaseAll = (): void => {
-    const left = batches.splice(0).flatMap(({ jobs, next }) => jobs.slice(next));
+  const releaseAll = (matches: (record: JobRecord) => boolean = () => true): void => {
+    const left: ReservedJob[] = [];
+    for (const { jobs, startBy, next } of batches.splice(0)) {
+      const kept: ReservedJob[] = [];
+      for (const job of jobs.slice(next)) (matches(job.record) ? left : kept).push(job);
+      if (kept.length > 0) batches.push({ jobs: kept, startBy, next: 0 });
+    }
     for (const job of left) count(job, -1);
-    pace.streak = 0;
+    if (size === 0) pace.streak = 0;
     if (left.length === 0) return;
     const wake = (): void => {
       for (const { record } of left) worker.wakeQueue(record.work);
@@ -141,9 +146,12 @@ export function createPrefetch(worker: WorkerState): Prefetch {
     }
     if (toRecord.length > 0) track(recordAndStart(worker, toRecord).finally(worker.onFreeSlot));
   };
-  const release = (): void => {
-    releaseAll();
-    for (const queue of worker.queues.all.values()) releaseSuccessors(worker, queue);
+  const release: Prefetch["release"] = (matches) => {
+    if (matches === undefined || size > 0) releaseAll(matches);
+    for (const queue of worker.queues.all.values()) {
+      const isMatch = !matches || queue.successors.jobs.some(({ job }) => matches(job.record));
+      if (isMatch) releaseSuccessors(worker, queue);
+    }
   };
   return {
     release,
@@ -183,6 +191,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
 async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[]): Promise<void> {
   // Storing the start of a prefetched Job is part of its pace; an ordinary claim is not.
   const since = worker.clock.elapsed();
+  const { pauseMark } = worker;
   let kept = reserved.length;
   worker.busy += kept;
   const freeSlots = (): void => {
@@ -202,7 +211,7 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
   try {
     const results = await Promise.allSettled(reserved.map(record));
     const leased = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
-    await startLeased(worker, leased, freeSlots, since);
+    await startLeased(worker, leased, { freeSlots, pauseMark, since });
     for (const one of results) if (one.status === "rejected") throw one.reason;
   } finally {
     freeSlots();

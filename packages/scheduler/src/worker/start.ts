@@ -11,9 +11,10 @@ import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startAttempt } from "./active-jobs.ts";
+import { isPausedSince } from "./pauses.ts";
 import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
-import type { ClaimedJob, WorkerState } from "./state.ts";
+import type { ClaimedJob, PauseMark, WorkerState } from "./state.ts";
 import { deferSuspects, isolatedAttempt, startSuspect } from "./suspects.ts";
 
 /** The event that fails a claimed Job at its deadline. The claim does not count as an attempt. */
@@ -21,15 +22,23 @@ export function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
   return { record, state: readJob(withoutClaim(record, at)), event: { type: "timeReached", at } };
 }
 
+interface Claim {
+  readonly freeSlots: () => void;
+  /** The worker's, from before the claim was sent. */
+  readonly pauseMark: PauseMark;
+  /** When the slots were occupied, if that was earlier. */
+  readonly since?: number;
+}
+
 /**
- * Starts leased Jobs in the slots that `freeSlots` frees just before. Those that have no slot are
- * released. Returns how many were released because too little of their lease was left.
+ * Starts leased Jobs in the slots that `freeSlots` frees just before. Those that have no slot, or
+ * were paused meanwhile, are released. Returns how many were released because too little of their
+ * lease was left.
  */
 export async function startLeased(
   worker: WorkerState,
   records: readonly JobRecord[],
-  freeSlots: () => void,
-  since?: number,
+  { freeSlots, pauseMark, since }: Claim,
 ): Promise<number> {
   const { runtime, leaseMs, clock } = worker;
   const isAwaiting = records.some((record) => awaitsDefaults(runtime, record));
@@ -40,7 +49,8 @@ export async function startLeased(
   const released: { readonly record: JobRecord }[] = [];
   let late = 0;
   // Another claim may have started a suspect meanwhile.
-  const isAdmitted = (state: ClaimedJob["state"]): boolean =>
+  const isAdmitted = ({ record, state }: ClaimedJob): boolean =>
+    !isPausedSince(worker, pauseMark, record) &&
     !worker.isStopped &&
     !worker.isExclusive &&
     (crashIsolationMs(state) === 0 || !isolatedAttempt(worker));
@@ -50,7 +60,7 @@ export async function startLeased(
   const suspect = jobs.find(
     ({ record, state }) =>
       freezeSuspicion(state) &&
-      isAdmitted(state) &&
+      isAdmitted({ record, state }) &&
       hasSlot() &&
       checkStart({ record, spec: state.job.spec }, leaseMs, runtime.store.now()) === "start",
   );
@@ -62,7 +72,7 @@ export async function startLeased(
     const now = runtime.store.now();
     const decision = checkStart(job, leaseMs, now);
     if (decision === "expire") expired.push(expiryOfClaim(record, now));
-    else if (decision === "start" && isAdmitted(state) && hasSlot()) {
+    else if (decision === "start" && isAdmitted({ record, state }) && hasSlot()) {
       startAttempt(worker, job, { since: since ?? clock.elapsed(), isRecorded: true });
     } else released.push(job);
     if (decision === "release") late += 1;

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { Pauser } from "../jobs/rate-limits.ts";
 import type { AttemptEnding, PendingEvent, Sent } from "../jobs/transitions.ts";
 import type { Handler } from "../model/handler.ts";
 import type { WorkSpec } from "../model/job-state.ts";
@@ -6,6 +7,7 @@ import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { TransientSet } from "../model/transient-set.ts";
 import type { Cancel, Clock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
+import type { Scope } from "../stores/flow.ts";
 import type { Pace } from "./pace.ts";
 import type { Queue, Queues } from "./queues.ts";
 
@@ -85,6 +87,11 @@ export interface Running {
   awaitsHook: boolean;
 }
 
+/** A point in the pauses that a worker has learned of. It leads to all later ones. */
+export interface PauseMark {
+  next?: { readonly scope: Scope; readonly mark: PauseMark };
+}
+
 /** What the parts of a worker share. Its times are on the monotonic clock. */
 export interface WorkerState extends WorkerOptions {
   readonly runtime: Runtime;
@@ -109,6 +116,10 @@ export interface WorkerState extends WorkerOptions {
   outageAt: number;
   /** Keeps `stop()` waiting for a write about reserved Jobs, and warns if it fails. */
   readonly track: (write: Promise<unknown>) => void;
+  /** Releases the prefetched Jobs and the successors that match. */
+  readonly releaseReserved: (matches: (record: JobRecord) => boolean) => void;
+  readonly pause: Pauser;
+  pauseMark: PauseMark;
   readonly renewSoon: () => void;
   /** Resolves when the leases are renewed. Concurrent calls share a statement. */
   readonly renew: () => Promise<unknown>;

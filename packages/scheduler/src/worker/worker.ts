@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { pauserOf } from "../jobs/rate-limits.ts";
 import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
 import { every, sleep, waitAtMost } from "../runtime/clock.ts";
@@ -10,6 +11,7 @@ import { ownExchange } from "../stores/custom/exchange.ts";
 import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/exchange.ts";
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";
+import { pausesIn } from "../stores/notifications.ts";
 import { abortAll, allSettled, allStored } from "./active-jobs.ts";
 import { createExchanger } from "./exchange.ts";
 import {
@@ -20,6 +22,7 @@ import {
   renewLeases,
 } from "./leases.ts";
 import { newPace } from "./pace.ts";
+import { followPause } from "./pauses.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
 import { findQueue, hasLockedJobs, newQueues, notify, poll } from "./queues.ts";
@@ -102,6 +105,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     renewSoon: () => renewals.wake(),
     renew: batched<void, void>((calls) => renewLeases(worker).then(() => calls)),
     track: (write) => prefetch.track(write),
+    releaseReserved: (matches) => prefetch.release(matches),
+    pause: pauserOf(runtime),
+    pauseMark: {},
     busy: 0,
     withheld: 0,
     contenders: [],
@@ -207,6 +213,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     countStarted: () => worker.countStarted,
     rotation,
     wake(names, ticket) {
+      for (const scope of pausesIn(names)) followPause(worker, scope);
       notify(worker.queues, names, ticket);
       exchanger.wake();
     },

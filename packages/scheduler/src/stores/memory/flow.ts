@@ -16,8 +16,9 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
+import type { InternalPauses } from "../internal.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
-import type { Topic } from "../notifications.ts";
+import { type NewsListener, pauseNotice, type Topic } from "../notifications.ts";
 import {
   keepingOverrides,
   limitsInForce,
@@ -34,6 +35,7 @@ import { addEdge, isHeld } from "./waits.ts";
 /** Flow control in memory, and the claims that it governs. */
 export interface MemoryFlow extends Pick<Store, "insertJobs"> {
   readonly flow: FlowStore;
+  readonly extendPause: InternalPauses["extend"];
   claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
   /** The Jobs that `claim` would lease. It uses up no turn, and no start of a rate limit. */
   preview(request: ExchangeRequest): Promise<readonly JobRecord[]>;
@@ -50,7 +52,7 @@ interface FlowTables {
 export function memoryFlow(
   all: Tables,
   now: () => Instant,
-  notify: (topic: Topic) => void,
+  notify: NewsListener,
   save: Store["saveJobs"],
 ): MemoryFlow {
   const { jobs } = all;
@@ -114,13 +116,19 @@ export function memoryFlow(
         const picked = await claimQueues(async (queue) => previewOf(queue, at), request, at);
         return picked.jobs.map(({ record }) => record);
       }),
+    async extendPause(scope, pause) {
+      const endsAt = pauses.get(pauseKey(scope))?.until ?? -Infinity;
+      if (pause.until > endsAt) pauses.set(pauseKey(scope), { ...scope, ...pause });
+      notify("jobs", [scope.work, pauseNotice(scope)]);
+      return endsAt <= now();
+    },
     flow: {
       transact,
       handlers: async () => [...handlers.values()],
       saveHandlers: (records) => saveRecords(keepingOverrides(records)),
       saveOverride: (queue, limits) => saveRecords(withOverride(queue, limits)),
       async setPause(scope, pause) {
-        const key = `${scope.work}\n${scope.groupKey}`;
+        const key = pauseKey(scope);
         if (pause === undefined) {
           const queue = queueOf(tables, scope.work);
           for (const [other, { work, groupKey }] of pauses) {
@@ -190,6 +198,8 @@ function saveHandlers(tables: FlowTables, records: readonly HandlerRecord[], at:
   }
   for (const record of records) handlers.set(record.work, record);
 }
+
+const pauseKey = ({ work, groupKey }: Scope): string => `${work}\n${groupKey}`;
 
 /** The longest pause of each group comes last. */
 function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Scope & WorkPause)[] {

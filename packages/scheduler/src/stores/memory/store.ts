@@ -19,7 +19,7 @@ import { rewoundDelay } from "../../model/writes.ts";
 import { claimMethods } from "../claim-methods.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { INTERNAL, type InternalStore } from "../internal.ts";
-import { emitter, notificationsOf, type Topic } from "../notifications.ts";
+import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
@@ -42,8 +42,8 @@ export function memoryStore(now: () => Instant): Store {
     ledger: new Map(),
     evidence: new Map(),
   };
-  const { emit: notify, listen } = emitter<[Topic]>();
-  const { beginRound, ...ofJobs } = jobMethods(tables, now, notify);
+  const { emit: notify, listen } = emitter<Parameters<NewsListener>>();
+  const { beginRound, pauses, ...ofJobs } = jobMethods(tables, now, notify);
   const { waits, internal } = memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () =>
     notify("jobs"),
   );
@@ -65,14 +65,10 @@ export function memoryStore(now: () => Instant): Store {
     ...listMethods(tables),
     ...retentionMethods(tables, now),
   };
-  return Object.assign(store, { [INTERNAL]: { waits: internal, beginRound } });
+  return Object.assign(store, { [INTERNAL]: { waits: internal, pauses, beginRound } });
 }
 
-function jobMethods(
-  { jobs, ...tables }: Tables,
-  now: () => Instant,
-  notify: (topic: Topic) => void,
-) {
+function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const jobsWith = (only?: "deadlines" | "expiries") =>
     [...jobs.values()].filter(
@@ -95,7 +91,12 @@ function jobMethods(
     for (const topic of notificationsOf(written)) notify(topic);
     return written.map(({ before }) => keyOf(before));
   };
-  const { flow, insertJobs, ...claims } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
+  const { flow, insertJobs, extendPause, ...claims } = memoryFlow(
+    { jobs, ...tables },
+    now,
+    notify,
+    saveJobs,
+  );
   const waitingWorks: Store["waitingWorks"] = async () =>
     [...jobs.indexes].flatMap(([work, { byDueAt }]) =>
       byDueAt[0] === undefined ? [] : [{ work, since: byDueAt[0].dueAt }],
@@ -114,6 +115,7 @@ function jobMethods(
   const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
     beginRound,
+    pauses: { extend: extendPause, replaces: flow.setPause },
     flow,
     monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
@@ -146,7 +148,7 @@ function jobMethods(
     },
     wakingJobs: async (limit, only) => dueBy(jobsWith(only), now(), limit, ({ wakeAt }) => wakeAt),
     nextWakeAt: async (only) => earliest(jobsWith(only).map(({ wakeAt }) => wakeAt)),
-  } satisfies Partial<Store> & Pick<InternalStore, "beginRound">;
+  } satisfies Partial<Store> & Pick<InternalStore, "beginRound" | "pauses">;
 }
 
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>

@@ -135,6 +135,14 @@ export function flowStatements(dialect: SqlDialect) {
       do update set until_at = excluded.until_at, reason = excluded.reason
       where p.until_at <= excluded.until_at`,
 
+    /** Returns a row if it has replaced a pause that ends by $5, or there was none. */
+    extendPause: `insert into ${table("work_pauses")} as p (work, group_key, until_at, reason)
+      values ($1, $2, $3, $4)
+      on conflict (work, group_key)
+      do update set until_at = excluded.until_at, reason = excluded.reason
+      where p.until_at <= $5
+      returning until_at`,
+
     resume: `delete from ${table("work_pauses")}
       where work in ${inQueueOf("cast($1 as text)")} and group_key = $2`,
 

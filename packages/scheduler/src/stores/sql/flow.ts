@@ -13,8 +13,9 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
+import type { InternalPauses } from "../internal.ts";
 import type { NewEdge } from "../job-data.ts";
-import { HAS_DEPENDENCIES } from "../notifications.ts";
+import { HAS_DEPENDENCIES, pauseNotice } from "../notifications.ts";
 import {
   keepingOverrides,
   queueDirectory,
@@ -115,6 +116,24 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
         sql.prune.map((text) => [text, [now()]]),
         [],
       ),
+  };
+}
+
+/** Each statement compares and writes under the row's lock, so no order shortens a pause. */
+export function sqlPauses(database: SqlDatabase, flow: FlowStore): InternalPauses {
+  const sql = flowStatements(database);
+  return {
+    replaces: flow.setPause,
+    async extend(scope, { until, reason }) {
+      const { work, groupKey } = scope;
+      const values = [work, groupKey, until, reason ?? null];
+      const replace = async (endsBy: number): Promise<boolean> =>
+        (await database.run(sql.extendPause, [...values, endsBy])).length > 0;
+      const hasBegun = await replace(Math.min(database.now(), until));
+      if (!hasBegun) await replace(until - 1);
+      await database.notify("jobs", undefined, [work, pauseNotice(scope)]);
+      return hasBegun;
+    },
   };
 }
 

@@ -6,7 +6,7 @@ import { select } from "./builder.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { failureGroupMethods } from "./failure-groups.ts";
-import { sqlFlow } from "./flow.ts";
+import { sqlFlow, sqlPauses } from "./flow.ts";
 import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
@@ -42,6 +42,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const { waits, internal: internalWaits } = sqlWaits(database, jobs.loadJobs);
   const internal: InternalStore = {
     waits: internalWaits,
+    pauses: sqlPauses(database, flow),
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,

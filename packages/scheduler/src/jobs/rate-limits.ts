@@ -1,0 +1,90 @@
+// What a `RateLimitError` does: it pauses a queue or group, and then snoozes its Job.
+
+import type { Instant } from "@mesh/input";
+import { groupBy } from "../model/collections.ts";
+import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
+import { flowOf } from "../model/job-state.ts";
+import type { JobRecord } from "../model/records.ts";
+import { headlineOf } from "../model/thrown.ts";
+import { batched } from "../runtime/batcher.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { extendPause } from "../stores/custom/pauses.ts";
+import type { Scope } from "../stores/flow.ts";
+import type { AttemptEnding } from "./transitions.ts";
+
+/** The pause that a refused attempt asks for. */
+export interface Refusal {
+  readonly record: JobRecord;
+  /** `work` is the name of the Job's queue. */
+  readonly scope: Scope;
+  readonly seconds: number;
+}
+
+export function refusalOf(
+  record: JobRecord,
+  queue: string,
+  { seconds, scope }: { readonly seconds: number; readonly scope: "queue" | "group" },
+): Refusal {
+  const groupKey = scope === "group" ? flowOf(record).groupKey : NO_GROUP;
+  return { record, scope: { work: queue, groupKey }, seconds };
+}
+
+/** Resolves with whether the pause was stored, and never rejects. */
+export type Pauser = (refusal: Refusal) => Promise<boolean>;
+
+/** Concurrent refusals in one queue or group share a write. */
+export function pauserOf(runtime: Runtime): Pauser {
+  const { store, emit } = runtime;
+  let isFailing = false;
+  const pause = async (refusal: Refusal): Promise<boolean> => {
+    const { record, scope, seconds } = refusal;
+    const { work } = scope;
+    try {
+      if (store.remoteClock?.isStale()) await store.remoteClock.refresh();
+      const [at, reason] = [store.now(), reasonOf(record)];
+      const until = at + seconds * 1000;
+      if (await extendPause(store, scope, { until, reason })) {
+        const message = `${work} was paused${groupText(scope)} for ${seconds} s (${reason})`;
+        emit({ type: "work.paused", at, work, reason, message });
+      }
+      isFailing = false;
+    } catch (error) {
+      const what = `${work} could not be paused${groupText(scope)}`;
+      const message = `${what}, so only its refused Jobs wait: ${headlineOf(error).message}`;
+      const code = "pauseNotStored";
+      if (!isFailing) emit({ type: "worker.warning", code, at: store.now(), work, message });
+      isFailing = true;
+      return false;
+    }
+    return true;
+  };
+  const keyOf = ({ scope }: Refusal): string => `${scope.work}\n${scope.groupKey}`;
+  return batched(async (refusals: readonly Refusal[]) => {
+    const writes = new Map<string, Promise<boolean>>();
+    for (const [key, same] of groupBy(refusals, keyOf)) {
+      writes.set(key, pause(same.reduce((a, b) => (b.seconds > a.seconds ? b : a))));
+    }
+    return Promise.all(refusals.map((refusal) => writes.get(keyOf(refusal)) ?? false));
+  });
+}
+
+/**
+ * The snooze of a refused attempt. Behind a stored pause the Job is due at once, so that it keeps
+ * its place, and `resumeWork` lets it start. Without one it waits by itself.
+ */
+export function refusedEnding(
+  { record, seconds }: Omit<Refusal, "scope">,
+  { isPaused, now }: { readonly isPaused: boolean; readonly now: Instant },
+): AttemptEnding {
+  return {
+    status: "failed",
+    snoozeUntil: isPaused ? now : now + seconds * 1000,
+    snooze: { reason: reasonOf(record) },
+    keepsPlace: isPaused,
+  };
+}
+
+const reasonOf = ({ work }: JobRecord): string => `rate limit: ${work} threw RateLimitError`;
+
+const groupText = ({ groupKey }: Scope): string =>
+  groupKey === NO_GROUP ? "" : ` for the group ${groupOfKey(groupKey).name}`;

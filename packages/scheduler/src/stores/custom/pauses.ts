@@ -1,0 +1,20 @@
+// `InternalStore.pauses` for any store. A caller's own store, or a `setPause` that a wrapper has
+// replaced, is read first. Its `setPause` never shortens a pause either, so a race between two
+// processes only makes both report that they began it.
+
+import type { Scope, WorkPause } from "../flow.ts";
+import { internalOf } from "../internal.ts";
+import type { Store } from "../store.ts";
+import { partsOf } from "./fallbacks.ts";
+
+/** Stores the pause unless the scope has one that lasts as long. True if it had none. */
+export async function extendPause(store: Store, scope: Scope, pause: WorkPause): Promise<boolean> {
+  const own = internalOf(store).pauses;
+  const { flow } = partsOf(store);
+  if (own?.replaces === flow.setPause) return own.extend(scope, pause);
+  const current = (await flow.pauses()).find(
+    ({ work, groupKey }) => work === scope.work && groupKey === scope.groupKey,
+  );
+  if (pause.until > (current?.until ?? -Infinity)) await flow.setPause(scope, pause);
+  return current === undefined;
+}

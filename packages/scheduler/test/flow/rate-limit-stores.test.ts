@@ -1,0 +1,19 @@
+import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { burstContract, rateLimitContract } from "../contracts/rate-limit.ts";
+import { useVirtualTime } from "../support/virtual-time.ts";
+
+useVirtualTime();
+
+rateLimitContract("the test scheduler");
+rateLimitContract("memory", memoryStore);
+rateLimitContract("SQLite", (now) => sqliteStore(":memory:", { now }));
+
+burstContract("memory", () => {
+  const store = memoryStore(Date.now);
+  return () => store;
+});
+burstContract("SQLite", () => {
+  const store = sqliteStore(":memory:");
+  return () => store;
+});
