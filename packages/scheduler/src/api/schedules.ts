@@ -56,7 +56,7 @@ export interface BackfillQuery extends ScheduleScope {
 export interface ScheduleCalls {
   /**
    * Creates or updates a schedule, idempotently. With a `transaction`, the change takes effect
-   * when that transaction commits.
+   * when that transaction commits. A suspended schedule stays so, unless `suspended` is false.
    */
   apply<D = never, Any extends string = Unchecked>(
     cronJob: CronJobInput | ScheduleByDefinition<D, Any>,
