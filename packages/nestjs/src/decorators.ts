@@ -7,7 +7,7 @@ export const SCHEDULER: symbol = Symbol.for("@mesh/nestjs/scheduler");
 /** A registered symbol, so that the ESM and CommonJS builds read each other's metadata. */
 const DECLARATIONS = Symbol.for("@mesh/nestjs/declarations");
 
-/** Everything that `defineWork` takes, except the handler. */
+/** Everything that `defineWork` takes, except the handler. A contract is such a value. */
 export type WorkOptions = Omit<WorkDefinition, "handler">;
 
 /** A schedule whose handler is the decorated method. */

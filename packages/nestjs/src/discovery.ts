@@ -24,7 +24,10 @@ export function discover(providers: readonly Provider[], given: JobHandlers = {}
         ? [declared.work.name]
         : declared.schedules.map(({ name }) => name);
       for (const name of new Set(names)) {
-        if (work.has(name)) {
+        const contract = declared.work?.options["~contract"];
+        const known = Object(work.get(name));
+        const isOwnContract = contract && known["~contract"] === contract && !known.handler;
+        if (work.has(name) && !isOwnContract) {
           const both = `${locations.get(name) ?? "the work option"} and ${location}`;
           const fix = "rename one, or provide the class in one module only";
           throw new TypeError(`the handler "${name}" is declared by ${both}: ${fix}`);
@@ -47,7 +50,7 @@ function addFailureHooks(work: Map<string, JobHandlers[string]>, provider: Provi
     for (const name of onFailedOf) {
       const where = `@OnFailed("${name}") of ${String(provider.name)}.${String(method)}`;
       const known = work.get(name);
-      if (typeof known !== "object") {
+      if (typeof known !== "object" || !("handler" in known)) {
         throw new TypeError(`${where} has no handler: declare it with @Work or defineWork`);
       }
       if (known.onFailed) throw new TypeError(`${where} is the handler's second hook: keep one`);

@@ -50,6 +50,20 @@ it.each<[string, Provider[]]>([
   await poll().toEqual([1, 2]);
 });
 
+it.each([false, true])("a method implements a contract (also in the options: %s)", async (both) => {
+  const result = { "~standard": { validate: (value: unknown) => ({ value: `${value}!` }) } };
+  const greet = defineWork({ result, defaults: { priority: 2 } });
+  class Greeter {
+    @Work("greet", greet)
+    run() {
+      return "hello";
+    }
+  }
+  const { scheduler } = await boot([Greeter], [mesh(both ? { work: { greet } } : {})]);
+  const { id } = await scheduler.enqueue({ work: greet });
+  expect(await scheduler.waitFor(id)).toMatchObject({ result: "hello!", priority: 2 });
+});
+
 it("puts the handlers of several providers in one queue", async () => {
   class Images {
     @Work("thumbnail", { queue: "media" })

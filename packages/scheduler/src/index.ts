@@ -1,6 +1,7 @@
 export type { Debounce, FlowLimits, WaitReason } from "@mesh/concurrency";
 export type { Diagnostic, Instant } from "@mesh/input";
 export type { InNamespace, ScheduleScope } from "./api/arguments.ts";
+export type { SchedulerCalls } from "./api/calls.ts";
 export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./api/flow.ts";
 export type {
   BatchCalls,
@@ -29,6 +30,7 @@ export type { JobDetails, JobReports, RunView, ScheduleView } from "./inspect/vi
 export type { ChildCounts } from "./inspect/wait-views.ts";
 export type { JobWait } from "./inspect/why-job.ts";
 export type { BulkFilter } from "./manage/bulk.ts";
+export { type ContextOf, defineWork } from "./model/contract.ts";
 export type { EnqueuedJob, JobId, JobView, TypedJobView, When } from "./model/enqueued-job.ts";
 export type { CallError, CallErrorCode, StoreErrorCode } from "./model/errors.ts";
 export {
@@ -54,6 +56,7 @@ export type {
   StepOptions,
   SucceededAttempt,
   WorkContext,
+  WorkContract,
   WorkDefinition,
 } from "./model/handler.ts";
 export type {
@@ -64,7 +67,6 @@ export type {
   JobHandlers,
   ReceiveOptions,
 } from "./model/handler-context.ts";
-export { defineWork } from "./model/handler-context.ts";
 export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
 export type { QueueView } from "./monitor/queues.ts";

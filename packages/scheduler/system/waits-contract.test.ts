@@ -1,6 +1,7 @@
 import { postgresStore } from "../src/postgres.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
+import { workContracts } from "../test/contracts/work-contracts.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const storeAt = (now: () => number) => {
@@ -10,3 +11,4 @@ const storeAt = (now: () => number) => {
 
 waitsContract("PostgreSQL", storeAt);
 resumptionContract("PostgreSQL", storeAt);
+workContracts("PostgreSQL", storeAt);

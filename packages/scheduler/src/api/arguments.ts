@@ -3,6 +3,7 @@ import { flag, isLabel, isPlainMap, mapOf, oneOf, quote } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
 import type { JobKey, ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
+import type { Definitions } from "../runtime/context.ts";
 import { duration } from "../validation/durations.ts";
 import {
   anyValue,
@@ -13,6 +14,7 @@ import {
   nameUpTo,
   priority,
   satisfying,
+  workName,
 } from "../validation/input.ts";
 
 /** PostgreSQL cannot store or compare a NUL character. */
@@ -20,6 +22,10 @@ const isString = (value: unknown): boolean => typeof value === "string" && !valu
 const string = satisfying(isString, "a string without NUL characters");
 
 const namespace = namespaceName;
+const work = satisfying(
+  (value) => typeof value === "string" || isPlainMap(value),
+  "a definition, or the name of a handler",
+);
 const span = { namespace, key: keyName, from: anyValue, to: anyValue, only: anyValue };
 
 /** The options of each call. The call itself checks the values that are marked `anyValue`. */
@@ -59,13 +65,13 @@ const OPTIONS = {
     ),
   },
   whyJob: { namespace },
-  job: { namespace },
+  job: { namespace, work },
   retry: { namespace },
   promote: { namespace },
   reschedule: { namespace, startAt: anyValue, delaySeconds: duration, priority },
   delete: { namespace, transaction: anyValue },
   cancel: { namespace, transaction: anyValue },
-  send: { namespace, transaction: anyValue, idempotencyKey: keyName },
+  send: { namespace, transaction: anyValue, idempotencyKey: keyName, work },
 } satisfies Record<string, Record<string, Check>>;
 
 export type Call = keyof typeof OPTIONS;
@@ -103,8 +109,23 @@ export function checkTargetOptions(call: Call, target: unknown, options: unknown
   checkCallOptions(call, isObject ? optionsIn(options, call, target) : options);
 }
 
+const isResultOfCall = (given: object): boolean =>
+  RESULT_FIELDS.some((fields) => fields.every((field) => field in given));
+
+/** The name in the option `work`. That field of a Job or context, given as options, is none. */
+export function expectedWork(
+  definitions: Definitions | undefined,
+  options: unknown,
+): string | undefined {
+  const { work } = Object(options);
+  if (work === undefined || isResultOfCall(options as object)) return undefined;
+  const name = definitions?.nameOf(work) ?? work;
+  check({ work: name }, mapOf({ work: workName }), "work is neither a definition nor a name");
+  return name;
+}
+
 function optionsIn(given: object, call: Call, target: unknown): object {
-  const isResult = RESULT_FIELDS.some((fields) => fields.every((field) => field in given));
+  const isResult = isResultOfCall(given);
   if (!isResult && !isPlainMap(given) && !("namespace" in given)) return given;
   const values = given as Readonly<Record<string, unknown>>;
   const namesTarget = (name: string) => KEY_FIELDS.includes(name) && values[name] === target;

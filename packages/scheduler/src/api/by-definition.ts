@@ -1,10 +1,4 @@
-import type {
-  AnyDefinition,
-  InputMember,
-  InputOf,
-  ValidJobs,
-  WithWork,
-} from "../model/enqueued-job.ts";
+import type { Defined, InputMember, InputOf, ValidJobs, WithWork } from "../model/enqueued-job.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { CronJobInput } from "../schedules/edit.ts";
@@ -19,6 +13,9 @@ import type { CronJobInput } from "../schedules/edit.ts";
 //
 // To a stub, `name` is `string | (D & Any)`, which is a string. In a call with a definition it is
 // `any`, and in any other call `string`.
+//
+// `job` and `send` have an overload instead, because a definition changes their other types. The
+// released signature is the last. It repeats the type parameters, so that a stub infers its own.
 
 // biome-ignore lint/suspicious/noExplicitAny: it satisfies the constraint and accepts a definition
 export type Unchecked = any;
@@ -26,11 +23,11 @@ export type Unchecked = any;
 /** `D` if it is a definition. It is `any` when the compiler compares two schedulers. */
 export type ByDefinition<D, Any> = 0 extends 1 & D
   ? never
-  : D extends AnyDefinition
+  : D extends Defined
     ? D & NoInfer<Any>
     : never;
 
-export type FilterByDefinition<Filter, D, Any> = D extends AnyDefinition
+export type FilterByDefinition<Filter, D, Any> = D extends Defined
   ? Omit<NonNullable<Filter>, "work"> & { readonly work: D & NoInfer<Any> }
   : never;
 
@@ -38,12 +35,21 @@ export type InputOfDefinition<D> = [ByDefinition<D, unknown>] extends [never]
   ? unknown
   : InputMember<InputOf<D>>;
 
-export type JobsByDefinition<Jobs, Any, Named> =
-  Jobs extends IfSome<Jobs, { readonly work: object }, ValidJobs<Jobs, Named>>
-    ? Jobs & NoInfer<Any>
-    : never;
+export type JobsByDefinition<Jobs, Any, Named> = CheckedList<
+  Jobs,
+  IfSome<Jobs, { readonly work: object }, ValidJobs<Jobs, Named>>,
+  Any
+>;
 
-export type ScheduleByDefinition<D, Any> = D extends AnyDefinition
+/** The list if it is valid, and otherwise a type that makes the compiler name the wrong field. */
+type CheckedList<List, Valid, Any> = List extends Valid
+  ? List & NoInfer<Any>
+  : NoInfer<Valid & OnlyInStub<Any>>;
+
+/** To a stub this is the type with names, and in a call `unknown`. */
+type OnlyInStub<Any> = Any extends unknown ? (0 extends 1 & Any ? unknown : Any) : never;
+
+export type ScheduleByDefinition<D, Any> = D extends Defined
   ? Omit<CronJobInput, "jobTemplate"> & {
       readonly jobTemplate: Omit<JobTemplate, "work" | "input"> & {
         readonly work: D & NoInfer<Any>;
@@ -51,14 +57,15 @@ export type ScheduleByDefinition<D, Any> = D extends AnyDefinition
     }
   : never;
 
-export type SchedulesByDefinition<List, Any, Named> =
-  List extends IfSome<
+export type SchedulesByDefinition<List, Any, Named> = CheckedList<
+  List,
+  IfSome<
     List,
     { readonly jobTemplate: { readonly work: object } },
     readonly ValidSchedule<ItemOf<List>, Named>[]
-  >
-    ? List & NoInfer<Any>
-    : never;
+  >,
+  Any
+>;
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 
@@ -66,7 +73,7 @@ type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;
 type IfSome<List, Shape, Then> = [Extract<ItemOf<List>, Shape>] extends [never] ? never : Then;
 
 type ValidSchedule<One, Named> = One extends {
-  readonly jobTemplate: { readonly work: infer D extends AnyDefinition };
+  readonly jobTemplate: { readonly work: infer D extends Defined };
 }
   ? Omit<CronJobInput, "jobTemplate"> & { readonly jobTemplate: WithWork<JobTemplate, D> }
   : Named;

@@ -3,6 +3,7 @@ import type { FlowCalls } from "./flow.ts";
 import type {
   BatchCalls,
   DeleteCalls,
+  Handlers,
   JobCalls,
   ManageCalls,
   PromoteCalls,
@@ -16,7 +17,7 @@ import type { SyncCalls } from "./sync.ts";
 import type { WaitCalls } from "./wait-for.ts";
 
 /** The calls that a scheduler and a test scheduler share. */
-export type SchedulerCalls<W extends JobHandlers> = ScheduleCalls &
+export type SchedulerCalls<W extends JobHandlers = Handlers> = ScheduleCalls &
   SyncCalls &
   JobCalls<W> &
   ManageCalls &

@@ -17,7 +17,9 @@ import { writeWithin } from "../manage/in-transaction.ts";
 import { reschedule } from "../manage/reschedule.ts";
 import { retryJobs } from "../manage/retry.ts";
 import { checkDeletable, deletion, rewriteJobs } from "../manage/rewrite.ts";
+import type { ProgressOf } from "../model/contract.ts";
 import type {
+  Defined,
   EnqueuedJob,
   InputMember,
   InputOf,
@@ -39,7 +41,7 @@ import { checkPart } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
-import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
+import { checkCallOptions, expectedWork, type InNamespace, jobKey } from "./arguments.ts";
 import type {
   ByDefinition,
   FilterByDefinition,
@@ -56,6 +58,13 @@ export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof 
   [K in Name]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>;
 }[Name];
 
+type TypedJob<D> = Omit<JobDetails & JobReports, "result" | "progress"> & {
+  /** What the handler returned. */
+  readonly result?: ResultOf<D> | undefined;
+  /** The latest value of `progress`. */
+  readonly progress?: ProgressOf<D> | undefined;
+};
+
 /** The scheduler's methods for Jobs. */
 export interface JobCalls<W extends JobHandlers> {
   /**
@@ -69,8 +78,16 @@ export interface JobCalls<W extends JobHandlers> {
       InputOfDefinition<D>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<TypedJobView<ResultOf<[ByDefinition<D, Any>] extends [never] ? W[K] : D>>>;
+  /** Returns a Job with a typed result and progress, or `undefined` unless it is one of `work`. */
+  job<D extends Defined | string>(
+    jobId: string,
+    options: InNamespace & { readonly work: D },
+  ): Promise<TypedJob<0 extends 1 & D ? unknown : D extends keyof W ? W[D] : D> | undefined>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
-  job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
+  job<_D extends Defined | string>(
+    jobId: string,
+    options?: InNamespace,
+  ): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job, if a given `transaction` commits. Returns false if it had already finished. */
   cancel(
     jobId: string,
@@ -153,9 +170,11 @@ export function jobCalls<W extends JobHandlers>(
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
-      const { store } = await ready();
+      const { store, definitions } = await ready();
+      const work = expectedWork(definitions, options);
       const [found] = await mailboxOf(store).loadJobs([key]);
-      if (found === undefined) return undefined;
+      if (found === undefined || (work ?? found.record.work) !== found.record.work)
+        return undefined;
       const { record, mayHaveUnread } = found;
       return { ...jobDetails(record), ...(await jobReports(store, record, mayHaveUnread)) };
     },

@@ -1,11 +1,14 @@
 import { mapOf, quote } from "@mesh/input";
+import type { MessageName, MessageValue } from "../model/contract.ts";
+import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
-import { encodeOutcome, errorOf } from "../model/values.ts";
+import { decodeOutcome, encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
-import { type InNamespace, jobKey } from "./arguments.ts";
+import { messageSchemaOf, parseValue } from "../validation/schema.ts";
+import { expectedWork, type InNamespace, jobKey } from "./arguments.ts";
 
 /** The options of `send`. */
 export interface SendOptions extends InNamespace {
@@ -17,25 +20,34 @@ export interface SendOptions extends InNamespace {
 
 /** The scheduler's method for messages to Jobs. */
 export interface MessageCalls {
+  /** The same with the Job's definition, which types the message. Another Job is refused. */
+  send<Work extends Defined | string, Name extends MessageName<Work>>(
+    jobId: string,
+    name: Name,
+    value: NoInfer<MessageValue<Work, Name>>,
+    options: SendOptions & { readonly work: Work },
+  ): Promise<Sent>;
   /**
    * Stores a JSON value of at most 64 KiB for the Job's `receive`; `undefined` arrives as `null`.
    * Rejects if the Job is unknown, has finished or has 1000 unread messages, unless the
-   * `idempotencyKey` repeats.
+   * `idempotencyKey` repeats. Also rejects a message that the Job's definition does not allow.
    */
-  send(
+  send<Work extends Defined | string, _Name extends MessageName<Work>>(
     jobId: string,
     name: string,
     value: unknown,
     options?: SendOptions,
-  ): Promise<{
-    /** False if the `idempotencyKey` repeats. */
-    readonly isNew: boolean;
-    /**
-     * Present only if the Job's last `receive` for this name had timed out or lost a race by then.
-     * The message is stored all the same, and a later `receive` can read it.
-     */
-    readonly isLate?: true;
-  }>;
+  ): Promise<Sent>;
+}
+
+interface Sent {
+  /** False if the `idempotencyKey` repeats. */
+  readonly isNew: boolean;
+  /**
+   * Present only if the Job's last `receive` for this name had timed out or lost a race by then.
+   * The message is stored all the same, and a later `receive` can read it.
+   */
+  readonly isLate?: true;
 }
 
 /** A message becomes the result of a step, which has this limit too. */
@@ -46,7 +58,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
   return async (
     [id, name, given]: readonly [id: string, name: string, value: unknown],
     options?: SendOptions,
-  ): ReturnType<MessageCalls["send"]> => {
+  ): Promise<Sent> => {
     const job = jobKey("send", id, options);
     check({ name }, mapOf({ name: keyName }), "send received an invalid name");
     const notSent = `the message ${quote(name)} was not sent to ${id}`;
@@ -56,7 +68,18 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     if (problem) throw rangeError("limitExceeded", `${notSent}: ${problem}`);
 
     const { transaction, idempotencyKey } = options ?? {};
-    const { store, newId } = await ready(transaction);
+    const { store, newId, definitions } = await ready(transaction);
+    const expected = expectedWork(definitions, options);
+    if (expected !== undefined || definitions?.listsMessages()) {
+      const [record] = await store.loadJobs([job], transaction);
+      const work = record?.work ?? expected;
+      const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
+      if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
+      const schema = work && messageSchemaOf(definitions?.contractOf(work), work, name, refuse);
+      // The handler will get what is stored, so that is what the schema must accept.
+      const stored = decodeOutcome(value).value;
+      if (schema) await parseValue(schema, { work, field: "message", value: stored }, refuse);
+    }
     const key = idempotencyKey ?? `\n${newId()}`;
     const { status, isLate } = await mailboxOf(store).send(job, { name, key, value }, transaction);
     if (status === "unknown") throw unknownJob(job);

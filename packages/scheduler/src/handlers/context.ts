@@ -18,6 +18,7 @@ import type { Unmet } from "./call.ts";
 import type { CallHost, WatchedAttempt } from "./call-state.ts";
 import { attemptCalls, type Calls } from "./calls.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
+import { parseNow } from "./contracts.ts";
 import { duringFailover } from "./outage.ts";
 import { reporterOf } from "./progress.ts";
 import type { RateLimit } from "./rate-limit.ts";
@@ -238,7 +239,7 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
     receive: (name, options) =>
       calls.run(() => receiveCall(receiver, name, options), true) as never,
     calls,
-    progress: reporter.progress,
+    progress: (value) => reporter.progress(parseNow(handle, "progress", value)),
     log: reporter.log,
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
@@ -255,7 +256,10 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
     },
     async complete(options) {
       if (calls.isSuspended()) return calls.refuse();
-      const [earlier, write] = [completing, completeWithin(handle, options)];
+      const checked = isPlainMap(options)
+        ? { ...options, result: parseNow(handle, "result", options.result) }
+        : options;
+      const [earlier, write] = [completing, completeWithin(handle, checked)];
       completing = write.catch(() => earlier);
       await write;
       return options.result as never;

@@ -1,8 +1,15 @@
 import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/deadlines";
 import { groupBy } from "../model/collections.ts";
+import { isContract } from "../model/contract.ts";
 import { typeError } from "../model/errors.ts";
-import type { Handler, InputSchema, JobDefaults, Middleware } from "../model/handler.ts";
+import type {
+  Handler,
+  JobDefaults,
+  Middleware,
+  WorkContract,
+  WorkDefinition,
+} from "../model/handler.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
@@ -11,8 +18,9 @@ import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
+import { storablePolicy } from "../validation/durations.ts";
 import { checkRegistration } from "../validation/handlers.ts";
-import { checkInput } from "../validation/schema.ts";
+import { parseValue } from "../validation/schema.ts";
 import {
   describeRecord,
   limitsText,
@@ -35,22 +43,23 @@ interface Own {
   readonly queues: QueueLimits;
   readonly records: readonly HandlerRecord[];
   readonly hooks: ReadonlySet<string>;
-  readonly schemas: ReadonlyMap<string, InputSchema | undefined>;
+  /** The definitions and contracts. */
+  readonly described: ReadonlyMap<string, WorkDefinition | WorkContract>;
   readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
 }
 
 function ownOf(store: Store, work: JobHandlers, queues: QueueLimits): Own {
   const definitions = withFailureHooks(work).map(
-    ([name, given]) =>
-      [name, typeof given === "function" ? { handler: given, input: undefined } : given] as const,
+    ([name, given]) => [name, typeof given === "function" ? { handler: given } : given] as const,
   );
   const records = ownRecords(definitions, queues);
   if (records.some(({ limits }) => limits)) checkPart(store, "flow");
   if (records.some(({ queue }) => queue)) checkPart(store, "sharedQueues");
   const hooks = worksWithHook(records);
   if (hooks.size > 0) checkPart(store, "storesFollowUps");
-  const schemas = new Map(definitions.map(([name, { input }]) => [name, input]));
-  return { work, queues, records, hooks, schemas, defaults: defaultsByWork(records) };
+  const entries = Object.entries(work).filter(([, given]) => typeof given === "object");
+  const described = new Map(entries as [string, WorkDefinition | WorkContract][]);
+  return { work, queues, records, hooks, described, defaults: defaultsByWork(records) };
 }
 
 export function definitionsOf(
@@ -92,6 +101,11 @@ export function definitionsOf(
   };
   const read = async (transaction?: unknown): Promise<void> =>
     keep(await flow.handlers(transaction));
+  /** A worker's own defaults fill in what the contract leaves out. */
+  const withContract = <T extends { readonly work: string }>(job: T): T => {
+    const defaults = handlers.has(job.work) ? undefined : own.described.get(job.work)?.defaults;
+    return defaults === undefined ? job : mergeDefaults(job, storablePolicy(defaults));
+  };
   const isKnown = (name: string): boolean =>
     handlers.has(name) ||
     performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
@@ -104,9 +118,11 @@ export function definitionsOf(
       queueNames = new Map([...queueNames, ...handlersByQueueName(own.records)]);
     },
     definitionOf(name) {
-      const given = Object.hasOwn(own.work, name) ? own.work[name] : undefined;
-      return typeof given === "object" ? given : undefined;
+      const given = own.described.get(name);
+      return isContract(given) ? undefined : given;
     },
+    contractOf: (name) => own.described.get(name),
+    listsMessages: () => [...own.described.values()].some((one) => "messages" in one),
     nameOf: (given) => nameIn(own.work, given, "work"),
     withName(fields, where = "") {
       const given = (fields as { readonly work?: unknown } | undefined)?.work;
@@ -120,11 +136,13 @@ export function definitionsOf(
       if (member !== undefined) {
         throw refusal(`work: ${job.work} is a queue: name one of its handlers, such as ${member}`);
       }
-      const schema = own.schemas.get(job.work);
+      const schema = own.described.get(job.work)?.input;
       if (schema === undefined) return undefined;
       // The handler will get what is stored, so that is what the schema must accept.
       const stored = decodeInput(encodeInput({ work: job.work, input: job.input }));
-      return checkInput(schema, stored, refusal);
+      const subject = { work: job.work, field: "input", value: stored.input };
+      const output = parseValue(schema, subject, refusal);
+      return output instanceof Promise ? output : undefined;
     },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;
@@ -140,12 +158,14 @@ export function definitionsOf(
     },
     withDefaults(job) {
       const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
-      return defaults === undefined ? job : mergeDefaults(job, defaults);
+      const given = withContract(job);
+      return defaults === undefined ? given : mergeDefaults(given, defaults);
     },
     defaultsOf: (name) => own.defaults.get(name),
-    awaitsDefaults({ work, backoffLimit }) {
+    awaitsDefaults(job) {
+      const { work } = job;
       if (handlers.has(work) || stored.has(work) || store.flow === undefined) return undefined;
-      return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
+      return withContract(job).backoffLimit === undefined ? "all" : "exceptBackoffLimit";
     },
     perProcess: () =>
       new Map(
@@ -155,7 +175,7 @@ export function definitionsOf(
         }),
       ),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),
-    names: () => [...new Set([...handlers.keys(), ...stored.keys()])],
+    names: () => [...new Set([...handlers.keys(), ...own.described.keys(), ...stored.keys()])],
     complete,
     queueOf: (name) => directory.find(name).name,
     servedQueues(works) {
@@ -207,11 +227,14 @@ export function definitionsOf(
   };
 }
 
-/** A copy with other options, as in `{ ...definition, queue }`, is found by its handler. */
+/** A copy, as in `{ ...definition, queue }`, is found by its handler, or else by its contract. */
 function nameIn(work: JobHandlers, given: unknown, field: string): unknown {
-  const { handler } = Object(given);
-  if (typeof handler !== "function") return given;
-  const copies = Object.keys(work).filter((name) => Object(work[name]).handler === handler);
+  const { handler, "~contract": contract } = Object(given);
+  if (typeof handler !== "function" && contract === undefined) return given;
+  const sharing = (key: string, value: unknown): string[] =>
+    Object.keys(work).filter((name) => value !== undefined && Object(work[name])[key] === value);
+  const byHandler = sharing("handler", handler);
+  const copies = byHandler.length > 0 ? byHandler : sharing("~contract", contract);
   const same = copies.filter((name) => work[name] === given);
   const names = same.length > 0 ? same : copies;
   if (names.length === 1) return names[0];

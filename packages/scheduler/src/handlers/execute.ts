@@ -7,10 +7,11 @@ import { asMeshHandler } from "../model/handler-frame.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
-import { parseInput } from "../validation/schema.ts";
+import { parseValue } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt.ts";
 import { profileOf, watchAwaits } from "./awaits.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
+import { encodeResult } from "./contracts.ts";
 import { type RateLimit, rateLimitOf } from "./rate-limit.ts";
 import { retryAfterMsOf } from "./retry-after.ts";
 
@@ -56,7 +57,11 @@ export function runHandler(
   };
   source.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
-    (value) => end(isOfDefinition ? successOf(value) : SUCCESS),
+    (value) => {
+      const checked = isOfDefinition ? encodeResult(source, value) : undefined;
+      if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
+      return end(isOfDefinition ? successOf(value) : SUCCESS);
+    },
     (error: unknown) => end(failureOf(error)),
   );
 }
@@ -113,7 +118,8 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
     enterHandler(context, () => definition.handler(context));
   const handle = async (context: JobContext): Promise<unknown> => {
     if (schema !== undefined) {
-      const input = await parseInput(schema, context, (message) => new PermanentError(message));
+      const subject = { work: context.work, field: "input", value: context.input };
+      const input = await parseValue(schema, subject, (message) => new PermanentError(message));
       Object.assign(context, { input });
     }
     return asMeshHandler(() => enter(context));

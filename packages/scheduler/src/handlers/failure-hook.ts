@@ -1,3 +1,4 @@
+import { isContract } from "../model/contract.ts";
 import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
 import type { JobContext, WorkDefinition } from "../model/handler.ts";
@@ -6,9 +7,10 @@ import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";
 
-/** The handlers by name, and after each one with `onFailed` the handler that calls it. */
+/** The handlers by name, without contracts. One with `onFailed` is followed by its caller. */
 export function withFailureHooks(work: JobHandlers): readonly (readonly [string, AnyHandler])[] {
-  return (Object.entries(work) as [string, AnyHandler][]).flatMap(([name, given]) =>
+  const handlers = Object.entries(work).filter(([, given]) => !isContract(given));
+  return (handlers as [string, AnyHandler][]).flatMap(([name, given]) =>
     typeof given === "function" || given.onFailed === undefined
       ? [[name, given] as const]
       : [[name, given] as const, [hookNameOf(name), hookHandler(name, given)] as const],

@@ -1,5 +1,7 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { jobEvent } from "../model/events.ts";
 import type { ReceiveOptions } from "../model/handler-context.ts";
+import { headlineOf } from "../model/thrown.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
@@ -18,6 +20,7 @@ import {
   perPoll,
   RANK,
 } from "./call.ts";
+import { messageParser, type ParseMessage } from "./contracts.ts";
 import { dueTime, type Journal, keyedName, saveEntry, storedName } from "./journal.ts";
 import { currentTime, duringOutage } from "./outage.ts";
 
@@ -62,6 +65,7 @@ export function receiveCall(
   checkCallName("call of receive", name, options);
   const { key } = options;
   const stored = `${keyedName(name, key)} (message)`;
+  const parse = messageParser(receiver.handle, name);
   return {
     kind: "message",
     name,
@@ -70,13 +74,17 @@ export function receiveCall(
     mayWait: true,
     async open(journal) {
       const entry = journal.get(stored);
-      if (entry) return { position: entry.position, read: () => entry.value };
+      if (entry) {
+        // A timeout has no value.
+        const read = () => (parse && "value" in entry ? parse(entry.value) : entry.value);
+        return { position: entry.position, read };
+      }
       if (!journal.get(storedName("due", stored))) {
         const checkOptions = (): void => check(options, optionsShape, "invalid options");
         await asPermanent(`receive ${quote(name)}`, checkOptions);
       }
       const now = await currentTime(receiver.handle);
-      return conditionOf(receiver, journal, { name, stored, options, now });
+      return conditionOf(receiver, journal, { name, stored, options, now, parse });
     },
   };
 }
@@ -86,10 +94,11 @@ interface Receiving {
   readonly stored: string;
   readonly options: ReceiveOptions;
   readonly now: Instant;
+  readonly parse: ParseMessage | undefined;
 }
 
 function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Condition {
-  const { name, stored, options, now } = given;
+  const { name, stored, options, now, parse } = given;
   const { handle } = receiver;
   const { waits } = partsOf(handle.runtime.store);
   const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
@@ -120,13 +129,20 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     );
     for (const [other, at] of ends) if (other === stored || at === DROPPED) ends.delete(other);
     await publishDeadline();
-    return decodeOutcome((message as Message).value).value;
+    const { value } = decodeOutcome((message as Message).value);
+    return parse ? parse(value) : value;
+  };
+  /** The oldest unread message that the schema accepts. */
+  const firstValid = async (poll: Poll) => {
+    const found = (await receiver.oldest(poll)).get(name);
+    if (!found || !parse || !(await dropInvalid(handle, journal, name, parse))) return found;
+    return (await receiver.oldest({ ...poll })).get(name);
   };
   return {
     since,
     until,
     async check(poll) {
-      const message = (await receiver.oldest(poll)).get(name);
+      const message = await firstValid(poll);
       // What is there when the call begins is in time, whatever its sender's clock said.
       if (message && (message.sentAt < until || !hasWaited)) {
         return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
@@ -146,4 +162,34 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
       if (hasChanged) await publishDeadline();
     },
   };
+}
+
+/**
+ * Discards and reports the oldest messages that the schema refuses, as SQL or a process without the
+ * definition can send them. The Job goes on waiting. Returns whether there were any.
+ */
+async function dropInvalid(
+  handle: AttemptHandle,
+  journal: Journal,
+  name: string,
+  parse: ParseMessage,
+): Promise<boolean> {
+  const { store, emit } = handle.runtime;
+  const { waits } = partsOf(store);
+  for (let hasDropped = false; ; hasDropped = true) {
+    const { record } = handle.attempt;
+    const message = await duringOutage(handle, () => waits.oldestUnread(record, name));
+    if (message === undefined) return hasDropped;
+    const why = await parse(decodeOutcome(message.value).value).then(
+      () => undefined,
+      (error: unknown) => headlineOf(error).message,
+    );
+    if (why === undefined) return hasDropped;
+    // One entry stands for all that were discarded, so that they cannot fill the journal.
+    await journal.save(storedName("error", name, "discarded"), "{}", {}, (job, step) =>
+      waits.markRead(job, step, message),
+    );
+    const text = `${record.id} has discarded a message in ${why}`;
+    emit(jobEvent("job.problem", record, { at: store.now(), message: text }));
+  }
 }

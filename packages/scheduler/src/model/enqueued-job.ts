@@ -1,7 +1,7 @@
 import type { Debounce } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { DependencyFailurePolicy, JobPolicy } from "@mesh/jobs";
-import type { InputSchema, Snoozed, WorkDefinition } from "./handler.ts";
+import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
 import type { WorkState } from "./job-state.ts";
 import type { Stored } from "./values.ts";
 
@@ -78,9 +78,11 @@ export type InputOf<H> = H extends (context: infer C) => unknown
       : never;
 
 /** What is stored of a handler's return value. */
-export type ResultOf<H> = H extends { readonly handler: (context: never) => infer R }
-  ? Stored<Exclude<Awaited<R>, Snoozed>>
-  : unknown;
+export type ResultOf<H> = H extends { readonly result: InputSchema<unknown, infer Output> }
+  ? Stored<Output>
+  : H extends { readonly handler: (context: never) => infer R }
+    ? Stored<Exclude<Awaited<R>, Snoozed>>
+    : unknown;
 
 /** The result of `enqueue`, whose id tells `waitFor` the type of the Job's result. */
 export interface TypedJobView<Result> extends JobView {
@@ -93,8 +95,14 @@ export type InputMember<I> = undefined extends I ? { readonly input?: I } : { re
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
 export type AnyDefinition = WorkDefinition<any, unknown, unknown>;
 
-/** A definition of this scheduler, or the name of any handler. */
-export type Work = AnyDefinition | string;
+// biome-ignore lint/suspicious/noExplicitAny: each contract declares its own input
+export type AnyContract = WorkContract<any, unknown>;
+
+/** What can stand for the name of a handler. */
+export type Defined = AnyDefinition | AnyContract;
+
+/** A definition or contract of this scheduler, or the name of any handler. */
+export type Work = Defined | string;
 
 /** `Fields` with this `work`, and the `input` that it takes. */
 export type WithWork<Fields, W> = { readonly work: W } & (W extends string

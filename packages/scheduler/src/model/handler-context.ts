@@ -1,4 +1,5 @@
 import type {
+  AnyContract,
   AnyDefinition,
   AnyJobs,
   CheckedJobs,
@@ -9,7 +10,7 @@ import type {
   WithWork,
   Work,
 } from "./enqueued-job.ts";
-import type { JobContext, Snoozed, WorkDefinition } from "./handler.ts";
+import type { JobContext, Snoozed } from "./handler.ts";
 import type { Stored } from "./values.ts";
 
 // Programs build a `JobContext` to test their handlers, so it can gain no required field. Handlers
@@ -92,16 +93,6 @@ export interface ReceiveOptions {
   readonly key?: string | undefined;
 }
 
-/** Returns its argument, with the types of the input and the result inferred. */
-export function defineWork<Input = unknown, Result = unknown, Given = Input>(
-  definition: Omit<WorkDefinition<Input, Result, Given>, "handler"> & {
-    /** Its return value is stored as the Job's result. */
-    readonly handler: (context: HandlerContext<Input>) => Result;
-  },
-): WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>> {
-  return definition as WorkDefinition<Input, Result, Given>;
-}
-
 /** Its body gets the constraint of `Context`, and its caller the default. */
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
 type InlineHandler = <Context extends HandlerContext<any> = any>(
@@ -119,5 +110,5 @@ export type AnyHandler =
  */
 type InlineMock = new () => Snoozed;
 
-/** Handlers by name, as functions or definitions. */
-export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
+/** Handlers by name, as functions or definitions, and contracts for those of other processes. */
+export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock | AnyContract>>;

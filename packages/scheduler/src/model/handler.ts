@@ -53,7 +53,7 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
    * Publishes a JSON value of at most 4 KiB, which `job(id)` returns as `progress`, and throws for
    * any other. Like the log, it is written at most every 250 ms and when the attempt ends.
    */
-  readonly progress: (value: unknown) => void;
+  readonly progress: AnyValueSink;
   /** Appends a line to the Job's log, which `job(id)` returns as `logs` and `droppedLogs`. */
   readonly log: (text: string) => void;
   /**
@@ -72,6 +72,9 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
    */
   readonly complete: <T = undefined>(options: CompleteOptions<T>) => Promise<T>;
 }
+
+/** Declared as a method, so that a context whose schema narrows the value is still a context. */
+type AnyValueSink = { take(this: void, value: unknown): void }["take"];
 
 /** The options of `step`. */
 export interface StepOptions {
@@ -117,9 +120,20 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
    * gets its output.
    */
   readonly input?: InputSchema<Given, Input> | undefined;
+  /** Checks what the handler returns. Its output is stored. */
+  readonly result?: InputSchema | undefined;
+  /** Checks each value of `progress`, and must be synchronous. Its output is stored. */
+  readonly progress?: InputSchema | undefined;
   /**
-   * Its return value is stored as the Job's result. If that is too large or not JSON, the Job
-   * succeeds with `resultError`, and the worker emits `job.problem`.
+   * The messages that the handler can `receive`, by name. `send` checks them as JSON, and the
+   * worker again. The handler gets the output.
+   */
+  readonly messages?: Readonly<Record<string, InputSchema>> | undefined;
+  /** Set by `defineWork`. A contract and its copies with a handler share it. */
+  readonly "~contract"?: object | undefined;
+  /**
+   * Its return value is stored as the Job's result. If that is too large, not JSON or refused by
+   * the schema, the Job succeeds with `resultError`, and the worker emits `job.problem`.
    */
   readonly handler: (context: JobContext<Input>) => Result;
   /**
@@ -155,6 +169,15 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
    * any worker had its handler, it runs when the first one starts, if the Job is still retained.
    */
   onFailed?(job: FailedJob<Given>): unknown;
+}
+
+/** A definition without its handler, which `defineWork` returns for one. */
+export interface WorkContract<Input = unknown, Given = Input>
+  extends Omit<
+    WorkDefinition<Input, unknown, Given>,
+    "handler" | "result" | "progress" | "messages"
+  > {
+  readonly "~contract": object;
 }
 
 /** What `onSucceeded` and `onError` are told about an attempt. */

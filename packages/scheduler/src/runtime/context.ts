@@ -97,6 +97,10 @@ export interface Definitions {
   register(work: JobHandlers, options?: RegisterOptions): void;
   /** The definition of a handler of this process. A plain function has none. */
   definitionOf(work: string): WorkDefinition | undefined;
+  /** The schemas of a definition or contract of this process. */
+  contractOf(work: string): Pick<WorkDefinition, "input" | "messages"> | undefined;
+  /** Whether one of those has `messages`. */
+  listsMessages(): boolean;
   /** The name of a definition, or anything else unchanged. Throws for an unknown definition. */
   nameOf(work: unknown): unknown;
   /** The Job, template or filter with a name as its `work`. An error begins with `where`. */

@@ -3,11 +3,12 @@ import { checkFlowLimits } from "@mesh/concurrency";
 import type { Check, Diagnostic } from "@mesh/input";
 import { isPlainMap, listOf, mapOf, problem, quote } from "@mesh/input";
 import { createJob, type JobSpecError } from "@mesh/jobs";
+import { isContract } from "../model/contract.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { RegisterOptions, WorkDefinition } from "../model/handler.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { storablePolicy } from "./durations.ts";
-import { anyValue, check, satisfying, TEMPLATE, workName } from "./input.ts";
+import { anyValue, check, keyName, satisfying, TEMPLATE, workName } from "./input.ts";
 import { queueLimits, queueMembers } from "./queues.ts";
 
 export const callable = satisfying((value) => typeof value === "function", "a function");
@@ -44,6 +45,7 @@ export function checkRegistration(
       problems.push(problem("name.invalid", at, message, { help }));
     };
     for (const name of Object.keys(work).filter((one) => Object.hasOwn(before.work, one))) {
+      if (implementsContract(work[name], before.work[name])) continue;
       refuse(`/work/${name}`, "is already registered", "register each handler once");
     }
     for (const [name, limits] of Object.entries(before.queues ?? {})) {
@@ -56,6 +58,10 @@ export function checkRegistration(
   const all = { work: { ...before.work, ...work }, queues: { ...before.queues, ...queues } };
   check(all, isConsistent, refusal);
 }
+
+/** Whether a handler is added to the contract that a scheduler has. */
+const implementsContract = (added: unknown, known: unknown): boolean =>
+  isContract(known) && !isContract(added) && Object(added)["~contract"] === known["~contract"];
 
 function hookNames(work: unknown, pointer: string, problems: Diagnostic[]): void {
   for (const name of Object.keys(work ?? {})) {
@@ -71,20 +77,21 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
   const { defaults, concurrency, rateLimit, ordered } = value as WorkDefinition;
   const limitFields = { concurrency: anyValue, rateLimit: anyValue, ordered: anyValue };
   const before = problems.length;
-  mapOf(
-    { handler: callable },
-    {
-      ...limitFields,
-      queue: workName,
-      input: schema,
-      middleware: listOf(callable),
-      errors: errorClasses,
-      onSucceeded: callable,
-      onError: callable,
-      onFailed: callable,
-      defaults: mapOf({}, defaultFields),
-    },
-  )(value, pointer, problems);
+  mapOf(isContract(value) ? {} : { handler: callable }, {
+    ...limitFields,
+    queue: workName,
+    input: schema,
+    result: schema,
+    progress: schema,
+    messages,
+    "~contract": anyValue,
+    middleware: listOf(callable),
+    errors: errorClasses,
+    onSucceeded: callable,
+    onError: callable,
+    onFailed: callable,
+    defaults: mapOf({}, defaultFields),
+  })(value, pointer, problems);
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
   if (problems.length > before) return;
   try {
@@ -101,6 +108,18 @@ const schema = satisfying(
   (value) => hasCall("validate")(Object(value)["~standard"]),
   "a Standard Schema, as from zod or valibot",
 );
+
+function messages(value: unknown, pointer: string, problems: Diagnostic[]): void {
+  if (!isPlainMap(value) || "~standard" in value) {
+    const details = { found: quote(value), help: "write messages: { approval: schema }" };
+    problems.push(problem("shape.type", pointer, "must be a map of schemas by name", details));
+    return;
+  }
+  for (const [name, given] of Object.entries(value)) {
+    keyName(name, pointer, problems);
+    schema(given, `${pointer}/${name}`, problems);
+  }
+}
 
 /** A stored error names its class. */
 function errorClasses(value: unknown, pointer: string, problems: Diagnostic[]): void {

@@ -1,5 +1,6 @@
 import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import { type Check, mapOf, nearestName, problem, quote } from "@mesh/input";
+import { isContract } from "../model/contract.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkDefinition } from "../model/handler.ts";
 import { workName } from "./input.ts";
@@ -31,6 +32,8 @@ export const queueMembers: Check = (value, _, problems) => {
   };
   const limitsOf = (given: FlowLimits = {}) => LIMITS.filter((name) => given[name] !== undefined);
   for (const [work, definition] of handlers) {
+    // Its queue and limits take effect where its handler is.
+    if (isContract(definition)) continue;
     const { queue = work } = definition;
     const at = `/work/${work}`;
     const hasLimitsElsewhere = queue !== work || limitsOf(queues.get(work)).length > 0;

@@ -1,36 +1,45 @@
-import type { InputSchema, SchemaResult } from "../model/handler.ts";
+import { quote } from "@mesh/input";
+import type { InputSchema, SchemaResult, WorkDefinition } from "../model/handler.ts";
 
 const MAX_ISSUES = 10;
 
-type Subject = { readonly work: string; readonly input?: unknown };
+interface Subject {
+  readonly work: string;
+  /** What the value is, such as `input`. */
+  readonly field: string;
+  readonly value: unknown;
+}
+
 type Refuse = (message: string) => Error;
 
-/** The schema's output. For invalid input it throws `refuse` of a message that names the fields. */
-export async function parseInput(
-  schema: InputSchema,
-  { work, input }: Subject,
-  refuse: Refuse,
-): Promise<unknown> {
-  return outputOf(await schema["~standard"].validate(input), work, refuse);
+/**
+ * The schema's output, as a promise only if the schema is asynchronous. For an invalid value it
+ * throws `refuse` of a message that names the fields.
+ */
+export function parseValue(schema: InputSchema, subject: Subject, refuse: Refuse): unknown {
+  const result = schema["~standard"].validate(subject.value);
+  if (!("then" in result)) return outputOf(result, subject, refuse);
+  return Promise.resolve(result).then((settled) => outputOf(settled, subject, refuse));
 }
 
-/** Throws like `parseInput`. Returns a promise only if the schema is asynchronous. */
-export function checkInput(
-  schema: InputSchema,
-  { work, input }: Subject,
+/** The schema of a message, if the definition lists its messages. Throws for another name. */
+export function messageSchemaOf(
+  { messages }: Pick<WorkDefinition, "messages"> = {},
+  work: string,
+  name: string,
   refuse: Refuse,
-): Promise<unknown> | undefined {
-  const result = schema["~standard"].validate(input);
-  if ("then" in result) return result.then((settled) => outputOf(settled, work, refuse));
-  outputOf(result, work, refuse);
-  return undefined;
+): InputSchema | undefined {
+  if (messages === undefined || Object.hasOwn(messages, name)) return messages?.[name];
+  const names = Object.keys(messages).map(quote).join(", ") || "none";
+  throw refuse(`${work} has no message with this name; its definition lists ${names}`);
 }
 
-function outputOf({ value, issues }: SchemaResult, work: string, refuse: Refuse): unknown {
+function outputOf({ value, issues }: SchemaResult, subject: Subject, refuse: Refuse): unknown {
   if (!issues) return value;
+  const { work, field } = subject;
   const details = issues.slice(0, MAX_ISSUES).map(({ path = [], message }) => {
     const keys = Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
-    return `${["input", ...keys].join(".")}: ${message}`.slice(0, 300);
+    return `${[field, ...keys].join(".")}: ${message}`.slice(0, 300);
   });
-  throw refuse(`invalid input for ${work}: ${details.join("; ")}`);
+  throw refuse(`invalid ${field} for ${work}: ${details.join("; ")}`);
 }

@@ -1,0 +1,59 @@
+// What a worker checks against the schemas `result`, `progress` and `messages` of a definition.
+
+import { quote } from "@mesh/input";
+import { PermanentError, typeError } from "../model/errors.ts";
+import type { WorkDefinition } from "../model/handler.ts";
+import { headlineOf } from "../model/thrown.ts";
+import { encodeOutcome } from "../model/values.ts";
+import { messageSchemaOf, parseValue } from "../validation/schema.ts";
+import { type AttemptHandle, SNOOZE } from "./attempt.ts";
+
+const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
+  runtime.definitions?.definitionOf(attempt.record.work);
+
+const invalid = (message: string): Error => typeError("invalidArgument", message);
+
+/**
+ * The JSON of a result's `Outcome`, or undefined without a schema. It never rejects: the work is
+ * done, so a result that the schema refuses is one that could not be stored.
+ */
+export function encodeResult(handle: AttemptHandle, value: unknown): Promise<string> | undefined {
+  const schema = definitionOf(handle)?.result;
+  if (schema === undefined || value === SNOOZE) return undefined;
+  const subject = { work: handle.attempt.record.work, field: "result", value };
+  const parse = async (): Promise<unknown> => parseValue(schema, subject, invalid);
+  return parse().then(encodeOutcome, (error: unknown) =>
+    JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) }),
+  );
+}
+
+/**
+ * What to store for `progress` or `complete`. Throws for a value that the schema refuses. Neither
+ * call can await anything first, so the schema must be synchronous.
+ */
+export function parseNow(
+  handle: AttemptHandle,
+  field: "progress" | "result",
+  value: unknown,
+): unknown {
+  const schema = definitionOf(handle)?.[field];
+  if (schema === undefined) return value;
+  const { work } = handle.attempt.record;
+  const output = parseValue(schema, { work, field, value }, invalid);
+  if (!(output instanceof Promise)) return output;
+  output.catch(() => {});
+  const call = field === "result" ? "complete" : field;
+  throw new PermanentError(`${call} needs a synchronous schema as the ${field} of ${work}`);
+}
+
+/** Returns what the handler gets, or rejects with a `PermanentError`. */
+export type ParseMessage = (value: unknown) => Promise<unknown>;
+
+/** Undefined if the definition lists no messages. Throws if it lists only others. */
+export function messageParser(handle: AttemptHandle, name: string): ParseMessage | undefined {
+  const { work } = handle.attempt.record;
+  const refuse = (message: string): Error =>
+    new PermanentError(`receive ${quote(name)}: ${message}`);
+  const schema = messageSchemaOf(definitionOf(handle), work, name, refuse);
+  return schema && (async (value) => parseValue(schema, { work, field: "message", value }, refuse));
+}

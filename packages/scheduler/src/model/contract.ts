@@ -1,0 +1,119 @@
+// A contract is a definition without its handler, for a process that only enqueues. Its schemas
+// type the handler's context, `send` and `job`.
+
+import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
+import type { HandlerContext, ReceiveOptions } from "./handler-context.ts";
+import type { Stored } from "./values.ts";
+
+/**
+ * Defines a kind of Job, with its types inferred from its schemas and its handler.
+ *
+ * Without `handler` it returns a contract. A scheduler that has only the contract validates and
+ * enqueues its Jobs, and never runs them. A worker adds the handler to a copy.
+ *
+ * @example
+ * const refund = defineWork({ input: z.object({ invoiceId: z.number() }) });
+ * const work = { refund: defineWork({ ...refund, handler: ({ input }) => pay(input.invoiceId) }) };
+ */
+export function defineWork<
+  Input = unknown,
+  Result = unknown,
+  Given = Input,
+  Keys extends keyof WorkDefinition = "handler",
+  ResultSchema extends WorkDefinition["result"] = undefined,
+  Progress extends WorkDefinition["progress"] = undefined,
+  Messages extends WorkDefinition["messages"] = undefined,
+>(
+  definition: Omit<WorkDefinition<Input, Result, Given>, "handler" | SchemaField> & {
+    readonly [Key in Keys]?: unknown;
+  } & {
+    /** The schema of the result. */
+    readonly result?: ResultSchema;
+    /** The schema of what the handler passes to `progress`. */
+    readonly progress?: Progress;
+    /** The schema of each message that the handler can `receive`, by name. */
+    readonly messages?: Messages;
+    /** Its return value is stored as the Job's result. */
+    readonly handler?: (
+      context: TypedContext<Input, ResultSchema, Progress, Messages>,
+    ) => Returned<ResultSchema, Result>;
+  },
+): ("handler" extends Keys
+  ? WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>>
+  : WorkContract<NoInfer<Input>, NoInfer<Given>>) &
+  NoInfer<Schemas<ResultSchema, Progress, Messages>> {
+  const isDefinition = typeof definition !== "object" || "handler" in Object(definition);
+  return (isDefinition ? definition : { ...definition, "~contract": {} }) as never;
+}
+
+/** Whether `defineWork` made this, and it has got no handler since. */
+export const isContract = (work: unknown): work is WorkContract =>
+  typeof work === "object" && work !== null && "~contract" in work && !("handler" in work);
+
+type SchemaField = "result" | "progress" | "messages";
+
+/** What a schema accepts. */
+export type GivenTo<Schema> = Schema extends InputSchema<infer Given, unknown> ? Given : unknown;
+/** What a schema returns. */
+export type OutputOf<Schema> = Schema extends InputSchema<unknown, infer Output> ? Output : unknown;
+
+/** `Then` if the schema says something about its values. */
+type IfTyped<Schema, Then, Else> = unknown extends OutputOf<Schema> ? Else : Then;
+type IfNamed<Messages, Then, Else> = undefined extends Messages
+  ? Else
+  : string extends keyof Messages
+    ? Else
+    : Then;
+
+type Schemas<Result, Progress, Messages> = IfTyped<Result, { readonly result: Result }, unknown> &
+  IfTyped<Progress, { readonly progress: Progress }, unknown> &
+  IfNamed<Messages, { readonly messages: Messages }, unknown>;
+
+type Returned<Schema, Result> =
+  unknown extends GivenTo<Schema>
+    ? Result
+    : GivenTo<Schema> | Snoozed | PromiseLike<GivenTo<Schema> | Snoozed>;
+
+type TypedContext<Input, Result, Progress, Messages> =
+  unknown extends Schemas<Result, Progress, Messages>
+    ? HandlerContext<Input>
+    : Omit<HandlerContext<Input>, "progress" | "receive"> &
+        TypedProgress<Progress> &
+        IfNamed<Messages, TypedReceive<Messages>, Pick<HandlerContext, "receive">>;
+
+interface TypedProgress<Progress> {
+  /** Publishes the output of the schema `progress`, and throws for a value that it refuses. */
+  progress(this: void, value: GivenTo<Progress>): void;
+}
+
+interface TypedReceive<Messages> {
+  /** The oldest unread message with this name, or `undefined` if none is sent in time. */
+  readonly receive: <Name extends keyof Messages & string>(
+    name: Name,
+    options: ReceiveOptions,
+  ) => Promise<OutputOf<Messages[Name]> | undefined>;
+}
+
+type Field<Work, Name extends SchemaField> = Work extends { readonly [Key in Name]: infer Value }
+  ? Value
+  : undefined;
+
+/** The context of a contract's handler, for a function or method that is declared elsewhere. */
+export type ContextOf<Work> = TypedContext<
+  Work extends { readonly input?: infer Schema } ? OutputOf<NonNullable<Schema>> : unknown,
+  Field<Work, "result">,
+  Field<Work, "progress">,
+  Field<Work, "messages">
+>;
+
+/** What is stored of the values of `progress`. */
+export type ProgressOf<Work> = Stored<OutputOf<Field<Work, "progress">>>;
+
+/** The names of a definition's messages, or any name if it lists none. */
+export type MessageName<Work> = string &
+  IfNamed<Field<Work, "messages">, keyof Field<Work, "messages">, unknown>;
+
+/** What `send` takes as the value of a message. */
+export type MessageValue<Work, Name> = Name extends keyof Field<Work, "messages">
+  ? GivenTo<Field<Work, "messages">[Name]>
+  : unknown;
