@@ -19,11 +19,14 @@ import {
 import { postgresExpiry } from "./stores/postgres/expiry.ts";
 import { migrateWithRetries } from "./stores/postgres/migrate.ts";
 import { schedulerMigrations } from "./stores/postgres/migrations/list.ts";
+import { publicCallGrants } from "./stores/postgres/migrations/routines.ts";
 import { grantStatements, migrationStatement } from "./stores/postgres/migrations/script.ts";
 import { checkRole, checkSchema } from "./stores/postgres/names.ts";
 import { operationCaller } from "./stores/postgres/operations.ts";
 import { adoptPool, type PostgresPool } from "./stores/postgres/pool.ts";
+import { postgresRequests } from "./stores/postgres/requests.ts";
 import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
+import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
 import type { Store, TransactionTracker } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
@@ -71,6 +74,7 @@ export function postgresStore(
     peers: isClockReal ? peers : undefined,
     groupClaims: groupClaims(clocked),
     wakeGroups: postgresGroupWaker(clocked),
+    requests: postgresRequests(database, calls),
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,
@@ -141,9 +145,19 @@ export function grantsSql(options: {
   readonly schema?: string | undefined;
   /** The exact name, without quotes. */
   readonly role: string;
+  /** Grants only the SQL functions `enqueue` and `send`, and no access to any table. */
+  readonly enqueueOnly?: boolean | undefined;
 }): string {
   const role = checkRole(options?.role);
-  checkNames("grantsSql", options, ["schema", "role"]);
-  const migrations = schedulerMigrations(checkSchema(options.schema));
-  return `${grantStatements(migrations, role).join(";\n")};\n`;
+  checkNames("grantsSql", options, ["schema", "role", "enqueueOnly"]);
+  const { enqueueOnly = false } = options;
+  if (typeof enqueueOnly !== "boolean") {
+    const message = `enqueueOnly must be true or false, found ${typeof enqueueOnly}`;
+    throw typeError("invalidArgument", message);
+  }
+  const schema = checkSchema(options.schema);
+  const statements = enqueueOnly
+    ? publicCallGrants(quoteName(schema), quoteName(role))
+    : grantStatements(schedulerMigrations(schema), role);
+  return `${statements.join(";\n")};\n`;
 }

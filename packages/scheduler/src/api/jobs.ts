@@ -4,6 +4,7 @@ import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
+import { loadRequested } from "../jobs/requests.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import {
   type BulkFilter,
@@ -170,9 +171,10 @@ export function jobCalls<W extends JobHandlers>(
     },
     async job(id, options) {
       const key = jobKey("job", id, options);
-      const { store, definitions } = await ready();
+      const runtime = await ready();
+      const { store, definitions } = runtime;
       const work = expectedWork(definitions, options);
-      const [found] = await mailboxOf(store).loadJobs([key]);
+      const [found] = await loadRequested(runtime, key, () => mailboxOf(store).loadJobs([key]));
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
       const { record, mayHaveUnread } = found;
@@ -186,7 +188,8 @@ export function jobCalls<W extends JobHandlers>(
         return canceller.cancel(runtime, { key: { namespace, id }, transaction });
       }
       const { store } = runtime;
-      const [record] = await loadUnreserved(store, [{ namespace, id }]);
+      const key = { namespace, id };
+      const [record] = await loadRequested(runtime, key, () => loadUnreserved(store, [key]));
       if (record === undefined) throw unknownJob({ namespace, id });
       const [sent] = await sendEvents(runtime, [
         { record, state: readJob(record), event: { type: "cancelRequested", at: store.now() } },

@@ -1,11 +1,12 @@
 import { mapOf, quote } from "@mesh/input";
+import { convertRequestsFor, loadRequested } from "../jobs/requests.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { decodeOutcome, encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
-import { MAX_UNREAD } from "../stores/waits.ts";
+import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
 import { messageSchemaOf, parseValue } from "../validation/schema.ts";
 import { expectedWork, type InNamespace, jobKey } from "./arguments.ts";
@@ -50,9 +51,6 @@ interface Sent {
   readonly isLate?: true;
 }
 
-/** A message becomes the result of a step, which has this limit too. */
-const MAX_BYTES = 64 * 1024;
-
 /** Takes the first three arguments of `send` as one, so that it can be bound to a transaction. */
 export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
   return async (
@@ -62,16 +60,20 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     const job = jobKey("send", id, options);
     check({ name }, mapOf({ name: keyName }), "send received an invalid name");
     const notSent = `the message ${quote(name)} was not sent to ${id}`;
-    const value = encodeOutcome(given ?? null, MAX_BYTES);
+    const value = encodeOutcome(given ?? null, MAX_MESSAGE_BYTES);
     const problem = value === "{}" ? "it is not JSON" : errorOf(value);
     if (problem?.includes("not JSON")) throw typeError("invalidArgument", `${notSent}: ${problem}`);
     if (problem) throw rangeError("limitExceeded", `${notSent}: ${problem}`);
 
     const { transaction, idempotencyKey } = options ?? {};
-    const { store, newId, definitions } = await ready(transaction);
+    const runtime = await ready(transaction);
+    const { store, newId, definitions } = runtime;
+    // A conversion needs a second connection, and a transaction may hold the last one.
+    const mayConvert = transaction === undefined;
     const expected = expectedWork(definitions, options);
     if (expected !== undefined || definitions?.listsMessages()) {
-      const [record] = await store.loadJobs([job], transaction);
+      const load = () => store.loadJobs([job], transaction);
+      const [record] = await (mayConvert ? loadRequested(runtime, job, load) : load());
       const work = record?.work ?? expected;
       const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
       if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
@@ -81,7 +83,11 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       if (schema) await parseValue(schema, { work, field: "message", value: stored }, refuse);
     }
     const key = idempotencyKey ?? `\n${newId()}`;
-    const { status, isLate } = await mailboxOf(store).send(job, { name, key, value }, transaction);
+    const send = () => mailboxOf(store).send(job, { name, key, value }, transaction);
+    const first = await send();
+    const isConverted =
+      first.status === "unknown" && mayConvert && (await convertRequestsFor(runtime, job));
+    const { status, isLate } = isConverted ? await send() : first;
     if (status === "unknown") throw unknownJob(job);
     if (status === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
     if (status !== "full") return { isNew: status === "sent", ...(isLate && { isLate }) };

@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
+import { expectedJobs } from "../jobs/requests.ts";
 import type { JobId } from "../model/enqueued-job.ts";
 import { rangeError, StoreError, unknownJob } from "../model/errors.ts";
 import { isInHandler } from "../model/handler-frame.ts";
@@ -59,7 +60,8 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
   const waiters = new Set<Waiter>();
   let loop: Loop | undefined;
   const checkCaller = handlerWarning();
-  const poll = async ({ store }: Runtime): Promise<Instant> => {
+  const poll = async (runtime: Runtime): Promise<Instant> => {
+    const { store } = runtime;
     const asked = [...waiters];
     const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
     const open = new Set((await partsOf(store).jobData.unfinished(keys)).map(keyText));
@@ -71,6 +73,8 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
       if (!isTerminalJob(record.status as JobStatus)) open.add(keyText(record));
       else finished.set(keyText(record), { record, view: await unreadView(store, job) });
     }
+    const missing = ended.filter((key) => !open.has(keyText(key)) && !finished.has(keyText(key)));
+    for (const key of await expectedJobs(runtime, missing)) open.add(key);
     for (const { key, settle } of asked.filter((waiter) => !open.has(keyText(waiter.key)))) {
       const job = finished.get(keyText(key));
       if (job === undefined) settle(Promise.reject(unknownJob(key)));

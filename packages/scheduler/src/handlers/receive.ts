@@ -1,11 +1,11 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { unreadWithRequested } from "../jobs/requests.ts";
 import { jobEvent } from "../model/events.ts";
 import type { ReceiveOptions } from "../model/handler-context.ts";
 import { headlineOf } from "../model/thrown.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import { unreadMessages } from "../stores/custom/wait-reads.ts";
 import { deadlineNameOf, type Message } from "../stores/waits.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { anyValue, check } from "../validation/input.ts";
@@ -43,7 +43,9 @@ export function receiverOf(handle: AttemptHandle): Receiver {
   return {
     handle,
     oldest: perPoll(async () => {
-      const all = await duringOutage(handle, () => unreadMessages(store, handle.attempt.record));
+      const all = await duringOutage(handle, () =>
+        unreadWithRequested(handle.runtime, handle.attempt.record),
+      );
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),

@@ -8,9 +8,11 @@ import type { Rotation } from "../runtime/rotation.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
+import { internalOf } from "../stores/internal.ts";
 import type { NewEdge } from "../stores/job-data.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
+import { convertPage } from "./requests.ts";
 
 // A Job with `after` is stored as blocked, with one row for each unfinished dependency.
 // Completions know nothing of these rows: a separate pass watches the Jobs that they name.
@@ -92,13 +94,19 @@ type PassState = "more" | "waiting" | "none";
 const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
 
 /**
- * Follows the notices, and decides the Jobs of which a dependency has ended.
+ * Follows the notices, decides the Jobs of which a dependency has ended, and converts requests.
  * Returns `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
   const inTurn = passes.get(runtime) ?? turns();
   passes.set(runtime, inTurn);
-  return inTurn(() => resolvePage(runtime));
+  return inTurn(async () => {
+    const state = await resolvePage(runtime);
+    if (!internalOf(runtime.store).requests?.wereSeen()) return state;
+    const left = await convertPage(runtime);
+    // A message of the last page has added a notice.
+    return state === "more" || left === "more" || left === "none" ? "more" : "waiting";
+  });
 }
 
 async function resolvePage(runtime: Runtime): Promise<PassState> {

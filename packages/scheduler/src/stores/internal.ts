@@ -8,8 +8,9 @@ import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
 import type { QueuedCount } from "./monitor.ts";
+import type { RequestStore } from "./requests.ts";
 import type { Store } from "./store.ts";
-import type { UnreadMessage, WaitStore } from "./waits.ts";
+import type { Message, UnreadMessage, WaitStore } from "./waits.ts";
 
 /** What only built-in stores provide. The memory store has `waits`, `pauses` and `beginRound`. */
 export interface InternalStore {
@@ -22,6 +23,8 @@ export interface InternalStore {
   readonly beginRound?: ((request: ExchangeRequest) => Promise<readonly JobKey[]>) | undefined;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
+  /** Present where Jobs can be enqueued from SQL. */
+  readonly requests?: RequestStore | undefined;
   readonly sweeps: SweepStore;
   /**
    * The groups with a failed Job that was created since an instant, the most recent first. It
@@ -63,12 +66,17 @@ export interface InternalWaits {
 
 export interface Mailbox {
   /** A message is late if it is unread, and was not sent before its `deadlineNameOf` entry. */
-  send(...given: Parameters<WaitStore["send"]>): Promise<{
+  send(
+    job: JobKey,
+    message: Message,
+    transaction: unknown,
+    sentAt?: Instant,
+  ): Promise<{
     readonly status: Awaited<ReturnType<WaitStore["send"]>>;
     readonly isLate?: boolean;
   }>;
-  /** Oldest first. */
-  unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
+  /** Oldest first. Calls `onRequested` if a further message is still a request from SQL. */
+  unread(job: JobRecord, onRequested?: () => void): Promise<readonly UnreadMessage[]>;
   /** `Store.loadJobs`, in as many statements. */
   loadJobs(keys: readonly JobKey[]): Promise<readonly JobWithMail[]>;
   /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */

@@ -19,6 +19,8 @@ export const HAS_DEPENDENCIES = "";
  * with dependents has ended. Only PostgreSQL tells the latter, and only a rotation relies on it.
  */
 export const HAS_NOTICES = "\t";
+/** Among the handlers of a notification, this says that there is a new request from SQL. */
+export const HAS_REQUESTS = "\r";
 /** Among the handlers of a notification, this says that it is the turn of every worker. */
 export const EVERY_WORKER = "\n";
 

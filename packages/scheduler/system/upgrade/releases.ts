@@ -11,7 +11,7 @@ import { inlineSql } from "../../../config/inline-sql.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-type Program = "open-store" | "flow-service";
+type Program = "open-store" | "flow-service" | "idle-worker";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 

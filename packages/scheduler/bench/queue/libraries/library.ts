@@ -35,6 +35,8 @@ export interface FlowLoad {
   readonly failEvery?: number | undefined;
   /** How long a handler takes. Peers have other best settings for such Jobs than for no-ops. */
   readonly handlerMs?: number | undefined;
+  /** Single Jobs are enqueued with an SQL function. Only Mesh is measured that way. */
+  readonly isFromSql?: boolean | undefined;
   /** Set if Jobs arrive one by one in a nearly empty queue, which has its own best settings. */
   readonly steadyRole?: "producer" | "worker" | undefined;
 }

@@ -53,7 +53,7 @@ export const mesh: Library = {
     const enqueueMany = (jobs: readonly Job[]): Promise<unknown> =>
       scheduler.enqueueMany?.(jobs) ?? Promise.all(jobs.map(enqueue));
     return {
-      enqueue,
+      enqueue: setup.load.isFromSql ? sqlEnqueue(setup) : enqueue,
       enqueueMany: setup.load.failEvery
         ? (jobs) => enqueueMany(jobs.map((job) => ({ ...job, backoffLimit: 1 })))
         : enqueueMany,
@@ -87,6 +87,13 @@ export const mesh: Library = {
     };
   },
 };
+
+/** Calls `mesh.enqueue` as a service without the library would. */
+function sqlEnqueue({ location, settings }: Target): (job: Job) => Promise<unknown> {
+  const pool = new pg.Pool({ connectionString: location, max: settings.poolSize });
+  return ({ work, input, ...options }) =>
+    pool.query("select mesh.enqueue($1, $2, $3)", [work, input, options]);
+}
 
 /** Reserves about as many Jobs as the tuned peers do. */
 export const meshPrefetch: Library = {

@@ -36,6 +36,13 @@ const ROWS: readonly Row[] = [
     title: `${TENANTS} tenants`,
     load: { groups: { count: TENANTS, limit: 1 } },
   },
+  { name: "ordinary-sql", title: "from SQL", load: { isFromSql: true } },
+  {
+    name: "ordinary-sql-1",
+    title: "from SQL, 1 worker",
+    load: { isFromSql: true, workers: 1 },
+    isExtra: true,
+  },
   {
     name: "ordinary-limited",
     title: "a global limit of 8 per handler",
@@ -70,6 +77,7 @@ export const ordinary: Section = {
     const cases = rows.flatMap((row) =>
       libraries
         .filter((library) => libraryNamed(library).supports?.(row.load) ?? true)
+        .filter((library) => library === "mesh" || !row.load.isFromSql)
         .map((library) => caseOf(bench, row, library)),
     );
     const results = await interleave(cases, bench.runs);
@@ -87,6 +95,9 @@ export const ordinary: Section = {
       `Here ${BASE.jobsPerSecond} Jobs a second arrive at random for ${BASE.handlers} handlers that take ${BASE.handlerMs} ms on average.`,
       `The workers, ${BASE.workers} unless stated, share one process; each has ${BASE.slotsPerWorker} slots and its own pool.`,
       "A tenant runs one Job at a time.",
+      ...(rows.some(({ load }) => load.isFromSql)
+        ? ["The row from SQL calls `mesh.enqueue`; the SQL calls of the peers are not measured."]
+        : []),
       "Costs include the enqueue and background work, but a short window can miss rare upkeep, such as the 30 s poll of pg-boss.",
       "",
       figures("statements per Job", "statements"),

@@ -21,7 +21,9 @@ function publicMailbox(store: Store): Mailbox {
   const { waits, jobData } = partsOf(store);
   const mayHaveUnread = store.waits !== undefined;
   return {
-    send: async (...given) => ({ status: await waits.send(...given) }),
+    send: async (job, message, transaction) => ({
+      status: await waits.send(job, message, transaction),
+    }),
     unread: async (job) =>
       (await waits.unreadNames(job)).map((name) => ({ name, key: "", sentAt: -Infinity })),
     loadJobs: async (keys) =>

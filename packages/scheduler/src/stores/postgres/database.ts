@@ -16,7 +16,7 @@ import { notifications } from "./notifications.ts";
 import { type PostgresPool, timeoutsOf } from "./pool.ts";
 import { awaitStandby } from "./replication.ts";
 import { statistics } from "./statistics.ts";
-import { type CallerRun, isCallerRun, within } from "./transaction.ts";
+import { type CallerRun, isCallerRun, isOwnRun, within } from "./transaction.ts";
 import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
@@ -113,7 +113,10 @@ export function postgresDatabase(
       if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
     },
     // A refused statement would end the caller's transaction.
-    within: (transaction) => within(transaction, settings.isUtf8 ? undefined : inAscii),
+    within: (transaction) =>
+      isOwnRun(transaction)
+        ? transaction
+        : within(transaction, settings.isUtf8 ? undefined : inAscii),
     onNews: notifier.onNews,
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);
@@ -126,6 +129,8 @@ export function postgresDatabase(
     async notify(topic, own, works) {
       if (own === undefined) await notifier.notify(topic, works);
       else if (isCallerRun(own)) await notifyForCaller(own, topic, works);
+      else if (isOwnRun(own) && works)
+        own.unsent.set(topic, new Set([...(own.unsent.get(topic) ?? []), ...works]));
       else await own(...notifier.statement(topic, works));
     },
   };

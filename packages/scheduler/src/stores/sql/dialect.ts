@@ -8,6 +8,7 @@ import type { Exchange, QueueStore } from "../exchange.ts";
 import type { FlowTransaction } from "../flow.ts";
 import type { NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
+import type { RequestStore } from "../requests.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
 /** A connection with the whole dialect. `Database` and `Dialect` are its released parts. */
@@ -37,6 +38,8 @@ export interface SqlDialect extends Dialect {
   readonly lastFailure: string;
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
   readonly lockName?: string;
+  /** The table of the calls from SQL. Absent where there are none. */
+  readonly requests?: string;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
   /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */
@@ -115,6 +118,8 @@ export interface CensusSql {
 
 /** The operations that each database implements itself. */
 export interface JobDriver {
+  /** `noteProbe` is told what `wereSeen` is to return. */
+  readonly requests?: RequestStore & { noteProbe(hasRequests: boolean): void };
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
   /** The deprecated methods of a transaction. */

@@ -15,10 +15,10 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
   const { run, now } = database;
   const sql = mailboxStatements(database);
   return {
-    async send({ namespace, id }, message, transaction) {
+    async send({ namespace, id }, message, transaction, sentAt) {
       const caller = transaction === undefined ? undefined : database.within(transaction);
       const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
-      const [sent] = await (caller ?? run)(sql.send, [...key, message.value, now()]);
+      const [sent] = await (caller ?? run)(sql.send, [...key, message.value, sentAt ?? now()]);
       if (sent !== undefined) {
         await database.notify("jobs", caller, [HAS_NOTICES]).catch(ignoreEnded);
         return { status: "sent", isLate: Boolean(sent.late) };
@@ -31,10 +31,12 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
       if (caller === undefined) await database.awaitStandby?.();
       return { status: "repeated", isLate: Boolean(job.late) };
     },
-    unread: async ({ namespace, id, createdAt }) =>
-      (await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt])).map(
-        unreadMessageOf,
-      ),
+    async unread({ namespace, id, createdAt }, onRequested) {
+      const rows = await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt]);
+      const entries = rows.filter(({ name }) => name !== null);
+      if (entries.length < rows.length) onRequested?.();
+      return entries.map(unreadMessageOf);
+    },
     loadJobs: async (keys) =>
       (await run(sql.load, [keyRows(keys)])).map((row) => ({
         record: jobOf(row),
@@ -48,7 +50,7 @@ export function sqlMailbox(database: SqlDatabase): Mailbox {
 }
 
 /** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
-function mailboxStatements({ table, rows, seq, rowLock }: SqlDialect) {
+function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) {
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
@@ -56,6 +58,8 @@ function mailboxStatements({ table, rows, seq, rowLock }: SqlDialect) {
   const late = (message: string): string => `(select 1 from ${data} d
     where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
       and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
+  const requested = `union all (select null, null, null from ${requests}
+    where namespace = $1 and id = $2 and kind = 'message' limit 1)`;
   return {
     /** $3 is the entry's name, $5 its value and $6 its time. It does not lock the Job. */
     send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
@@ -70,8 +74,10 @@ function mailboxStatements({ table, rows, seq, rowLock }: SqlDialect) {
         (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late
       from ${jobs} j where namespace = $1 and id = $2`,
 
-    unread: `select name, at from ${data}
+    /** A row of nulls stands for the messages that are still requests. */
+    unread: `select name, at, ${seq} from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
+      ${requests === undefined ? "" : requested}
       order by ${seq}`,
 
     /** The order keeps the planner on the primary key. */

@@ -36,6 +36,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
+    requests: table("requests"),
     rowLock: (clause) => clause,
     // Trying a lock is a write, which a row that was never locked does not need.
     isUnlocked: (namespace, id) => `coalesce((select seen.xmax = '0' or (select true

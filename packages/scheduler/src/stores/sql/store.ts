@@ -46,6 +46,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,
+    requests: driver.requests,
     sweeps: sqlSweeps(database),
     ...failureGroupMethods(database),
   };

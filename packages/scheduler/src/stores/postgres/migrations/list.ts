@@ -16,8 +16,9 @@ import { keys } from "./014-keys.ts";
 import { waits } from "./015-waits.ts";
 import { upkeep } from "./016-upkeep.ts";
 import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
+import { requests } from "./018-requests.ts";
 import type { WithLargeTable } from "./deferred.ts";
-import { FUNCTIONS, routines, TRIGGER_TABLES } from "./routines.ts";
+import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
 /** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
@@ -55,6 +56,7 @@ const MIGRATIONS = [
   waits,
   upkeep,
   lockOut,
+  requests,
 ];
 
 /** The routines need the columns of all migrations, so they are installed with the last one. */
@@ -63,7 +65,7 @@ function migrationsOf(schema: string): readonly PostgresMigration[] {
     ...migration(schema),
     ...(i === MIGRATIONS.length - 1 && {
       locks: [...new Set([...TRIGGER_TABLES, ...(migration(schema).locks ?? [])])],
-      functions: FUNCTIONS,
+      functions: [...FUNCTIONS, ...PUBLIC_CALLS],
       routines: routines(schema),
     }),
   }));

@@ -37,6 +37,7 @@ const SEQ_GAP = 2 ** 32;
 const RECENT_ROWS = {
   jobs: "order by created_at desc",
   job_data: "order by namespace desc, id desc",
+  requests: "order by retry_at desc, seq desc",
   turns: "order by work desc, group_key desc, seq desc",
 };
 

@@ -1,8 +1,9 @@
 // Installs the functions and triggers in `../routines`. They are code, so each release installs its
 // own. The functions that a release calls have its version in their names, and stay beside those of
 // other releases. A table has only one set of triggers, so there the highest version wins, and must
-// also serve the previous release.
+// also serve the previous release. So it is with the functions that applications call.
 
+import { HAS_REQUESTS } from "../../notifications.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
 import { GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
@@ -16,7 +17,7 @@ import {
 import type { PostgresMigration } from "./script.ts";
 
 /** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 7;
+export const ROUTINES_VERSION = 8;
 
 /** The installed name of a type, or of a function that is not a trigger's. */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
@@ -24,8 +25,15 @@ export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}
 const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
-const CALLED = read("limits", "picks", "turns", "claim", "operations");
+const CALLED = read("limits", "picks", "turns", "claim", "operations", "requests");
 const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers");
+const PUBLIC = read("public-calls");
+
+/** The functions that applications call, with their arguments. Their names have no version. */
+export const PUBLIC_CALLS: readonly string[] = [
+  "enqueue(text, jsonb, jsonb)",
+  "send(text, text, jsonb, jsonb)",
+];
 
 const declaredIn = (text: string): readonly string[] =>
   Array.from(
@@ -34,7 +42,7 @@ const declaredIn = (text: string): readonly string[] =>
   );
 
 /** The functions that a restricted role must be able to call. */
-export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS).map(versioned);
+export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS + PUBLIC).map(versioned);
 
 /** The tables that have triggers, in the order in which migrations lock them. */
 export const TRIGGER_TABLES: readonly string[] = [
@@ -56,6 +64,7 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
     areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
     statements: [
       `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
+      `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
       `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
       `begin\n${render(CALLED, schema)}end`,
       grantToWriters(schema),
@@ -63,9 +72,28 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
   };
 }
 
+const publicCallsIn = (schema: string): string =>
+  PUBLIC_CALLS.map((signature) => `${schema}.${signature}`).join(", ");
+
+/** Lets a role make those calls, and nothing else. Both names are quoted. */
+export const publicCallGrants = (schema: string, role: string): readonly string[] => [
+  `grant usage on schema ${schema} to ${role}`,
+  `grant execute on function ${publicCallsIn(schema)} to ${role}`,
+];
+
+/** Replacing a function keeps its grants, and whatever depends on it. */
+const installPublicCalls = (schema: string): string => `declare
+      are_new constant boolean := ${PUBLIC_CALLS.map(
+        (signature) => `to_regprocedure('${schema}.${signature}') is null`,
+      ).join(" or ")};
+    begin
+      ${render(PUBLIC, schema)}
+      if are_new then revoke all on function ${publicCallsIn(schema)} from public; end if;
+    end`;
+
 /** The text of a file for the quoted schema, with versioned names and its `:variables` replaced. */
 function render(text: string, schema: string): string {
-  const declared = new Set(declaredIn(TYPES + CALLED + TRIGGERS));
+  const declared = new Set(declaredIn(TYPES + CALLED + TRIGGERS + PUBLIC));
   const variables = variablesOf(schema);
   return text
     .replace(/^\s*--.*\r?\n/gm, "")
@@ -81,6 +109,10 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
   const named = (statement: string, ...names: readonly string[]): string =>
     statement.replaceAll(GUARD, "").replace(/\$(\d+)/g, (_, n) => String(names[n - 1]));
   return {
+    schema,
+    channel: `'${schema.replaceAll('"', "")}_news'`,
+    has_requests: `chr(${HAS_REQUESTS.charCodeAt(0)})`,
+    requests_lock: `hashtext('mesh:requests'), '${schema}.requests'::regclass::int`,
     check_called_schema: refuseOtherSchema(schema, "called_schema"),
     check_trigger_schema: `-- routines version ${ROUTINES_VERSION}
       ${refuseOtherSchema(schema, "tg_table_schema")}`,
@@ -148,11 +180,14 @@ const grantToWriters = (schema: string): string => `declare
         where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
       loop
         execute 'grant select, insert, update, delete
-          on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps
+          on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps,
+            ${schema}.requests
           to ' || writer;
+        execute 'grant execute on function ${publicCallsIn(schema)} to ' || writer;
         execute 'grant select on ${schema}.handlers to ' || writer;
         execute 'grant update, usage on sequence ${schema}.jobs_seq_seq,
-          ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq to ' || writer;
+          ${schema}.job_data_seq_seq, ${schema}.turns_seq_seq, ${schema}.requests_seq_seq
+          to ' || writer;
         for routine in select oid::regprocedure from pg_proc
           where pronamespace = '${schema}'::regnamespace and proname = any('{${FUNCTIONS}}')
         loop
