@@ -10,7 +10,7 @@ import { createTestScheduler } from "../src/testing.ts";
 import { makeCall } from "./calls.ts";
 import { type Host, serviceOf } from "./handlers.ts";
 import { type Journal, newJournal } from "./journal.ts";
-import { type Scenario, START } from "./scenario.ts";
+import { RATE_LIMITS, type Scenario, START } from "./scenario.ts";
 
 // Runs a scenario on the test scheduler and on a real worker over SQLite, and compares what their
 // handlers and callers observed. The test scheduler has no faults, and its handlers take no time.
@@ -69,8 +69,9 @@ export async function compareSchedulers(
 
 /**
  * The scenario without what the manual leaves open: jitter, spread and searches, which depend on
- * generated ids, which of several groups is first to get a start of their common rate limit, and
- * how soon an expired Job is deleted once its dependents or its parent no longer need it.
+ * generated ids, which of several groups is first to get a start of their common rate limit, how
+ * many Jobs start beside one that is refused, and how soon an expired Job is deleted once its
+ * dependents or its parent no longer need it.
  */
 function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   const { release, steps } = scenario;
@@ -82,11 +83,12 @@ function withoutChance(scenario: Scenario, marginSeconds: number): Scenario {
   const limits = [...Object.values({ ...release.work, ...release.queues }), ...overrides];
   const sharesRate = limits.some(({ rateLimit }) => rateLimit && !rateLimit.perGroup);
   const holdsJobs = /"(after|children)":/.test(JSON.stringify(steps));
-  const replace = (key: string, value: number): number | undefined => {
+  const replace = (key: string, value: unknown): unknown => {
+    if (key === "end" && String(value) in RATE_LIMITS) return "snooze";
     if (holdsJobs && key.startsWith("ttlSeconds")) return undefined;
     if (["jitter", "spreadSeconds", "search"].includes(key) || (key === "group" && sharesRate))
       return undefined;
-    return key === "perSeconds" ? value - marginSeconds : value;
+    return key === "perSeconds" ? Number(value) - marginSeconds : value;
   };
   return JSON.parse(JSON.stringify(scenario, replace));
 }

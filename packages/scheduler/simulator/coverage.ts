@@ -12,6 +12,7 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   overtaking: 50,
   priorities: 50,
   turns: 50,
+  refusals: 10,
   "quiet: idle in a rotation": 10,
   "quiet: idle alone": 10,
   "quiet: stream in a rotation": 2,

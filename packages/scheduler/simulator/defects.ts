@@ -66,6 +66,15 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "stores/sql/flow-statements",
     "where p.until_at <= excluded.until_at",
   ),
+  "refusal-shortens-pause": inScheduler(
+    "stores/sql/flow",
+    "await replace(until - 1)",
+    "await replace(Number.MAX_SAFE_INTEGER)",
+  ),
+  "prefetch-ignores-refusal": inScheduler(
+    "worker/pauses",
+    "worker.releaseReserved((record) => isPausedSince(worker, before, record));",
+  ),
   "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
   "history-limit-exceeded": inScheduler(
     "stores/custom/fallbacks",

@@ -36,7 +36,10 @@ export function* dueTimes(journal: Journal): Iterable<Due> {
       } else if (last.isWaiting) {
         const at = Math.max(last.to, wakeUpAt(journal, job, last, endOf));
         yield { attempt, cause: "wake-up", at };
-      } else yield { attempt, cause: "snooze", at: endedAt(last) + SNOOZE_SECONDS * 1_000 };
+      } else {
+        const seconds = last.refusal?.seconds ?? SNOOZE_SECONDS;
+        yield { attempt, cause: "snooze", at: endedAt(last) + seconds * 1_000 };
+      }
     }
   }
 }

@@ -127,6 +127,19 @@ export function scopeOfPause({ args }: Call) {
   };
 }
 
+/** The pauses that handlers have asked for. `group` is undefined for a queue, or if unknown. */
+export const refusalsOf = (journal: Journal) =>
+  journal.attempts.flatMap((attempt) => {
+    const { work, to, refusal } = attempt;
+    if (refusal === undefined) return [];
+    const group = refusal.scope === "group" ? groupOf(journal, attempt) : undefined;
+    return { attempt, work, group, from: to, until: to + refusal.seconds * 1_000 };
+  });
+
+/** Whether an operator or a handler has asked for a pause. */
+export const wasPaused = (journal: Journal): boolean =>
+  wasCalled(journal, "pauseWork") || refusalsOf(journal).length > 0;
+
 /** The unique or debounce key of a request. */
 export function keyOf(request: Pick<Request, "namespace" | "job"> | undefined): string | undefined {
   const { namespace, job } = request ?? {};

@@ -70,6 +70,8 @@ export const behaviour = some<Behaviour>(
       "permanent",
       "snooze",
       "snoozeInStep",
+      "rateLimit",
+      "groupRateLimit",
       "complete",
     ),
     step: one("before", "beside"),

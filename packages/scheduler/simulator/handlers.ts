@@ -5,6 +5,7 @@ import type {
   FailedJob,
   HandlerContext,
   Middleware,
+  RateLimitError,
   SchedulerOptions,
 } from "../src/index.ts";
 import type { Transaction } from "./databases.ts";
@@ -13,6 +14,7 @@ import type { Process } from "./process.ts";
 import {
   type Behaviour,
   type Input,
+  RATE_LIMITS,
   RETRY_AFTER_SECONDS,
   type Release,
   SNOOZE_SECONDS,
@@ -82,8 +84,11 @@ const anyInput = {
 
 const wrapErrors: Middleware = (_, next) =>
   next().catch((cause: unknown) => {
-    throw new Error("the handler failed", { cause });
+    throw isRefusal(cause) ? cause : new Error("the handler failed", { cause });
   });
+
+const isRefusal = (error: unknown): error is RateLimitError =>
+  (error as Error).name === "RateLimitError";
 
 async function attempt(context: HandlerContext<Input>, host: Host): Promise<unknown> {
   const { journal, now } = host;
@@ -119,7 +124,9 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
     entry.outcome = behaviour.end === "snooze" ? "snoozed" : "returned";
     return result;
   } catch (error) {
-    entry.outcome = behaviour.end === "snoozeInStep" || entry.isDelayed ? "snoozed" : "threw";
+    if (isRefusal(error)) entry.refusal = { seconds: error.seconds, scope: error.scope };
+    const isSnoozed = behaviour.end === "snoozeInStep" || entry.isDelayed || entry.refusal;
+    entry.outcome = isSnoozed ? "snoozed" : "threw";
     if (behaviour.end === "throw" && !entry.isDelayed) entry.isLastAttempt = context.isLastAttempt;
     throw error;
   } finally {
@@ -235,6 +242,11 @@ function endAs(
       throw new library.PermanentError("no such user");
     case "retryAfter":
       throw new library.RetryAfterError("too many requests", { seconds: RETRY_AFTER_SECONDS });
+    case "rateLimit":
+    case "groupRateLimit":
+      throw new library.RateLimitError(RATE_LIMITS[end]);
+    case "rateLimitInStep":
+      return step("call", () => Promise.reject(new library.RateLimitError(RATE_LIMITS[end])));
     case "snooze":
       return snooze({ seconds: SNOOZE_SECONDS });
     case "snoozeInStep":

@@ -3,6 +3,7 @@ import type {
   JobCounts,
   JobDetails,
   JobWait,
+  RateLimitError,
   RunView,
   SchedulerEvent,
   ScheduleView,
@@ -30,6 +31,8 @@ export interface Attempt extends Span {
   outcome?: "returned" | "threw" | "snoozed" | "crashed";
   /** How its input told it to end, once it had got past its waits. */
   end?: Behaviour["end"];
+  /** The `RateLimitError` that it threw. Its outcome is then "snoozed". */
+  refusal?: Pick<RateLimitError, "seconds" | "scope">;
   abortedAt: number;
   abortCode?: string;
   /** What its context said when it threw an ordinary error. */

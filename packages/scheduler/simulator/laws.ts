@@ -15,6 +15,7 @@ import {
   originOf,
   pairs,
   queuesOf,
+  refusalsOf,
   rivalsOf,
   runningAt,
   scopeOfPause,
@@ -23,6 +24,7 @@ import {
   type Tally,
   valuesOf,
   wasCalled,
+  wasPaused,
 } from "./facts.ts";
 import { type Attempt, type Call, type Journal, type Request, runIdOf } from "./journal.ts";
 import { KEY_LAWS } from "./key-laws.ts";
@@ -35,6 +37,8 @@ import { WAIT_LAWS } from "./wait-laws.ts";
 
 /** How long a claimed Job can take to start, beyond the delay of its link. */
 const START_MS = 700;
+/** How long other processes can take to learn of a `RateLimitError`, without a delay. */
+const REFUSAL_NOTICE_MS = 20;
 /** How long a waiting Job can outlive its deadline. */
 const DEADLINE_POLL_MS = 10_000;
 
@@ -57,6 +61,7 @@ export const LAWS: Readonly<Record<string, Law>> = {
   quiet,
   dependencies,
   pauses,
+  refusals,
   occurrences,
   waits,
   ...WAIT_LAWS,
@@ -261,7 +266,7 @@ function* promises(journal: Journal, judged: Tally): Iterable<string> {
 function mayMissRetry(journal: Journal, attempt: Attempt): boolean {
   const job = journal.requests.get(attempt.tag)?.job;
   // A schedule can replace its run.
-  if (job === undefined || wasCalled(journal, "pauseWork")) return true;
+  if (job === undefined || wasPaused(journal)) return true;
   if (isDeepStrictEqual(job.backoff, LONG_BACKOFF)) return true;
   const deadlineMs =
     1_000 * Math.max(...valuesOf(journal, job, "activeDeadlineSeconds").map((one) => one ?? 0));
@@ -412,7 +417,8 @@ function* starts(journal: Journal, judged: Tally): Iterable<string> {
   if (
     faults.length > 0 ||
     claimMs > 0 ||
-    wasCalled(journal, "pauseWork", "retry", "retryMany", "reschedule")
+    wasPaused(journal) ||
+    wasCalled(journal, "retry", "retryMany", "reschedule")
   )
     return;
   const [{ isScript, concurrency: slots = 10 } = {}] = releases;
@@ -477,6 +483,29 @@ function* pauses(journal: Journal, judged: Tally): Iterable<string> {
         from > pause.to + START_MS + 3 * (delayOf(journal) + journal.claimMs) && from < end;
       if (!isCovered || !isDuring || hasFault(journal, 0, from, ["stepClock"])) continue;
       yield `${runId} started during a pause`;
+    }
+  }
+}
+
+/** After a `RateLimitError` nothing of its scope starts, and in its own process at once. */
+function* refusals(journal: Journal, judged: Tally): Iterable<string> {
+  const { calls, attempts, claimMs } = journal;
+  for (const { attempt: refused, work, group, from, until } of refusalsOf(journal)) {
+    if (isExcused(journal, refused, refused) || hasFault(journal, 0, until, ["stepClock"]))
+      continue;
+    // The group of a schedule's run is not known.
+    if (refused.refusal?.scope === "group" && !originOf(journal, refused.tag)) continue;
+    const resumes = calls.filter((call) => call.method === "resumeWork" && call.to >= from);
+    const faults = journal.faults.filter(({ to }) => to >= from);
+    // The store's clock has whole milliseconds.
+    const end = Math.min(until - 1, ...[...resumes, ...faults].map((one) => one.from));
+    judged();
+    for (const attempt of attempts) {
+      const isInQueue = shareQueue(journal, attempt.work, work, "always");
+      const isCovered = isInQueue && (!group || groupOf(journal, attempt) === group);
+      const noticeMs = attempt.process === refused.process ? 0 : REFUSAL_NOTICE_MS + 3 * claimMs;
+      if (!isCovered || attempt.from <= from + noticeMs || attempt.from >= end) continue;
+      yield `${attempt.runId} started in the pause that ${refused.runId} had asked for`;
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { Store } from "../src/index.ts";
+import { internalOf } from "../src/stores/internal.ts";
 import type { NewsListener, PeerChannel, Topic } from "../src/stores/notifications.ts";
 import type { Database } from "./databases.ts";
 import type { Channel } from "./notifications.ts";
@@ -109,7 +110,9 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
   }
 
   const calls = remote(server);
-  const { claimJobs, reserveJobs, saveJobs, queues } = calls;
+  const { claimJobs, reserveJobs, saveJobs, queues, flow } = calls;
+  // Otherwise the remote `setPause` would count as a wrapper's own.
+  Object.assign(internalOf(calls).pauses ?? {}, { replaces: flow?.setPause });
   const store: Store = {
     ...calls,
     queues: queues && {

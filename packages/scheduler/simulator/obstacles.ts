@@ -1,7 +1,7 @@
 import type { FlowLimits } from "../src/index.ts";
 import { groupBy } from "../src/model/collections.ts";
 import { type Due, dueTimes, endFinder, skewOf } from "./due-times.ts";
-import { groupOf, keyOf, limitsOf, scopeOfPause, shareQueue } from "./facts.ts";
+import { groupOf, keyOf, limitsOf, refusalsOf, scopeOfPause, shareQueue } from "./facts.ts";
 import { type Attempt, type Journal, type Request, runIdOf, type Span } from "./journal.ts";
 import type { Method } from "./scenario.ts";
 import { atLimit, windowsOf } from "./spans.ts";
@@ -44,6 +44,7 @@ export function* waitsOf(journal: Journal): Iterable<Wait> {
   const horizon = Math.min(...untracked.map(({ from }) => from));
   const disturbed = disturbancesOf(journal);
   const predecessorsOf = predecessorFinder(journal);
+  const refusals = refusalsOf(journal).map((one) => ({ ...one, to: one.until + skewOf(journal) }));
   const queues = new Map<string, Queue>();
   for (const { attempt, cause, at: from } of dueTimes(journal)) {
     const to = Math.min(attempt.from, horizon);
@@ -57,6 +58,7 @@ export function* waitsOf(journal: Journal): Iterable<Wait> {
     const held = [
       ...disturbed,
       ...pausesOf(journal, works, group),
+      ...refusals.filter((one) => works.includes(one.work) && (one.group ?? group) === group),
       ...predecessorsOf(attempt, queue.isOrdered && group ? works : []),
     ];
     yield {

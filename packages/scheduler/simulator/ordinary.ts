@@ -1,7 +1,14 @@
 import fc from "fast-check";
 import type { EnqueuedJob } from "../src/index.ts";
 import { fault, jobFields, one } from "./generators.ts";
-import { type Input, LONG_WAIT_SECONDS, MACHINES, type Scenario, type Step } from "./scenario.ts";
+import {
+  type Behaviour,
+  type Input,
+  LONG_WAIT_SECONDS,
+  MACHINES,
+  type Scenario,
+  type Step,
+} from "./scenario.ts";
 
 // Scenarios of a service without limits and operators, in which the laws can excuse very little.
 
@@ -66,6 +73,32 @@ const round = fc
       enqueue(ms + 12_000, 0),
     ];
   });
+
+/** A backlog of short Jobs, in which a few in a row are refused, for different times. */
+const refusedBatch = fc
+  .tuple(machine, one("rateLimit", "rateLimit", "groupRateLimit"), one(undefined, "g"))
+  .map(([machine, end, group]): Step => {
+    const refused: Record<number, Behaviour> = {
+      80: { ms: 20, end },
+      81: { ms: 300, end: "rateLimitInStep" },
+      82: { ms: 20, end },
+    };
+    const jobs = Array.from({ length: 120 }, (_, i) => ({
+      work: "a",
+      group,
+      input: { calls: [refused[i] ?? { ms: 20 }] },
+    }));
+    const action = { kind: "call", method: "enqueueMany", args: [jobs, {}] } as const;
+    return { afterMs: 10_000, machine, action };
+  });
+
+/** Workers that prefetch meet a provider's quota. */
+export const quotas: fc.Arbitrary<Scenario> = fc.record({
+  seed,
+  machines: fc.integer({ min: 1, max: MACHINES }),
+  release: one({ work: { a: {} }, concurrency: 3 }),
+  steps: fc.tuple(refusedBatch, refusedBatch),
+});
 
 /** Workers must be as prompt after each fault as they were before it. */
 export const recoveries: fc.Arbitrary<Scenario> = fc.record({

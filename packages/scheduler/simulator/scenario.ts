@@ -17,6 +17,12 @@ export const LONG_WAIT_SECONDS = 3_600;
 export const LONG_BACKOFF = { kind: "Constant", delaySeconds: LONG_WAIT_SECONDS } as const;
 export const SNOOZE_SECONDS = 1;
 export const RETRY_AFTER_SECONDS = 2;
+/** The options of the `RateLimitError` of each end that throws one. */
+export const RATE_LIMITS = {
+  rateLimit: { seconds: 6, scope: "queue" },
+  rateLimitInStep: { seconds: 1, scope: "queue" },
+  groupRateLimit: { seconds: 6, scope: "group" },
+} as const;
 
 /** What a handler does in one call. */
 export interface Behaviour {
@@ -26,6 +32,7 @@ export interface Behaviour {
     | "exitCode"
     | "permanent"
     | "retryAfter"
+    | keyof typeof RATE_LIMITS
     | "snooze"
     | "snoozeInStep"
     | "complete";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { backlogs, contests, limitedGroups, scarceSlots } from "./backlogs.ts";
 import { failing, lifeOf, mixed, repetitive } from "./compose.ts";
-import { recoveries, streams } from "./ordinary.ts";
+import { quotas, recoveries, streams } from "./ordinary.ts";
 import type { Scenario } from "./scenario.ts";
 import { tours } from "./tour.ts";
 import { trees } from "./trees.ts";
@@ -25,6 +25,7 @@ export const KINDS = {
   "scarce slots": [1, scarceSlots],
   stream: [2, streams],
   recovery: [2, recoveries],
+  quota: [2, quotas],
 } satisfies Record<string, readonly [seeds: number, fc.Arbitrary<Scenario>]>;
 
 const CYCLE = Object.entries(KINDS).flatMap(([kind, [seeds, scenarios]]) =>

@@ -51,6 +51,7 @@ const JOBS: readonly Action[] = [
   call("pauseWork", "b", { group: "h" }),
   enqueue({ work: "b", group: "h" }),
   call("resumeWork", "b", { group: "h" }),
+  enqueue({ work: "b", group: "h" }, { end: "groupRateLimit" }),
 ];
 
 /** These come last, because the laws about waits stop at a schedule. */

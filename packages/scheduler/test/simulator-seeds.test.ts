@@ -72,6 +72,8 @@ describe("CI's seeds find a defect", () => {
     ["dependent-wakes-every-worker", 27, "quiet"],
     ["every-member-polls", 27, "quiet"],
     ["every-member-claims", 27, "quiet"],
+    ["refusal-shortens-pause", 31, "refusals"],
+    ["prefetch-ignores-refusal", 31, "refusals"],
   ];
 
   it.each(findings)("%s in seed %i, by the law %s", async (name, seed, law) => {

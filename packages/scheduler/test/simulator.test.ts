@@ -186,6 +186,7 @@ describe("a law detects an altered journal", () => {
     ["transactions", (j) => Object.assign(j.calls[0] ?? {}, { transaction: "rollback" })],
     ["dependencies", (_, x) => Object.assign(x, { outcome: "threw" })],
     ["pauses", (j, x) => j.attempts.push(again(x, { from: 20_000 }))],
+    ["refusals", (_, x) => Object.assign(x, { refusal: { seconds: 6, scope: "queue" } })],
     [
       "occurrences",
       (j, x) => j.attempts.push(again(Object.assign(x, { scheduledAt: 0 }), { job: "other" })),
