@@ -16,4 +16,5 @@ export {
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
 export { mergeDefaults } from "./policy/defaults.ts";
+export { ruleFor } from "./policy/retry.ts";
 export { freezeSuspicion, isLossTimeout } from "./queries/lost-attempts.ts";

@@ -55,7 +55,7 @@ export function decideRetry(
   const policy = job.spec.failurePolicy;
   const mayIgnore = job.ignoredFailures < (policy?.maxIgnored ?? DEFAULT_MAX_IGNORED);
   if (isWorkerError && mayIgnore) return { retry: "ignored" };
-  const rule = policy?.rules.find((candidate) => matchesRule(candidate, failed));
+  const rule = ruleFor(job.spec, failed);
   if (rule?.action === "Fail") return { retry: false, reason: "failurePolicy" };
   if (rule?.action === "Ignore" && mayIgnore) return { retry: "ignored" };
   if (job.attempts > (job.spec.backoffLimit ?? 0)) return { retry: false, reason: "backoffLimit" };
@@ -142,6 +142,11 @@ function secondsBeforeJitter(
 }
 
 /** All conditions of the rule must hold. A condition on exit codes never holds for 0. */
+/** The first failure rule that matches a failed attempt. */
+export function ruleFor({ failurePolicy }: JobPolicy, failed: Failure): FailureRule | undefined {
+  return failurePolicy?.rules.find((rule) => matchesRule(rule, failed));
+}
+
 function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Failure): boolean {
   const { onExitCodes, onReasons } = rule;
   if (onReasons !== undefined && !onReasons.some((named) => named === failureReason)) return false;

@@ -1,6 +1,6 @@
 import { scheduleOfRun } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { explainJobReason, type JobStatus } from "@mesh/jobs";
+import type { JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";
 import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
@@ -210,13 +210,13 @@ async function whyItBegan(
   return why === undefined ? [] : [`${why}.`];
 }
 
-function whyItEnded({ job }: WorkState): readonly string[] {
-  const { reason, status, spec } = job;
+function whyItEnded(state: WorkState): readonly string[] {
+  const { reason, status, spec } = state.job;
   if (reason === undefined) return [];
   const limit = spec.backoffLimit ?? 0;
   const attempts = limit === 0 ? "one attempt" : `${limit + 1} attempts`;
   const allowed = reason === "backoffLimit" ? `; backoffLimit ${limit} allows ${attempts}` : "";
-  return [`It ${status}, because ${explainJobReason(reason)}${allowed}.`];
+  return [`It ${status}, because ${explainCause(reason, state)}${allowed}.`];
 }
 
 /** Takes ids, or `namespace/id` for another namespace. An id may contain slashes, too. */

@@ -6,7 +6,7 @@ import {
   type ScheduleState,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { explainJobReason, failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { failureReasonOf, type JobStatus } from "@mesh/jobs";
 import { logOf } from "../handlers/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
@@ -226,7 +226,7 @@ export function summaryOf(record: JobRecord): Summary {
       exitCode: job.lastExitCode,
       reason,
       message: ended.at(-1)?.message ?? reason,
-      explanation: [reason, message].filter(Boolean).join(": ") || whyEnded(job, ended),
+      explanation: [reason, message].filter(Boolean).join(": ") || whyEnded(state, ended),
       silentTaskId: message === undefined ? ended.at(-1)?.id : undefined,
       firstStartedAt: starts.firstAt,
       lastStartedAt: tasks.findLast(({ startedAt }) => startedAt !== undefined)?.startedAt,
@@ -238,9 +238,10 @@ export function summaryOf(record: JobRecord): Summary {
 }
 
 /** Why a Job ended. After a single attempt, an exhausted retry limit is not worth stating. */
-function whyEnded({ reason }: WorkState["job"], ended: WorkState["tasks"]): string {
+function whyEnded(state: WorkState, ended: WorkState["tasks"]): string {
+  const { reason } = state.job;
   const isOnlyOne = reason === "backoffLimit" && ended.length < 2;
-  return reason === undefined || isOnlyOne ? "" : explainJobReason(reason);
+  return reason === undefined || isOnlyOne ? "" : explainCause(reason, state);
 }
 
 /** What a Job's handler has reported so far. A field is absent if it has reported nothing. */

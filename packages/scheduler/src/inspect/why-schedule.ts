@@ -11,7 +11,7 @@ import {
   spreadOffsetMs,
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { currentTask, explainJobReason } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
@@ -212,7 +212,7 @@ async function explainRun(
     case "succeeded":
       return `it succeeded after ${attempts}`;
     case "failed": {
-      const why = explainJobReason(state.reason ?? "backoffLimit");
+      const why = explainCause(state.reason ?? "backoffLimit", read);
       return `it failed after ${attempts}, because ${why}${detail}`;
     }
     case "cancelled":

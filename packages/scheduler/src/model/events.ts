@@ -68,6 +68,7 @@ export interface SchedulerEvent {
   readonly occurrences?: Interval | undefined;
   /** The number of the attempt that ended, counted from 1. */
   readonly attempt?: number | undefined;
+  /** A thrown error has 1 unless it has its own `exitCode`. That 1 is not enumerable. */
   readonly exitCode?: number | undefined;
   /** On `job.retried`: false if the Job will fail at its deadline before the backoff ends. */
   readonly willRetry?: boolean | undefined;
@@ -90,9 +91,14 @@ export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {
   return { ...jobEvent("job.reopened", record, { at, message }), ...(uid && { uid }) };
 }
 
-/** Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. */
+/**
+ * Sets `error` as a non-enumerable field: it may be circular, and events are logged as JSON. The
+ * exit code that stands in for an error without one is not logged either.
+ */
 export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
-  return error === undefined ? event : Object.defineProperty(event, "error", { value: error });
+  if (error === undefined) return event;
+  if (event.exitCode === 1) Object.defineProperty(event, "exitCode", { enumerable: false });
+  return Object.defineProperty(event, "error", { value: error });
 }
 
 /** Includes the attempts that do not count against the retry limit. */
@@ -146,7 +152,7 @@ export function jobEvents(
     case "succeeded":
       return [{ type: "job.succeeded", message: `${id} succeeded after ${attempts}`, ...base }];
     case "failed": {
-      const why = job.reason && explainJobReason(job.reason);
+      const why = job.reason && explainCause(job.reason, state);
       return [{ ...base, type: "job.failed", message: `${id} failed, because ${why}${cause}` }];
     }
     case "cancelled":
@@ -159,7 +165,8 @@ export function jobEvents(
       ];
     case "pending": {
       const { snoozedAt, notBefore = at } = currentTask(state);
-      const message = `${id} is ${describeSnooze(job.snooze, notBefore)}`;
+      const until = notBefore > at ? notBefore : undefined;
+      const message = `${id} is ${describeSnooze(job.snooze, until)}`;
       return snoozedAt === undefined ? [] : [{ ...base, type: "job.snoozed", message }];
     }
     default:

@@ -6,7 +6,7 @@ import {
   type JobReason,
   type TaskEnding,
 } from "@mesh/jobs";
-import { attemptDeadlineOf, attemptLimits, isLossTimeout } from "@mesh/jobs/deadlines";
+import { attemptDeadlineOf, attemptLimits, isLossTimeout, ruleFor } from "@mesh/jobs/deadlines";
 import { readJob, type WorkState } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 
@@ -50,8 +50,18 @@ export const isLossMessage = (message: string | undefined): boolean =>
   message === LOST.message || message === TIMED_OUT.message;
 
 /** A reason in words. Only the fleet has nodes: its Jobs count their losses, and have no leases. */
-export function explainCause(reason: JobReason | FailureReason, { job, tasks }: WorkState): string {
+export function explainCause(reason: JobReason | FailureReason, state: WorkState): string {
+  const { job, tasks } = state;
+  if (reason === "failurePolicy") return explainNoRetry(state);
   if (reason !== "nodeLost") return explainJobReason(reason);
   const isOnNode = job.spec.countsLost && !tasks.some(({ message }) => isLossMessage(message));
   return isOnNode ? explainJobReason(reason) : "the worker was lost";
+}
+
+/** A `PermanentError` and a failed dependency are stored with the same reason as a rule. */
+function explainNoRetry(state: WorkState): string {
+  const task = currentTask(state);
+  const isByRule = ruleFor(state.job.spec, task)?.action === "Fail";
+  if (isByRule) return "its failurePolicy says not to retry";
+  return task.nodeId === undefined ? "a dependency did not succeed" : "its error is permanent";
 }

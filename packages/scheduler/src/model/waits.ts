@@ -83,8 +83,9 @@ export function describeWaits(
 }
 
 /** What follows "is" for a Job that has just snoozed. */
-export function describeSnooze(snooze: Snooze | undefined, until: Instant): string {
+export function describeSnooze(snooze: Snooze | undefined, until: Instant | undefined): string {
   if (snooze?.waits?.length) return describeWaits(snooze.waits);
   const reason = snooze?.reason ? ` (${snooze.reason})` : "";
-  return `snoozed until ${new Date(until).toISOString()}${reason}`;
+  const end = until === undefined ? "" : ` until ${new Date(until).toISOString()}`;
+  return `snoozed${end}${reason}`;
 }
