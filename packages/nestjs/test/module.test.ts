@@ -1,5 +1,5 @@
 import type { FailedJob, HandlerContext, JobContext, Scheduler } from "@mesh/scheduler";
-import { defineWork } from "@mesh/scheduler";
+import { defineWork, RateLimitError } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
 import { type DynamicModule, Inject, Injectable, type Provider } from "@nestjs/common";
 import { NestFactory, REQUEST } from "@nestjs/core";
@@ -62,6 +62,20 @@ it.each([false, true])("a method implements a contract (also in the options: %s)
   const { scheduler } = await boot([Greeter], [mesh(both ? { work: { greet } } : {})]);
   const { id } = await scheduler.enqueue({ work: greet });
   expect(await scheduler.waitFor(id)).toMatchObject({ result: "hello!", priority: 2 });
+});
+
+it("pauses the queue of a handler that throws RateLimitError", async () => {
+  class Sms {
+    @Work("sms")
+    send({ attempt }: JobContext) {
+      if (seen.push(attempt) === 1) throw new RateLimitError({ seconds: 3_600 });
+    }
+  }
+  const { scheduler } = await boot([Sms]);
+  const { id } = await scheduler.enqueue({ work: "sms", input: null });
+  await expect.poll(() => scheduler.whyJob(id), { timeout: 20_000 }).toHaveProperty("until");
+  await scheduler.resumeWork("sms");
+  await poll().toEqual([1, 1]);
 });
 
 it("puts the handlers of several providers in one queue", async () => {

@@ -192,7 +192,7 @@ export function burstContract(name: string, open: () => () => Store): void {
       const { workers, latencyMs, limits, group } = given;
       const windows: { endsAt: number; used: number; refused: number }[] = [];
       const sent: string[] = [];
-      const handler = async ({ id }: JobContext) => {
+      const handler = async ({ runId: id }: JobContext) => {
         if (Date.now() >= (windows.at(-1)?.endsAt ?? 0)) {
           windows.push({ endsAt: Date.now() + WINDOW_MS, used: 0, refused: 0 });
         }

@@ -2,9 +2,10 @@
 // covers every writer, also one that exits right after its commit.
 
 import { watch } from "node:fs";
+import { FOREVER } from "@mesh/views";
 import type { WaitingWork } from "../../model/records.ts";
 import type { Run } from "../database.ts";
-import type { NewsListener } from "../notifications.ts";
+import { type NewsListener, pauseNotice } from "../notifications.ts";
 import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { realTimers } from "./commits.ts";
@@ -17,6 +18,9 @@ const POLL_MS = { afterWrite: 10, awake: 50, asleep: 1_000 };
  */
 const QUIET_POLLS = { watch: 2, sleep: 10 };
 
+/** Of the timed pauses that end last. A worker learns of any other from its next claim. */
+const WATCHED_PAUSES = 100;
+
 /**
  * What the topic `changes` is about: leased Jobs that an event has changed, definitions and live
  * workers. A worker follows that topic with a heartbeat, so announcing every commit would make two
@@ -26,7 +30,10 @@ export const CHANGES_DIGEST = `select json_array(
     (select group_concat(rowid || ':' || version) from mesh_jobs
       where lease_expires_at is not null and history is not null),
     (select group_concat(json_array(work, limits, defaults, queue, override)) from mesh_handlers),
-    (select group_concat(id) from mesh_workers where expires_at > seen_at)) as digest`;
+    (select group_concat(id) from mesh_workers where expires_at > seen_at)) as digest,
+  (select json_group_array(json_array(work, group_key, until_at)) from (
+    select work, group_key, until_at from mesh_work_pauses
+    where until_at < ${FOREVER} order by until_at desc limit ${WATCHED_PAUSES})) as pauses`;
 
 interface Source {
   /** Changes with each commit of another connection. Undefined while the file is not open. */
@@ -42,13 +49,17 @@ export function watchChanges(source: Source, notify: NewsListener): () => void {
   const { waitingHandlers } = jobStatements(SQLITE_DIALECT);
   let version = dataVersion();
   let digest: unknown;
+  let knownPauses = new Set<string>();
   const announce = async (): Promise<void> => {
     const [waiting, [row]] = await Promise.all([
       select<WaitingWork>(read, waitingHandlers, ["[]"]),
       read(CHANGES_DIGEST, []),
     ]);
     const works = waiting.map(({ work }) => work);
-    notify("jobs", works);
+    const pauses: [string, string, number][] = JSON.parse(String(row?.pauses ?? "[]"));
+    const added = pauses.filter((pause) => !knownPauses.has(String(pause)));
+    knownPauses = new Set(pauses.map(String));
+    notify("jobs", [...works, ...added.map(([work, groupKey]) => pauseNotice({ work, groupKey }))]);
     for (const topic of ["schedules", "events", "output"] as const) notify(topic);
     if (row?.digest !== digest) notify("changes");
     digest = row?.digest;
