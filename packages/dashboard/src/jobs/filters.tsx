@@ -65,7 +65,7 @@ export function Filters({
   const { filter, onChange } = props;
   const { status, work, waiting, error, parent, namespace = "default" } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
-  const hint = handlers ? "Job id, error or input" : "Job id or error";
+  const hint = handlers ? "Job id, group, error or input" : "Job id or error";
   return (
     <search class="job-filters">
       <Field {...props} field="search" type="search" placeholder={hint} />

@@ -4,7 +4,7 @@ import type { JobStatus } from "@mesh/jobs";
 import type { When } from "../model/enqueued-job.ts";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import { factsOf, storedState } from "../model/job-state.ts";
+import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -27,7 +27,7 @@ export interface JobsFilter {
   /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
   readonly since?: When | undefined;
   readonly until?: When | undefined;
-  /** A substring of the id, the input or an attempt's error, in any letter case. */
+  /** A substring of the id, the group, the input or an attempt's error, in any letter case. */
   readonly search?: string | undefined;
 }
 
@@ -182,12 +182,13 @@ function hintOf(search: string): string | undefined {
 }
 
 function contains(record: JobRecord, search: string): boolean {
-  const input = JSON.stringify(JSON.parse(record.spec).input)?.toLowerCase() ?? "";
+  const spec = JSON.parse(record.spec) as WorkSpec;
+  const input = JSON.stringify(spec.input)?.toLowerCase() ?? "";
   // Text may be copied from indented JSON, or need escaping in it.
   const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
   if (spellings.some((text) => input.includes(text))) return true;
   const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
-  return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
+  return [record.id, spec.group, ...errors].some((value) => value?.toLowerCase().includes(search));
 }
 
 export function formatCursor({ createdAt, namespace, id }: JobPosition): string {

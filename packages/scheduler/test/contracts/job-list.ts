@@ -231,7 +231,12 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
 
     it("reports where a count or a search stops, and finds an id at any age", async () => {
       const { scheduler, store, enqueue, get, steps, clock } = await withSteps(make);
-      await scheduler.enqueue({ work: "mail", id: "oldest", input: { to: "ada@example.com" } });
+      await scheduler.enqueue({
+        work: "mail",
+        id: "oldest",
+        group: "Müller GmbH",
+        input: { to: "ada@example.com" },
+      });
       clock.now += 1;
       await enqueue(21_000, () => ({ work: "mail", group: "acme" }));
       expect(await get("queue/totals", { group: "acme" })).toMatchObject(
@@ -247,6 +252,10 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
       expect(page).toEqual({
         items: [expect.objectContaining({ inputPreview: '{"to":"ada@example.com"}' })],
       });
+      page = await get("queue/jobs", { search: "MÜLLER" });
+      expect(page).toMatchObject({ items: [], searchedBackTo: iso(clock.now) });
+      while (page.cursor) page = await get("queue/jobs", { search: "MÜLLER", cursor: page.cursor });
+      expect(page.items).toMatchObject([{ id: "oldest", group: "Müller GmbH" }]);
       expect((await get("queue/jobs", { search: "oldest" })).items).toMatchObject([
         { id: "oldest" },
       ]);

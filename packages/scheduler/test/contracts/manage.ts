@@ -85,7 +85,7 @@ function listing(make: Make): void {
     expect(pages).toEqual(["éz éy éx c/dz", "c/dy c/dx az ay", "ax Bz By Bx"]);
   });
 
-  it("applies each filter, and searches only ids, inputs and errors", async () => {
+  it("applies each filter, and searches only ids, groups, inputs and errors", async () => {
     const { scheduler, store, ids, drain } = await open(make);
     await scheduler.enqueue({ ...ONCE, id: "j1", group: "acme", priority: 3 });
     await scheduler.enqueue({ work: "ok", id: "j2", input: { to: 'ÄRGER "50%" a\\b' } });
@@ -103,6 +103,8 @@ function listing(make: Make): void {
       [{ since: last }, "j3"],
       [{ until: last - 1 }, "j1 j2"],
       [{ search: "J3" }, "j3"],
+      [{ search: "ACM" }, "j1 j3"],
+      [{ search: "group" }, ""],
       [{ search: "is full" }, "j1"],
       [{ search: 'ärger "50%" a\\b' }, "j2"],
       [{ search: '"to":"Ä' }, "j2"],
