@@ -21,7 +21,8 @@ export interface DashboardService {
   readonly stop: () => Promise<void>;
 }
 
-export interface ServiceOptions extends Pick<SchedulerOptions, "queues" | "authorize"> {
+export interface ServiceOptions
+  extends Pick<SchedulerOptions, "queues" | "authorize" | "loginUrl"> {
   readonly work?: SchedulerOptions<JobHandlers>["work"];
   /** Writes what the service finds when it starts. */
   readonly seed?: ((file: string) => Promise<void>) | undefined;
@@ -42,6 +43,7 @@ export async function startDashboardService(options: ServiceOptions): Promise<Da
     work: options.work,
     queues: options.queues,
     authorize: options.authorize ?? (() => true),
+    loginUrl: options.loginUrl,
     onEvent: () => undefined,
   });
   const start = async (port: number): Promise<Server> => {

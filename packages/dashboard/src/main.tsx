@@ -174,7 +174,18 @@ function Clock() {
 
 function SignIn() {
   const [token, setToken] = useState("");
-  const { isRefused } = useLink();
+  const { isRefused, loginUrl } = useLink();
+  if (loginUrl !== undefined) {
+    return (
+      <div class="card signin">
+        <h1>You are signed out</h1>
+        <p>Sign in with an account that has access to this dashboard.</p>
+        <a class="button" href={loginUrl}>
+          Sign in
+        </a>
+      </div>
+    );
+  }
   return (
     <form
       class="card signin"

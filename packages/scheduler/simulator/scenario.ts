@@ -88,7 +88,7 @@ export type Definition = WithFlags<
 /** The code that a machine runs. The options that are left out here are always set. */
 export interface Release
   extends WithFlags<
-      Omit<SchedulerOptions, "store" | "work" | "authorize" | "onEvent">,
+      Omit<SchedulerOptions, "store" | "work" | "authorize" | "loginUrl" | "onEvent">,
       "middleware" | "zones"
     >,
     NonNullable<Parameters<Scheduler["start"]>[0]> {

@@ -13,11 +13,13 @@ export class RequestError extends Error {
 }
 
 export interface Link {
-  /** `signedOut`: the server wants a token. `away`: it has been unreachable since `since`. */
+  /** `signedOut`: the server refuses access. `away`: it has been unreachable since `since`. */
   readonly state: "opening" | "live" | "away" | "signedOut";
   readonly since: number;
   /** The server does not take the token that it was sent. */
   readonly isRefused: boolean;
+  /** Where to sign in, if the server names an address instead of taking a token. */
+  readonly loginUrl?: string | undefined;
   /** Rises with each change on the server, and when the tab is shown or hidden. */
   readonly version: number;
   /** Rises with each change that was made from here. */
@@ -51,26 +53,27 @@ async function request(path: string, init: RequestInit = {}): Promise<Response> 
   });
   if (response.ok) return response;
   const isRefused = token !== null && (response.status === 401 || isForOthers(response, init));
-  if (isRefused || response.status === 401) change({ state: "signedOut", isRefused });
-  const text = await response.text();
-  throw new RequestError(
-    messageOf(text) ?? `The server returned ${response.status}.`,
-    response.status,
-  );
+  const { message, help, loginUrl } = await errorOf(response);
+  if (isRefused || response.status === 401) {
+    change({ state: "signedOut", isRefused, loginUrl });
+    // The stream was authorized when it opened, and would go on to report the link as live.
+    endStream();
+  }
+  if (loginUrl !== undefined) throw new RequestError("You are signed out.", response.status);
+  const text = message && (help === undefined ? message : `${message}: ${help}`);
+  throw new RequestError(text ?? `The server returned ${response.status}.`, response.status);
 }
 
 /** An agent's token is known, and opens nothing here. */
 const isForOthers = ({ status }: Response, { method }: RequestInit): boolean =>
   status === 403 && method === undefined;
 
-function messageOf(text: string): string | undefined {
-  try {
-    const { error } = JSON.parse(text) as { error?: { message?: string; help?: string } };
-    if (error?.message === undefined) return undefined;
-    return error.help === undefined ? error.message : `${error.message}: ${error.help}`;
-  } catch {
-    return undefined;
-  }
+type Refusal = Partial<Record<"message" | "help" | "loginUrl", string>>;
+
+/** A proxy may respond with something other than JSON. */
+async function errorOf(response: Response): Promise<Refusal> {
+  const body = (await response.json().catch(() => null)) as { error?: Refusal } | null;
+  return body?.error ?? {};
 }
 
 /** Without a timeout, one lost response would block every later refresh of its path. */
@@ -96,6 +99,7 @@ export async function postStep<T>(path: string): Promise<T> {
 
 export const reloadAll = (): void => change({ version: link.version + 1, own: link.own + 1 });
 
+let endStream = (): void => undefined;
 let wake = (): void => undefined;
 const pause = (ms: number): Promise<void> =>
   new Promise((resolve) => {
@@ -116,6 +120,7 @@ export async function follow(): Promise<never> {
   document.addEventListener("visibilitychange", () => change({ version: link.version + 1 }));
   for (let tries = 0; ; tries += 1) {
     const gone = new AbortController();
+    endStream = () => gone.abort();
     let late = setTimeout(() => gone.abort(), SILENT_MS);
     try {
       const { body } = await request("live", { signal: gone.signal });

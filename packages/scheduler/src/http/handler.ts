@@ -3,7 +3,7 @@ import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import { Readable } from "node:stream";
 import { clearCache } from "../inspect/cache.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { NOT_FOR_ROUTES } from "./messages.ts";
+import { NOT_FOR_ROUTES, refuseSignedOut } from "./messages.ts";
 import type { ApiParts, Authorize, Permission } from "./routes.ts";
 import { handleApi, pathsIn, ROUTES, refusalOf, refuse } from "./routes.ts";
 
@@ -75,9 +75,7 @@ export function pageHandler(
       return new Response(null, { status: 307, headers: { location: `${last}/` } });
     }
     const permission = await permissionOf(request, authorize);
-    if (permission === false) {
-      return refuse(401, "this request was refused by the scheduler's `authorize` option");
-    }
+    if (permission === false) return refuseSignedOut(parts.loginUrl);
     if (pathname.endsWith("/api/live")) return live.open().catch(refusalOf);
     if (pathname.includes("/api/")) {
       const { headers, body } = request;

@@ -87,6 +87,12 @@ export function refuse(
   return respond(status, { error: { code, message } });
 }
 
+/** The dashboard links to `loginUrl`. A redirect would loop for a user who lacks only the role. */
+export function refuseSignedOut(loginUrl: string | undefined): Response {
+  const message = "this request was refused by the scheduler's `authorize` option";
+  return respond(401, { error: { code: CODE_OF_STATUS[401], message, loginUrl } });
+}
+
 /** The response for an error. Only a refused call is the client's mistake. */
 export function refusalOf(error: unknown): Response {
   if (isStoreError(error)) return refuse(503, error.message, error.code);

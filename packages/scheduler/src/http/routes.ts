@@ -32,6 +32,8 @@ export interface ApiParts {
   readonly naming: Naming;
   /** The dashboard's information about its server. */
   readonly about: Pick<About, "title" | "parts" | "hasQueue">;
+  /** Where a user without access can sign in. */
+  readonly loginUrl?: string | undefined;
   /** More entries for "Needs attention". */
   readonly attention?: (() => Promise<readonly Attention[]>) | undefined;
   /** Additional routes. */

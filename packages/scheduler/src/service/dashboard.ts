@@ -27,8 +27,9 @@ export function serviceHandler(
     store,
     title = "Mesh",
     authorize,
+    loginUrl,
     redact = [],
-  }: Pick<SchedulerOptions, "store" | "title" | "authorize" | "redact">,
+  }: Pick<SchedulerOptions, "store" | "title" | "authorize" | "loginUrl" | "redact">,
 ): PageHandler {
   const partsOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
     let adapted: Runtime | undefined;
@@ -42,6 +43,7 @@ export function serviceHandler(
       ready,
       calls: { ...scheduleCalls(ready, () => (works().length > 0 ? works() : undefined)), cancel },
       naming: PLAIN,
+      loginUrl,
       about: { title, parts: [], hasQueue: true },
       more: [...LIST_ROUTES, ...queueRoutes(calls, onCancelled)],
     };

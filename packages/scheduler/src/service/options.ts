@@ -24,6 +24,11 @@ export interface SchedulerOptions<W extends JobHandlers = Handlers> {
   readonly middleware?: readonly Middleware[] | undefined;
   /** Authorizes requests to `handler`. Without it, every request is refused. */
   readonly authorize?: Authorize | undefined;
+  /**
+   * Where the dashboard links a user whom `authorize` refuses, instead of asking for a token: a
+   * path such as `/login?next=/jobs/`, or an http(s) URL. Anybody can read it.
+   */
+  readonly loginUrl?: string | undefined;
   /** The dashboard's title; `Mesh` by default. */
   readonly title?: string | undefined;
   /**
@@ -63,6 +68,17 @@ const fieldPath = satisfying(
   'a field name or path without wildcards or indexes, such as "password" or "card.number"',
 );
 
+/** A browser reads `//host` and `/\host` as another site, and drops control characters. */
+const loginUrl = satisfying(
+  (value) =>
+    typeof value === "string" &&
+    value.length <= 2_000 &&
+    /^(\/(?!\/)|https?:\/\/[^/?#@]+(?=[/?#]|$))/i.test(value) &&
+    !/[\s\\\p{C}]/u.test(value) &&
+    URL.canParse(value, "http://localhost"),
+  'a path such as "/login" or an http(s) URL, without spaces, backslashes or credentials',
+);
+
 const optionsShape = mapOf(
   {
     store: satisfying(
@@ -75,6 +91,7 @@ const optionsShape = mapOf(
     queues: queueLimits,
     middleware: listOf(callable),
     authorize: callable,
+    loginUrl,
     title: nameUpTo(100),
     redact: listOf(fieldPath),
     onEvent: callable,
