@@ -105,6 +105,13 @@ export interface Attention {
   readonly namespace: string;
   /** Absent for Jobs that no schedule made, for nodes and for their containers. */
   readonly schedule?: string | undefined;
+  /** The declared name, if `schedule` is an id that was derived from it. */
+  readonly scheduleName?: string | undefined;
+  readonly scheduleKey?: string | undefined;
+  /** With a key: more schedules of this name may have a problem of this kind than are listed. */
+  readonly hasUnlistedKeys?: boolean | undefined;
+  /** With a key: the last failure's error, with `*` for the key, ids and numbers. */
+  readonly error?: string | undefined;
   readonly work: string;
   /**
    * The first and last occurrence concerned; for Jobs without a schedule, their creation; for Jobs

@@ -1,6 +1,6 @@
 import type { Attention, JobLink, JobRow, RunRow } from "@mesh/views";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
-import { countOfDependents } from "../format/words.ts";
+import { countOf, countOfDependents } from "../format/words.ts";
 import { post, postStep, reloadAll } from "./connection.ts";
 import { withQuery } from "./job-filter.ts";
 import { idOf, labelOf, type Named } from "./schedule-names.ts";
@@ -41,21 +41,46 @@ export function runAgain(
 }
 
 /** Only occurrences that have no run: doing it twice starts nothing twice. */
-export function runMissed({ namespace, schedule = "", firstAt, lastAt, count }: Attention): Action {
+export function runMissed(item: Attention): Action {
+  const { firstAt, lastAt, count } = item;
   const span = firstAt === lastAt ? `of ${at(firstAt)}` : `from ${at(firstAt)} to ${at(lastAt)}`;
   const many = count === 1 ? "a run for the occurrence" : "a run for each occurrence";
   return {
     name: count === 1 ? "Backfill missed run" : "Backfill missed runs",
     will: `Starts ${many} ${span} that has none: ${count} in all.`,
     async run() {
-      const path = schedulePath({ namespace, name: schedule }, "backfill");
-      const { jobIds } = await post<{ jobIds: readonly string[] }>(
-        withQuery(path, { namespace, from: firstAt, to: lastAt }),
-      );
+      const jobIds = await backfill(item).finally(reloadAll);
       if (jobIds.length === 0) return "All of them have a run already.";
       return `${jobIds.length === 1 ? jobIds[0] : `${jobIds.length} runs`} created.`;
     },
   };
+}
+
+/** `runMissed` for the schedules of one name, one after the other. */
+export const runAllMissed = (items: readonly Attention[]): Action => ({
+  name: `Backfill ${countOf(items.length, "schedule")}`,
+  will: "Starts a run for each missed occurrence of these schedules that has none.",
+  total: items.length,
+  async run(_, { signal, onProgress }) {
+    let runs = 0;
+    try {
+      for (const [i, item] of items.entries()) {
+        if (signal.aborted) return `Stopped: ${countOf(runs, "run")} created.`;
+        runs += (await backfill(item)).length;
+        onProgress(i + 1);
+      }
+    } finally {
+      reloadAll();
+    }
+    return `${countOf(runs, "run")} created.`;
+  },
+});
+
+async function backfill(item: Attention): Promise<readonly string[]> {
+  const { namespace, schedule = "", firstAt, lastAt } = item;
+  const path = schedulePath({ namespace, name: schedule }, "backfill");
+  const query = { namespace, from: firstAt, to: lastAt };
+  return (await postStep<{ jobIds: readonly string[] }>(withQuery(path, query))).jobIds;
 }
 
 const many = (schedules: readonly Named[]): string =>
@@ -73,10 +98,10 @@ async function forEach(
   const left = [...schedules];
   const next = async (): Promise<void> => {
     for (let one = left.pop(); one !== undefined; one = left.pop()) {
-      await post(withQuery(schedulePath(one, verb), { namespace: one.namespace, ...query }));
+      await postStep(withQuery(schedulePath(one, verb), { namespace: one.namespace, ...query }));
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, next));
+  await Promise.all(Array.from({ length: AT_ONCE }, next)).finally(reloadAll);
 }
 
 export const suspend = (schedules: readonly Named[]): Action => ({

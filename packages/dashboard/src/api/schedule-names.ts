@@ -8,13 +8,13 @@ export const idOf = ({ id, name }: Named): string => id ?? name;
 export const labelOf = ({ name, key }: Named): string =>
   key === undefined ? name : `${name} (${key})`;
 
-const { compare } = new Intl.Collator("en", { numeric: true });
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 /** The API pages by stored id, which for many names and every key contains a hash. */
 export const sortedByName = <Row extends Named>(rows: readonly Row[]): readonly Row[] =>
   [...rows].sort(
     (a, b) =>
-      compare(a.namespace, b.namespace) ||
-      compare(a.name, b.name) ||
-      compare(a.key ?? "", b.key ?? ""),
+      compareNames(a.namespace, b.namespace) ||
+      compareNames(a.name, b.name) ||
+      compareNames(a.key ?? "", b.key ?? ""),
   );

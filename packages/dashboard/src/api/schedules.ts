@@ -9,6 +9,8 @@ const LIST_MS = 30_000;
 
 export interface Listed {
   readonly all?: readonly ScheduleRow[] | undefined;
+  /** Set while the first read has pages left. */
+  readonly isPartial?: boolean | undefined;
   readonly error?: Error | undefined;
 }
 
@@ -32,7 +34,9 @@ export function useSchedules(): Listed {
         if (end === undefined || page.length < PAGE) return set({ all: sortedByName(all) });
         // The first time, what is known is shown at once.
         set((before) =>
-          (before.all?.length ?? 0) > all.length ? before : { all: sortedByName(all) },
+          (before.all?.length ?? 0) >= all.length
+            ? before
+            : { all: sortedByName(all), isPartial: true },
         );
         after = `${end.namespace}/${idOf(end)}`;
       }

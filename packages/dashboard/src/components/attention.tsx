@@ -1,11 +1,13 @@
-import { type Attention, describeAttention } from "@mesh/views";
-import { useState } from "preact/hooks";
-import { retry, runAgain, runMissed } from "../api/actions.ts";
+import { type Attention, describeAttention, formatCount } from "@mesh/views";
+import { useMemo, useState } from "preact/hooks";
+import { retry, runAgain, runAllMissed, runMissed } from "../api/actions.ts";
+import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
-import { idOf, labelOf } from "../api/schedule-names.ts";
+import { type AttentionFold, foldAttention } from "../api/folds.ts";
+import { compareNames, idOf, labelOf } from "../api/schedule-names.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
-import { occurrenceTime } from "../format/times.ts";
-import { workName } from "../format/words.ts";
+import { MINUTE, occurrenceTime } from "../format/times.ts";
+import { countOf, workName } from "../format/words.ts";
 import { WaitingJobs } from "./dependents.tsx";
 import { ActionButton, to } from "./kit.tsx";
 
@@ -17,38 +19,49 @@ const LINKS: Partial<Record<Attention["kind"], string>> = {
   problem: "Blocking run",
 };
 
-/** The problems that need attention, each with the action that fixes it. */
-export function AttentionList({
-  attention,
-  all,
-  now,
-  hasQueue,
-}: {
-  readonly attention?: readonly Attention[] | undefined;
+/** How many members of a card are listed at first, and with each "Show more". */
+const MEMBERS = 10;
+
+interface Context {
+  /** The schedules, where the view has them: they tell whether times need seconds. */
   readonly all?: readonly ListedSchedule[] | undefined;
   readonly now: number;
   readonly hasQueue: boolean;
-}) {
+}
+
+/** The problems that need attention, each with the action that fixes it; nothing without any. */
+export function AttentionList({
+  attention = [],
+  ...context
+}: Context & { readonly attention?: readonly Attention[] | undefined }) {
   const [isWhole, setWhole] = useState(false);
-  if (attention === undefined || all === undefined) return null;
-  if (attention.length > 0) {
-    const shown = isWhole ? attention : attention.slice(0, SHOWN);
-    return (
-      <section aria-label="Needs attention">
-        <h2>Needs attention</h2>
-        <div class="needs">
-          {shown.map((one) => (
-            <AttentionCard key={keyOf(one)} one={one} all={all} now={now} hasQueue={hasQueue} />
-          ))}
-        </div>
-        {shown.length === attention.length ? null : (
-          <button type="button" class="plain" onClick={() => setWhole(true)}>
-            Show {attention.length - shown.length} more
-          </button>
+  const folds = useMemo(() => foldAttention(attention), [attention]);
+  if (folds.length === 0) return null;
+  const shown = isWhole ? folds : folds.slice(0, SHOWN);
+  return (
+    <section aria-label="Needs attention">
+      <h2>Needs attention</h2>
+      <div class="needs">
+        {shown.map((fold) =>
+          fold.members.length === 1 && fold.countIsExact ? (
+            <AttentionCard key={fold.id} one={fold.members[0]} {...context} />
+          ) : (
+            <FoldCard key={fold.id} fold={fold} {...context} />
+          ),
         )}
-      </section>
-    );
-  }
+      </div>
+      {shown.length === folds.length ? null : (
+        <button type="button" class="plain" onClick={() => setWhole(true)}>
+          Show {folds.length - shown.length} more
+        </button>
+      )}
+    </section>
+  );
+}
+
+/** Stands in for an empty list. */
+export function AllClear(props: { readonly all: readonly ListedSchedule[]; readonly now: number }) {
+  const { all, now } = props;
   const times = all.flatMap((row) => {
     const { next } = timingOf(row, now);
     return next === undefined ? [] : [{ row, next }];
@@ -63,27 +76,95 @@ export function AttentionList({
   );
 }
 
-/** One object may have several problems. */
-const keyOf = ({ kind, namespace, schedule, work, message }: Attention): string =>
-  JSON.stringify([kind, namespace, schedule, work, message]);
+const FOLD_VERBS: Partial<Record<Attention["kind"], string>> = {
+  failed: "failed",
+  missed: "did not run",
+  problem: "cannot be evaluated",
+};
 
-function AttentionCard({
-  one,
-  all,
-  now,
-  hasQueue,
-}: {
-  readonly one: Attention;
-  readonly all: readonly ListedSchedule[];
-  readonly now: number;
-  readonly hasQueue: boolean;
-}) {
-  const { kind, namespace, schedule } = one;
-  const row = all.find((each) => each.namespace === namespace && idOf(each) === schedule);
-  const labelled = row === undefined ? one : { ...one, schedule: labelOf(row) };
+/** The schedules of one name that have the same problem. */
+function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold }) {
+  const { members, countIsExact } = fold;
+  const [{ kind, namespace, scheduleName, lastAt, error, message }] = members;
+  const [isOpen, setOpen] = useState(false);
+  const keys = `${countIsExact ? "" : "at least "}${countOf(members.length, "key")}`;
+  const [detail = ""] = message.split("\n");
+  const jobs = members.flatMap(({ jobId: id }) => (id === undefined ? [] : [{ namespace, id }]));
+  const blocking = members.filter(({ dependents }) => dependents !== undefined).length;
+  return (
+    <article class={`card ${kind}`}>
+      <div>
+        {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
+        <strong>{scheduleName}</strong> {FOLD_VERBS[kind]} for {keys}
+        {kind === "problem"
+          ? ""
+          : `, last at ${occurrenceTime(Date.parse(lastAt), context.now, false)}`}
+        <p class="quiet">
+          <span class={kind === "failed" ? "code" : ""}>
+            {kind === "missed" ? asSentence(detail) : (error ?? detail)}
+          </span>
+        </p>
+        {blocking > 0 && <p>Other Jobs wait for the runs of {countOf(blocking, "key")}.</p>}
+        {!countIsExact && (
+          <p class="quiet">More keys may be affected. They appear as these are resolved.</p>
+        )}
+      </div>
+      <div class="row">
+        <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+          {isOpen ? "Hide keys" : "Show keys"}
+        </button>
+        {kind === "failed" && context.hasQueue && (
+          <ActionButton kind="main" action={changeSelected("retry", jobs, true)}>
+            Retry {countOf(jobs.length, "latest run")}
+          </ActionButton>
+        )}
+        {kind === "missed" && <ActionButton action={runAllMissed(members)} />}
+      </div>
+      {isOpen && <Members members={members} {...context} />}
+    </article>
+  );
+}
+
+function Members({ members, ...context }: Context & Pick<AttentionFold, "members">) {
+  const [text, setText] = useState("");
+  const [limit, setLimit] = useState(MEMBERS);
+  const wanted = text.trim().toLowerCase();
+  const found = members
+    .filter(({ scheduleKey = "" }) => scheduleKey.toLowerCase().includes(wanted))
+    .sort((a, b) => compareNames(a.scheduleKey ?? "", b.scheduleKey ?? ""));
+  return (
+    <div class="members">
+      <input
+        type="search"
+        aria-label="Find a key"
+        placeholder="Find a key"
+        value={text}
+        onInput={(event) => setText(event.currentTarget.value)}
+      />
+      {found.slice(0, limit).map((one) => (
+        <AttentionCard key={one.schedule} one={one} {...context} />
+      ))}
+      {found.length === 0 && <p class="quiet">No listed key matches.</p>}
+      {found.length > limit && (
+        <button type="button" class="plain" onClick={() => setLimit(limit + 5 * MEMBERS)}>
+          Show more ({formatCount(found.length - limit)} left)
+        </button>
+      )}
+    </div>
+  );
+}
+
+function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: Attention }) {
+  const { kind, namespace, schedule, scheduleName: name, scheduleKey: key } = one;
+  const row = all?.find((each) => each.namespace === namespace && idOf(each) === schedule);
+  const labelled =
+    name === undefined ? one : { ...one, schedule: labelOf({ namespace, name, key }) };
+  const hasSeconds = row
+    ? needsSeconds(row.spec)
+    : schedule !== undefined && kind !== "problem" && Date.parse(one.lastAt) % MINUTE !== 0;
   // A handler's thrown error is stored as exit code 1, unless it names another.
   const exitCode = hasQueue && one.exitCode === 1 ? undefined : one.exitCode;
-  const time = (at: number) => occurrenceTime(at, now, row !== undefined && needsSeconds(row.spec));
+  const time = (at: number) => occurrenceTime(at, now, hasSeconds);
   const { subject, summary, exit, detail } = describeAttention(
     { ...labelled, exitCode },
     { time, work: workName },
@@ -102,6 +183,7 @@ function AttentionCard({
         </a>{" "}
         {summary}
         <p class="quiet">
+          {hasQueue && schedule === undefined && one.count === 1 ? `${one.work} · ` : ""}
           {kind === "failed" && one.count > 1 && (exit || why) ? "Latest error: " : ""}
           {exit}
           {exit && why ? " · " : ""}

@@ -1,7 +1,8 @@
-import { formatDuration, type Mark, type Strips } from "@mesh/views";
+import { formatCount, formatDuration, type Mark, type Strips } from "@mesh/views";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useData } from "../api/connection.ts";
 import type { ListedSchedule } from "../api/containers.ts";
+import { foldSchedules, type ScheduleFold } from "../api/folds.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import {
   describedZone,
@@ -11,27 +12,60 @@ import {
   timingOf,
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
+import { countOf } from "../format/words.ts";
 import { to } from "./kit.tsx";
 import { Ticks } from "./ticks.tsx";
 import { Strip } from "./timeline.tsx";
 
 const MIN_ROW_PX = 52;
+/** A search opens a name if it finds at most this many of its keys. */
+const MAX_OPENED = 20;
+
+/** Which schedules need attention. */
+interface Trouble {
+  readonly has: (row: ListedSchedule) => boolean;
+  /** False if more of a fold's members may need it. */
+  readonly isExact: (foldUid: string) => boolean;
+}
+
+interface Place {
+  readonly index: number;
+  readonly count: number;
+  readonly top: number;
+}
 
 /** Only what can be seen is drawn and asked for, however many there are. */
 export function Table(props: {
   readonly rows: readonly ListedSchedule[];
   readonly total: number;
+  /** More schedules are being read. */
+  readonly isPartial: boolean;
+  readonly search: string;
+  readonly trouble: Trouble;
   readonly span: Span;
   readonly now: number;
   readonly pausedUntil: number;
 }) {
-  const { rows, total, span, now, pausedUntil } = props;
+  const { rows, total, isPartial, search, trouble, span, now, pausedUntil } = props;
+  /** What the user has opened or closed, by search and fold. */
+  const [chosen, setChosen] = useState<Readonly<Record<string, boolean>>>({});
+  const entries = foldSchedules(
+    rows,
+    (uid, count) => chosen[`${search}\n${uid}`] ?? (search !== "" && count <= MAX_OPENED),
+  );
+  const toggle = ({ uid, isOpen }: ScheduleFold): void =>
+    setChosen({ ...chosen, [`${search}\n${uid}`]: !isOpen });
   const { list, range, offsets } = useVirtualRows(
-    rows.map(({ uid }) => uid),
+    entries.map(({ uid }) => uid),
     MIN_ROW_PX,
   );
-  const visible = rows.slice(range.from, range.to);
-  const uids = visible.flatMap(({ uid, container }) => (container ? [] : [uid]));
+  const visible = entries.slice(range.from, range.to);
+  const uids = visible.flatMap((row) => ("members" in row || row.container ? [] : [row.uid]));
+  const placeOf = (index: number): Place => ({
+    index,
+    count: entries.length,
+    top: offsets[index] ?? 0,
+  });
   const query = new URLSearchParams({
     uid: uids.join(","),
     from: new Date(span.from).toISOString(),
@@ -47,6 +81,7 @@ export function Table(props: {
     <div class="table card">
       <div class="axis">
         <span>
+          {isPartial ? "at least " : ""}
           {found} {total === 1 ? "schedule" : "schedules"}
           {paused === 0 ? "" : `, ${paused} paused`}
         </span>
@@ -54,20 +89,102 @@ export function Table(props: {
         <span class="next">next</span>
       </div>
       <ul ref={list} style={{ height: `${offsets.at(-1)}px` }}>
-        {visible.map((row, i) => (
-          <Row
-            key={row.uid}
-            row={row}
-            place={{ index: range.from + i, count: rows.length, top: offsets[range.from + i] ?? 0 }}
-            marks={row.container?.marks ?? last.current[row.uid] ?? []}
-            span={span}
-            now={now}
-            pausedUntil={row.container ? now : pausedUntil}
-          />
-        ))}
+        {visible.map((row, i) =>
+          "members" in row ? (
+            <FoldRow
+              key={row.uid}
+              fold={row}
+              place={placeOf(range.from + i)}
+              isPartial={isPartial}
+              trouble={trouble}
+              now={now}
+              pausedUntil={pausedUntil}
+              onToggle={() => toggle(row)}
+            />
+          ) : (
+            <Row
+              key={row.uid}
+              row={row}
+              place={placeOf(range.from + i)}
+              marks={row.container?.marks ?? last.current[row.uid] ?? []}
+              span={span}
+              now={now}
+              pausedUntil={row.container ? now : pausedUntil}
+            />
+          ),
+        )}
       </ul>
     </div>
   );
+}
+
+/** The keyed schedules of one name: how many there are, their state and their next run. */
+function FoldRow(props: {
+  readonly fold: ScheduleFold;
+  readonly place: Place;
+  readonly isPartial: boolean;
+  readonly trouble: Trouble;
+  readonly now: number;
+  readonly pausedUntil: number;
+  readonly onToggle: () => void;
+}) {
+  const { fold, place, isPartial, trouble, now, pausedUntil, onToggle } = props;
+  const { uid, members, isOpen } = fold;
+  const [{ namespace, name, spec }] = members;
+  const bound = isPartial ? "at least " : "";
+  const troubleBound = trouble.isExact(uid) ? bound : "at least ";
+  const troubled = members.filter(trouble.has).length;
+  const paused = members.filter((row) => row.spec.suspended).length;
+  const times = members.flatMap((row) => nextOf(row, now) ?? []);
+  const next = times.reduce((a, b) => Math.min(a, b), Infinity);
+  const isScheduled = next !== Infinity && next >= pausedUntil;
+  return (
+    <li
+      class="schedule fold"
+      aria-setsize={place.count}
+      aria-posinset={place.index + 1}
+      style={{ top: `${place.top}px` }}
+    >
+      <div class="name">
+        <button type="button" class="opener" aria-expanded={isOpen} onClick={onToggle}>
+          {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
+          <strong>{name}</strong>
+        </button>
+        <small>
+          {bound}
+          {countOf(members.length, "key")}
+        </small>
+      </div>
+      <div class="row states">
+        {troubled > 0 && (
+          <span class="pill failed">
+            {troubleBound}
+            {formatCount(troubled)} {troubled === 1 ? "needs" : "need"} attention
+          </span>
+        )}
+        {paused > 0 && (
+          <span class="pill">
+            {bound}
+            {formatCount(paused)} paused
+          </span>
+        )}
+        <span class="quiet">
+          {bound}
+          {formatCount(times.length)} active
+        </span>
+      </div>
+      <div class="next numbers">
+        {isScheduled ? occurrenceTime(next, now, needsSeconds(spec)) : "–"}
+        {isScheduled && <small>{fromNow(next, now)}</small>}
+      </div>
+    </li>
+  );
+}
+
+/** The server's time while that is ahead, which saves evaluating thousands of expressions. */
+function nextOf(row: ListedSchedule, now: number): number | undefined {
+  const known = Date.parse(row.nextRunAt ?? "");
+  return known > now ? known : timingOf(row, now).next;
 }
 
 function Row({
@@ -79,7 +196,7 @@ function Row({
   pausedUntil,
 }: {
   readonly row: ListedSchedule;
-  readonly place: { readonly index: number; readonly count: number; readonly top: number };
+  readonly place: Place;
   readonly marks: readonly Mark[];
   readonly span: Span;
   readonly now: number;

@@ -1,8 +1,9 @@
 import "../styles/overview.css";
 import "../styles/records.css";
-import type { HandlerOverview, Overview } from "@mesh/views";
-import { useData } from "../api/connection.ts";
+import type { Attention, HandlerOverview, Overview } from "@mesh/views";
+import { useData, useNow } from "../api/connection.ts";
 import { ActivityCharts } from "../charts/activity.tsx";
+import { AttentionList } from "../components/attention.tsx";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ErrorMessage, to } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
@@ -56,6 +57,8 @@ export function OverviewView(props: {
 
 function AllHandlers({ overview }: { readonly overview: Overview }) {
   const [oldest] = overview.handlers.flatMap(({ oldestDueAt }) => oldestDueAt ?? []).sort();
+  const { value: attention } = useData<readonly Attention[]>("attention");
+  const now = useNow();
   return (
     <>
       <BacklogCard backlog={overview.backlog} />
@@ -64,6 +67,7 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
         backlog={overview.backlog}
         oldestAge={ageOf(oldest, overview.asOf)}
       />
+      <AttentionList attention={attention} now={now} hasQueue={true} />
       <RetryGroups maxJobs={MAX_JOBS} />
       <HandlerTable overview={overview} />
     </>

@@ -45,13 +45,15 @@ export function ScheduleView(props: {
 }) {
   const { namespace, name, hasQueue } = props;
   const now = useNow();
-  const { all, error } = useSchedules();
+  const { all, isPartial, error } = useSchedules();
   const row = all?.find((one) => one.namespace === namespace && idOf(one) === name);
   if (row === undefined) {
     return (
       <>
         <ErrorMessage error={error} />
-        <p class="card quiet">{all === undefined ? "Loading…" : `There is no schedule ${name}.`}</p>
+        <p class="card quiet">
+          {all === undefined || isPartial ? "Loading…" : `There is no schedule ${name}.`}
+        </p>
       </>
     );
   }

@@ -3,9 +3,10 @@ import { useMemo, useState } from "preact/hooks";
 import { resume, suspend, suspendAll } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
 import { type ListedSchedule, useContainers } from "../api/containers.ts";
+import { foldUidOf } from "../api/folds.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
-import { AttentionList } from "../components/attention.tsx";
+import { AllClear, AttentionList } from "../components/attention.tsx";
 import { ActionButton, ErrorMessage } from "../components/kit.tsx";
 import { Table } from "../components/schedule-table.tsx";
 import { Legend } from "../components/timeline.tsx";
@@ -35,7 +36,7 @@ export function SchedulesView(props: {
   const now = useNow();
   /** Nothing starts before this. */
   const pausedUntil = pause === undefined ? now : Date.parse(pause.until);
-  const { all: schedules, error } = useSchedules();
+  const { all: schedules, isPartial = false, error } = useSchedules();
   const [text, setText] = useState("");
   const [window, setWindow] = useState(FIRST);
   const { value: attention } = useData<readonly Attention[]>("attention");
@@ -44,6 +45,15 @@ export function SchedulesView(props: {
       container === undefined ? `${namespace}/${schedule}` : `${node}/${module}/${container}`,
     ),
   );
+  const unlisted = new Set(
+    attention?.flatMap(({ namespace, scheduleName: name = "", hasUnlistedKeys }) =>
+      hasUnlistedKeys ? [foldUidOf({ namespace, name })] : [],
+    ),
+  );
+  const trouble = {
+    has: (row: ListedSchedule) => inTrouble.has(troubleKeyOf(row)),
+    isExact: (foldUid: string) => !unlisted.has(foldUid),
+  };
   const minute = now - (now % MINUTE);
   const span = WINDOWS[window]?.(minute) ?? { from: minute - DAY, to: minute };
   const { containers, error: containersError } = useContainers(span, hasNodes);
@@ -61,7 +71,8 @@ export function SchedulesView(props: {
   return (
     <>
       {hasQueue ? <BacklogBanner /> : null}
-      <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />
+      {all && <AttentionList attention={attention} all={all} now={now} hasQueue={hasQueue} />}
+      {all && attention?.length === 0 && <AllClear all={all} now={now} />}
       <ErrorMessage error={error ?? containersError} />
       <div class="row tools">
         <h2>Schedules</h2>
@@ -69,7 +80,7 @@ export function SchedulesView(props: {
           <span class="hidden">Search schedules</span>
           <input
             type="search"
-            placeholder="Name, paused or trouble"
+            placeholder="Name, key, paused or trouble"
             value={text}
             onInput={(event) => setText(event.currentTarget.value)}
           />
@@ -94,12 +105,24 @@ export function SchedulesView(props: {
       {all === undefined ? (
         <p class="card quiet">Loading schedules…</p>
       ) : (
-        <Table rows={shown} total={all.length} span={span} now={now} pausedUntil={pausedUntil} />
+        <Table
+          rows={shown}
+          total={all.length}
+          isPartial={isPartial}
+          search={text}
+          trouble={trouble}
+          span={span}
+          now={now}
+          pausedUntil={pausedUntil}
+        />
       )}
       <Legend />
     </>
   );
 }
+
+const troubleKeyOf = (row: ListedSchedule): string =>
+  row.container ? row.uid : `${row.namespace}/${idOf(row)}`;
 
 function find<Row extends ListedSchedule>(
   all: readonly Row[],
@@ -109,9 +132,8 @@ function find<Row extends ListedSchedule>(
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   return all.filter((row) =>
     words.every((word) => {
-      const key = row.container ? row.uid : `${row.namespace}/${idOf(row)}`;
       if (word === "paused") return row.spec.suspended === true;
-      if (word === "trouble") return inTrouble.has(key);
+      if (word === "trouble") return inTrouble.has(troubleKeyOf(row));
       return `${row.container?.node ?? row.namespace}/${labelOf(row)}`.toLowerCase().includes(word);
     }),
   );

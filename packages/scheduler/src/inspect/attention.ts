@@ -2,7 +2,14 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
-import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { storedState } from "../model/job-state.ts";
+import {
+  byKeyText,
+  type JobKey,
+  type JobRecord,
+  keyText,
+  type ScheduleKey,
+} from "../model/records.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
@@ -10,6 +17,7 @@ import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
+import { lastErrorOf, withoutKey } from "./error-pattern.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { summaryOf, whyNotRun } from "./views.ts";
@@ -39,21 +47,36 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   // One at a time: after a bad night there are hundreds, and workers need connections too.
   const found: (Attention | undefined)[] = [];
   for (const group of failed) found.push(await failureOf(group, lastJobs, naming, dependentsOf));
-  const missedBy = new Map([...groupBy(missed.runs, scheduleOf)].slice(0, SHOWN));
+  const allMissedBy = groupBy(missed.runs, scheduleOf);
+  const missedBy = new Map([...allMissedBy].slice(0, SHOWN));
+  const hasUnlistedMissed = !missed.isComplete || allMissedBy.size > SHOWN;
   // Nothing of a removed schedule can be run again, so its problems end with it.
-  const current = new Set(
-    (await partsOf(store).loadSchedules([...missedBy.keys()])).map(({ uid }) => uid),
-  );
+  const schedules = await partsOf(store).loadSchedules([...missedBy.keys()]);
+  const current = new Map(schedules.map((schedule) => [schedule.uid, schedule]));
   for (const [uid, runs] of missedBy) {
-    if (current.has(uid)) found.push(await missedOf(runtime, runs, missed.isComplete));
+    const schedule = current.get(uid);
+    if (schedule === undefined) continue;
+    const item = await missedOf(runtime, runs, missed.isComplete);
+    found.push(item && { ...item, ...namesOf(schedule, hasUnlistedMissed) });
   }
-  const problems = withProblem.map(({ namespace, name, problem = "" }): Attention => {
+  const problems = withProblem.map((schedule): Attention => {
+    const { namespace, problem = "" } = schedule;
+    const names = namesOf(schedule, withProblem.length >= SHOWN);
     const at = isoText(now);
     const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
-    return { kind: "problem", namespace, schedule: name, work: "", ...when, message: problem };
+    return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
   const all = [...problems, ...found.flatMap((one) => one ?? [])];
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
+}
+
+/** The fields by which the dashboard labels a schedule, and folds the keys of one name. */
+function namesOf({ name, declaredName, key }: ScheduleKey, hasUnlistedKeys = false) {
+  return {
+    schedule: name,
+    ...(declaredName !== undefined && { scheduleName: declaredName }),
+    ...(key !== undefined && { scheduleKey: key, ...(hasUnlistedKeys && { hasUnlistedKeys }) }),
+  };
 }
 
 /** How many failed runs are listed for a rerun. */
@@ -84,7 +107,12 @@ async function failureOf(
     kind: "failed",
     namespace: last.job.namespace,
     work: naming.workOf(last.job),
-    ...(schedule === undefined ? { failedAt: isoText(endedAt ?? last.at) } : { schedule }),
+    ...(schedule === undefined
+      ? { failedAt: isoText(endedAt ?? last.at) }
+      : namesOf(schedule, group.hasUnlistedKeys)),
+    ...(schedule?.key !== undefined && {
+      error: withoutKey(lastErrorOf(storedState(job), job.spec).pattern, schedule.key),
+    }),
     firstAt: isoText(first.at),
     lastAt: isoText(last.at),
     count: failed.length,

@@ -24,6 +24,15 @@ export function lastErrorOf(
   return { line, pattern: line };
 }
 
+/** Replaces a schedule's key where it is a whole word. A number that is left is a status code. */
+export function withoutKey(pattern: string, key: string): string {
+  if (/^\d+$/.test(key)) return pattern;
+  const isInWord = (at: number): boolean => /[\p{L}\d]/u.test(pattern.charAt(at));
+  return pattern.replaceAll(key, (_, at: number) =>
+    isInWord(at - 1) || isInWord(at + key.length) ? key : "*",
+  );
+}
+
 /** An earlier attempt's message does not explain a later timeout. */
 function lastFailureOf(status: string | undefined, tasks: WorkState["tasks"]) {
   if (status === "failed") return tasks.at(-1);

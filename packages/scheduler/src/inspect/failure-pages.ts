@@ -27,12 +27,13 @@ type Position = Pick<JobRecord, "createdAt" | "id">;
 /**
  * The failed Jobs that were created since an instant. Between pages, the caller adds to `except`
  * the groups that it needs no more. A store that cannot seek is read by time, to the end.
+ * Returns whether every group has had a turn.
  */
 export async function* failurePages(
   store: Store,
   since: Instant,
   except: ReadonlySet<string>,
-): AsyncGenerator<FailurePage> {
+): AsyncGenerator<FailurePage, boolean> {
   const { failureGroups, failuresOfGroups } = internalOf(store);
   const filter = { only: "failed", since, omitsAttempts: true, limit: PAGE + 1 } as const;
   let after: Position | undefined;
@@ -43,7 +44,7 @@ export async function* failurePages(
       jobs: page.jobs.filter((job) => !except.has(failureGroupOf(job))),
       hasMore: () => page.after !== undefined,
     };
-    if (after === undefined) return;
+    if (after === undefined) return true;
     if (failureGroups && failuresOfGroups && (except.size > 0 || count === MAX_PAGES_BY_TIME)) {
       return yield* pagesByGroup({ failureGroups, failuresOfGroups }, { since, after }, except);
     }
@@ -65,14 +66,14 @@ async function* pagesByGroup(
   store: Pick<InternalStore, "failureGroups" | "failuresOfGroups">,
   { since, after }: { readonly since: Instant; readonly after: Position },
   except: ReadonlySet<string>,
-): AsyncGenerator<FailurePage> {
+): AsyncGenerator<FailurePage, boolean> {
   const groups = await store.failureGroups(since, MAX_SOUGHT_GROUPS);
   let waiting = groups.map((group) => ({ ...group, createdAt: after.createdAt, id: after.id }));
   const exhausted = new Set<string>();
   for (let count = 0; count < MAX_PAGES_BY_GROUP; count += 1) {
     waiting = waiting.filter(({ storeKey }) => !except.has(storeKey));
     const cursors = waiting.splice(0, PAGE);
-    if (cursors.length === 0) return;
+    if (cursors.length === 0) break;
     const share = Math.floor(PAGE / cursors.length);
     const read = groupBy(await store.failuresOfGroups(cursors, since, share + 1), failureGroupOf);
     const jobs: JobRecord[] = [];
@@ -85,4 +86,5 @@ async function* pagesByGroup(
     }
     yield { jobs, hasMore: (storeKey) => !exhausted.has(storeKey) };
   }
+  return groups.length < MAX_SOUGHT_GROUPS;
 }

@@ -1,7 +1,13 @@
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
-import { type JobKey, type JobRecord, keyText, type LedgerRecord } from "../model/records.ts";
+import {
+  type JobKey,
+  type JobRecord,
+  keyText,
+  type LedgerRecord,
+  type ScheduleKey,
+} from "../model/records.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { failureGroupOf } from "../stores/listing.ts";
@@ -14,7 +20,10 @@ import type { Naming } from "./job-page.ts";
 // number of queries for each page. Later pages leave out the groups of which enough is known, so a
 // group with many failures neither hides another nor is read to its end.
 
-const MAX_GROUPS = 1_000;
+/** The schedules of one name count as one here, so that an outage of all its keys hides nothing. */
+const MAX_SUBJECTS = 1_000;
+/** Beyond this many keyed schedules, only the first of each further name is kept. */
+const MAX_KEYED = 1_000;
 /** A group is not counted further once it has this many failures, or all groups together do. */
 const MAX_IN_GROUP = 1_000;
 const MAX_IN_ALL = 3_000;
@@ -33,11 +42,19 @@ export interface FailureGroup {
   readonly storeKey: string;
   /** Whether the store can omit this group without omitting another. */
   readonly isSeparable: boolean;
-  /** The stored name of the schedule. */
-  readonly schedule: string | undefined;
+  readonly schedule: ScheduleKey | undefined;
   /** Newest first. Work that failed again is one failure. */
   readonly failures: Map<unknown, Failure>;
   isComplete: boolean;
+  /** Whether other keys of the schedule's name may have failures that are in no group. */
+  readonly hasUnlistedKeys?: boolean;
+}
+
+interface Found {
+  readonly groups: Map<string, FailureGroup>;
+  /** For each name of keyed schedules, whether one of them was left out. */
+  readonly isCut: Map<string, boolean>;
+  keyedCount: number;
 }
 
 /** The groups with unresolved failures among the Jobs created since an instant, newest first. */
@@ -46,13 +63,17 @@ export async function findOpenFailures(
   since: Instant,
   labelOf: Naming["workOf"],
 ): Promise<readonly FailureGroup[]> {
-  const groups = new Map<string, FailureGroup>();
+  const found: Found = { groups: new Map(), isCut: new Map(), keyedCount: 0 };
+  const { groups } = found;
   const except = new Set<string>();
   let total = 0;
   let hasMore: FailurePage["hasMore"] = () => false;
   const unfinished = (): readonly FailureGroup[] =>
     [...groups.values()].filter(({ storeKey }) => !except.has(storeKey) && hasMore(storeKey));
-  for await (const page of failurePages(store, since, except)) {
+  const pages = failurePages(store, since, except);
+  let step = await pages.next();
+  for (; !step.done; step = await pages.next()) {
+    const page = step.value;
     hasMore = page.hasMore;
     const failures = page.jobs.map((job) => ({
       job,
@@ -63,11 +84,13 @@ export async function findOpenFailures(
     const resolved = failures.filter((one) => !open.has(one));
     for (const failure of await stillAwaited(store, resolved)) open.add(failure);
     for (const failure of failures.filter((one) => open.has(one))) {
-      addFailure(groups, failure, ofSchedules.names, labelOf);
+      const isKept = addFailure(found, failure, ofSchedules.names, labelOf);
+      const uid = failure.job.scheduleUid;
+      if (!isKept && uid !== undefined) except.add(uid);
     }
     total += open.size;
     for (const uid of ofSchedules.settled) except.add(uid);
-    if (groups.size >= MAX_GROUPS) break;
+    if (subjectsIn(found) >= MAX_SUBJECTS) break;
     for (const group of unfinished()) {
       const isFull = group.isSeparable
         ? group.failures.size >= MAX_IN_GROUP || total >= MAX_IN_ALL
@@ -79,9 +102,33 @@ export async function findOpenFailures(
   }
   for (const group of unfinished()) group.isComplete = false;
   for (const failure of await findOldBlockers(store, since)) {
-    addFailure(groups, failure, new Map(), labelOf);
+    addFailure(found, failure, new Map(), labelOf);
   }
-  return [...groups.values()].slice(0, MAX_GROUPS);
+  const hasSeenAll = step.value === true;
+  return [...groups.values()].map((group) => {
+    const name = sharedNameOf(group.schedule);
+    const hasUnlistedKeys = name !== undefined && (!hasSeenAll || found.isCut.get(name) === true);
+    return { ...group, hasUnlistedKeys };
+  });
+}
+
+const subjectsIn = ({ groups, keyedCount, isCut }: Found): number =>
+  groups.size - keyedCount + isCut.size;
+
+/** What a keyed schedule has in common with the other keys of its name. */
+const sharedNameOf = (schedule: ScheduleKey | undefined): string | undefined =>
+  schedule?.key === undefined ? undefined : `${schedule.namespace} ${schedule.declaredName}`;
+
+/** Counts a new group, unless there is no room for it. */
+function admit(found: Found, schedule: ScheduleKey | undefined): boolean {
+  const name = sharedNameOf(schedule);
+  const isNewSubject = name === undefined || !found.isCut.has(name);
+  if (isNewSubject && subjectsIn(found) >= MAX_SUBJECTS) return false;
+  if (name === undefined) return true;
+  const hasRoom = isNewSubject || found.keyedCount < MAX_KEYED;
+  found.isCut.set(name, !hasRoom);
+  if (hasRoom) found.keyedCount += 1;
+  return hasRoom;
 }
 
 /** A failure that blocks another Job needs attention at any age. One page of them is examined. */
@@ -95,17 +142,20 @@ async function findOldBlockers(store: Store, before: Instant): Promise<readonly 
   );
 }
 
+/** False if its group is left out. */
 function addFailure(
-  groups: Map<string, FailureGroup>,
+  found: Found,
   failure: Failure,
-  names: ReadonlyMap<string, string>,
+  names: ReadonlyMap<string, ScheduleKey>,
   labelOf: Naming["workOf"],
-): void {
+): boolean {
+  const { groups } = found;
   const { job, at } = failure;
   const storeKey = failureGroupOf(job);
   const schedule = names.get(storeKey);
   const label = schedule === undefined ? labelOf(job) : undefined;
   const key = JSON.stringify([storeKey, label]);
+  if (!groups.has(key) && !admit(found, schedule)) return false;
   const group = groups.get(key) ?? {
     storeKey,
     isSeparable: label === undefined || label === job.work,
@@ -116,6 +166,7 @@ function addFailure(
   groups.set(key, group);
   const work = schedule === undefined ? repeatNames(job.id, 1)[0] : at;
   if (!group.failures.has(work)) group.failures.set(work, failure);
+  return true;
 }
 
 /**
@@ -126,7 +177,7 @@ async function findUnresolvedRuns(store: Store, failures: readonly Failure[]) {
   const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
   const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
   const schedules = await partsOf(store).loadSchedules([...bySchedule.keys()]);
-  const names = new Map(schedules.map(({ uid, name }) => [uid, name]));
+  const names = new Map(schedules.map((schedule) => [schedule.uid, schedule]));
   const occurrences = schedules.flatMap(({ uid, namespace }) =>
     (bySchedule.get(uid) ?? []).map(({ at }) => ({ scheduleUid: uid, namespace, lastAt: at })),
   );

@@ -63,6 +63,20 @@ const FLOODS: readonly (readonly [string, (seeds: Seeds) => Promise<unknown>, Re
 
 /** "Needs attention" costs the same at ten times the data, and no flood hides a rare failure. */
 export function attentionCostContract(metered: () => MeteredStore): void {
+  it("attention reads no more for three times the failed keys", async () => {
+    const costs: number[] = [];
+    for (const count of [15_000, 45_000]) {
+      const { make, costOf } = metered();
+      const { store, attention } = await withRareFailures(make);
+      await seedsOf(store, count).failedKeys();
+      let items: readonly string[] = [];
+      costs.push(await costOf(async () => (items = await attention())));
+      expect(items).toEqual(expect.arrayContaining(["default/rare 1", "other/flood 1"]));
+    }
+    const [small = 0, large = 0] = costs;
+    expect(large).toBeLessThan(1.6 * small);
+  }, 180_000);
+
   it.each(FLOODS)(
     "attention reads no more for ten times the %s",
     { timeout: 180_000 },
@@ -117,6 +131,24 @@ export function attentionByGroupContract(make: () => MakeStore): void {
     expect(await attention()).toEqual(expect.arrayContaining(["default/rare 1", "other/flood 1"]));
   }, 180_000);
 
+  it.each([
+    [500, 500, undefined],
+    [1_000, 1_000, undefined],
+    [5_000, 1_000, true],
+  ])(
+    "attention for %i failed keys lists %i, and hides no other failure",
+    async (count, listed, hasUnlistedKeys) => {
+      const { store, get } = await withRareFailures(make());
+      await seedsOf(store, count).failedKeys();
+      const items: readonly Attention[] = await get("attention");
+      const keyed = items.filter(({ scheduleName }) => scheduleName === "invoice");
+      expect(new Set(keyed.map(({ scheduleKey }) => scheduleKey)).size).toBe(listed);
+      expect(new Set(keyed.map((one) => one.hasUnlistedKeys))).toEqual(new Set([hasUnlistedKeys]));
+      expect(items.length).toBe(listed + RARE.length);
+    },
+    180_000,
+  );
+
   it("a rare label of a fleet is found behind a flood with the same handler", async () => {
     const { store } = await withRareFailures(make());
     await seedsOf(store, 5_500).jobs({});
@@ -152,7 +184,7 @@ async function withRareFailures(make: MakeStore) {
         return `${schedule ?? `${namespace}/${work}`} ${count}${countIsExact ? "" : "+"}`;
       })
       .sort();
-  return { store, scheduler, state, attention };
+  return { store, scheduler, state, attention, get };
 }
 
 /** Inserts `count` copies of the stored rows. The arguments are SQL, in which `i` counts from 1. */
@@ -194,6 +226,14 @@ function seedsOf(store: Store, count: number) {
         select 'uid-' || i, namespace, 'missed-' || i, state, template, base_at, false, runs
         from n, ${table("schedules")} where name = 'flood'`);
       await ledger("'uid-' || i", `${FLOOD_AT}`, missed);
+    },
+    async failedKeys(): Promise<void> {
+      await insert(`${table("schedules")}
+          (uid, namespace, name, declared_name, key, state, template, base_at, waits_for_run, runs)
+        select 'uid-' || i, namespace, 'invoice-' || i, 'invoice', 'key-' || i, state, template,
+          base_at, false, runs
+        from n, ${table("schedules")} where name = 'flood'`);
+      await jobs({ uid: "'uid-' || i" });
     },
     async dependents(afterId: string): Promise<void> {
       await jobs({ id: "'blocked-' || i", status: "pending" });
