@@ -8,6 +8,7 @@ const examples = [
   ...examplesOf("packages/scheduler/README.md"),
   ...examplesOf("docs/library/observability.md"),
   ...examplesOf("docs/library/testing.md"),
+  ...examplesOf("docs/library/flow-control.md"),
   String(recipesOf("docs/library/transactions.md").SQLite),
 ].map((code) => code.replaceAll('"node:sqlite"', '"@photostructure/sqlite"'));
 /** What needs PostgreSQL runs in `system/examples.test.ts`. */

@@ -116,18 +116,17 @@ describe("a RateLimitError snoozes its Job", () => {
     vi.resetModules();
     const copy = await import("../../src/handlers/rate-limit.ts");
     expect(copy.RateLimitError).not.toBe(RateLimitError);
-    const seen: number[][] = [];
-    const middleware: Middleware = ({ attempt, snoozes }, next) => {
-      if (seen.push([attempt, snoozes]) === 1) throw new copy.RateLimitError({ seconds: 30 });
+    const seen: number[] = [];
+    const middleware: Middleware = ({ attempt }, next) => {
+      if (seen.push(attempt) === 1) throw new copy.RateLimitError({ seconds: 30 });
       return next();
     };
-    const { scheduler, runAt } = worldOf(undefined, { a() {} }, { middleware: [middleware] });
+    const a = vi.fn(({ snoozes }: HandlerContext) => snoozes);
+    const { scheduler, runAt } = worldOf(undefined, { a }, { middleware: [middleware] });
     await scheduler.enqueue({ work: "a" });
     await runAt(30);
-    expect(seen).toEqual([
-      [1, 0],
-      [1, 0],
-    ]);
+    expect(seen).toEqual([1, 1]);
+    expect(a).toHaveLastReturnedWith(0);
   });
 
   it("in a child, whose parent waits", async () => {
