@@ -203,7 +203,10 @@ inChromium("the dashboard of a queue", () => {
       for (const [at, text] of views) {
         await page.goto(`${incident.url}#/${at}`);
         await waitForText(page, text);
-        const buttons = await page.getByRole("button").allTextContents();
+        const buttons = await page
+          .getByRole("button")
+          .and(page.locator(":not([aria-expanded])"))
+          .allTextContents();
         expect(buttons.filter((name) => !/^(Hour|Day|Week|Show)/.test(name))).toEqual([]);
       }
     });
@@ -212,6 +215,7 @@ inChromium("the dashboard of a queue", () => {
       const page = await open(`${incident.url}#/schedules`);
       await waitForText(page, "only on the last matching day of the month, except on 3 dates");
       await waitForText(page, /12:00 every day, from \d+ \w+ \d{4} 00:00, until/);
+      await page.getByRole("button", { name: "digest" }).click();
       expect(
         await page.getByRole("listitem").filter({ hasText: "digest (acme)" }).textContent(),
       ).toContain("+ up to 5m");
