@@ -135,7 +135,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "dependent-wakes-every-worker": {
     ...inScheduler(
-      "jobs/dependencies",
+      "jobs/resolver",
       "if (rotation.isShared) wantsPoll",
       "if (rotation.isShared && lockedMs === PAUSE_MS.waiting) wantsPoll",
     ),

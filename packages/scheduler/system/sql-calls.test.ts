@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
-import type { HandlerContext } from "../src/index.ts";
-import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
+import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
@@ -371,6 +371,18 @@ it.each([true, false])("works through PgBouncer, with listen: %s", async (hasLis
     expect(await worker.waitFor(id)).toMatchObject({ result: value });
   }
   expect(problems).toEqual([]);
+});
+
+it("a notification starts the conversion without the probe", async () => {
+  const { newPool, schema, enqueue, count } = await sqlCallsFixture();
+  const store = postgresStore(newPool(), { schema });
+  const jobData = store.jobData && { ...store.jobData, settle: async () => undefined };
+  const worker = createScheduler({ store: { ...store, jobData }, work: { mail() {} } });
+  onTestFinished(() => worker.stop());
+  await worker.start();
+  await expect.poll(() => store.queues?.peers?.isConnected(), WAIT).toBe(true);
+  await enqueue("mail", 1);
+  await expect.poll(() => count("jobs where status = 'succeeded'"), WAIT).toBe(1);
 });
 
 it("a worker sends no statement for requests until there is one", async () => {

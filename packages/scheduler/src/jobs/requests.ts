@@ -1,5 +1,5 @@
 // Decides when the requests from SQL are converted. A notification starts a page at once. The pass
-// over dependencies finds those that are left, with a probe that it makes anyway.
+// of resolver.ts finds those that are left, with a probe that it makes anyway.
 
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { sleep, systemClock } from "../runtime/clock.ts";

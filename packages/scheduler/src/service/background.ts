@@ -1,6 +1,6 @@
-import { startResolver } from "../jobs/dependencies.ts";
 import { applyDeadlines, applyRetention, EXPIRY_LAG_MS, unknownWork } from "../jobs/maintenance.ts";
 import { startConverter } from "../jobs/requests.ts";
+import { startResolver } from "../jobs/resolver.ts";
 import type { Handler } from "../model/handler.ts";
 import { systemClock, waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";

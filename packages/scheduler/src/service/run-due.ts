@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { LOCKED_POLL_MS, resolveDependencies, startResolver } from "../jobs/dependencies.ts";
 import { EXPIRY_LAG_MS, passTime } from "../jobs/maintenance.ts";
+import { LOCKED_POLL_MS, resolveDependencies, startResolver } from "../jobs/resolver.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";

@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { runHandler } from "../handlers/execute.ts";
 import type { RateLimit } from "../handlers/rate-limit.ts";
-import { resolveDependencies } from "../jobs/dependencies.ts";
 import { storeLateDefaults } from "../jobs/late-defaults.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { pauserOf, refusalOf } from "../jobs/rate-limits.ts";
+import { resolveDependencies } from "../jobs/resolver.ts";
 import { type AttemptEnding, endOf, isSameJob, sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import type { SchedulerEvent } from "../model/events.ts";
