@@ -199,8 +199,10 @@ const limitFields: Generators<FlowLimits> = {
 };
 const limits = some(limitFields, 0.4);
 
-// No simulated handler catches an error of a class of its own.
-const definition = some<Omit<Definition, "errors">>(
+// No simulated handler catches an error of a class of its own, or has a contract's schemas.
+type Unused = "errors" | "result" | "progress" | "messages" | "~contract";
+
+const definition = some<Omit<Definition, Unused>>(
   {
     ...limitFields,
     queue: one("q"),
