@@ -72,7 +72,7 @@ inChromium("the documentation's screenshots", () => {
     onTestFinished(service.stop);
     const overview = await open(service, "#/overview", "was declined");
     await overview.getByRole("figure").getByText("failed 300").waitFor({ timeout: 60_000 });
-    await save(overview, "overview.png");
+    await save(overview, "overview.png", 1_380);
     const jobs = await open(service, "#/jobs?status=failed", "50 of 300");
     await jobs.getByRole("list", { name: "Failures by error" }).waitFor();
     await save(jobs, "jobs.png", 871);
