@@ -16,7 +16,7 @@ import {
 } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
-import { ineffectiveSettings } from "../settings.ts";
+import { ineffectiveSettings } from "./ineffective-settings.ts";
 
 const YEAR = 366 * 1440 * MINUTE;
 
