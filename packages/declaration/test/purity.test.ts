@@ -10,6 +10,7 @@ const LIBRARIES = [
   "@mesh/cron",
   "@mesh/jobs",
   "@mesh/concurrency",
+  "@mesh/concurrency/settings",
   "@noble/hashes/sha2",
   "@noble/hashes/utils",
   "valibot",

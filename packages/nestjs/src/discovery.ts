@@ -1,11 +1,12 @@
-import type { CronJobInput, FailedJob, JobContext, JobHandlers } from "@mesh/scheduler";
+import type { CronJobInput, FailedJob, JobContext } from "@mesh/scheduler";
 import { ContextIdFactory, type DiscoveryService, ModuleRef } from "@nestjs/core";
 import { declarationsOf } from "./decorators.ts";
+import type { WorkOption } from "./options.ts";
 
 export type Provider = ReturnType<DiscoveryService["getProviders"]>[number];
 
 export interface Discovered {
-  readonly work: JobHandlers;
+  readonly work: WorkOption;
   readonly schedules: readonly CronJobInput[];
 }
 
@@ -13,7 +14,7 @@ export interface Discovered {
  * The `given` handlers and what the providers' classes declare. It needs no instances, so a
  * provider with handlers can itself inject the scheduler.
  */
-export function discover(providers: readonly Provider[], given: JobHandlers = {}): Discovered {
+export function discover(providers: readonly Provider[], given: WorkOption = {}): Discovered {
   const work = new Map(Object.entries(given));
   const locations = new Map<string, string>();
   const schedules: CronJobInput[] = [];
@@ -45,7 +46,7 @@ export function discover(providers: readonly Provider[], given: JobHandlers = {}
   return { work: Object.fromEntries(work), schedules };
 }
 
-function addFailureHooks(work: Map<string, JobHandlers[string]>, provider: Provider): void {
+function addFailureHooks(work: Map<string, WorkOption[string]>, provider: Provider): void {
   for (const [method, { onFailedOf = [] }] of declarationsOf(prototypeOf(provider))) {
     for (const name of onFailedOf) {
       const where = `@OnFailed("${name}") of ${String(provider.name)}.${String(method)}`;

@@ -1,8 +1,12 @@
 import { inspect } from "node:util";
-import type { JobHandlers, SchedulerOptions } from "@mesh/scheduler";
+import type { JobHandlers, SchedulerOptions, WorkContract } from "@mesh/scheduler";
+
+/** Handlers and contracts by name. */
+// biome-ignore lint/suspicious/noExplicitAny: each contract declares its own input
+export type WorkOption = Readonly<Record<string, JobHandlers[string] | WorkContract<any, unknown>>>;
 
 /** The options of `createScheduler`, and how the module starts and stops it. */
-export interface MeshModuleOptions extends SchedulerOptions<JobHandlers> {
+export interface MeshModuleOptions extends SchedulerOptions<WorkOption> {
   /** The owner under which schedules are synced at startup. Required with `@Schedule`. */
   readonly owner?: string | undefined;
   /** The namespace of those schedules. */

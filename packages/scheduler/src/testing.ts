@@ -20,7 +20,7 @@ import { followUnread } from "./jobs/unread-messages.ts";
 import type { When } from "./model/enqueued-job.ts";
 import { rangeError, unknownJob } from "./model/errors.ts";
 import type { SchedulerEvent } from "./model/events.ts";
-import type { JobHandlers } from "./model/handler-context.ts";
+import type { WorkByName } from "./model/handler-context.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { decideDue } from "./schedules/tick.ts";
 import { nextWorkAt } from "./service/next-due.ts";
@@ -42,7 +42,7 @@ export { memoryStore } from "./stores/memory/store.ts";
 const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
 
 /** A scheduler with a virtual clock. */
-export interface TestScheduler<W extends JobHandlers> extends SchedulerCalls<W> {
+export interface TestScheduler<W extends WorkByName> extends SchedulerCalls<W> {
   readonly now: Date;
   /** All events, oldest first. An error in `onError` or `onSucceeded` is a `job.problem`. */
   readonly events: readonly SchedulerEvent[];
@@ -55,7 +55,7 @@ export interface TestScheduler<W extends JobHandlers> extends SchedulerCalls<W> 
   runDue(options?: Pick<RunDueOptions, "maxSeconds">): Promise<RunDueResult>;
 }
 
-type TestOptions<W extends JobHandlers> = Pick<
+type TestOptions<W extends WorkByName> = Pick<
   SchedulerOptions<W>,
   "work" | "zones" | "keepDays" | "onEvent" | "middleware" | "queues"
 > & { readonly now: When };
@@ -70,10 +70,10 @@ type TestOptions<W extends JobHandlers> = Pick<
  * await test.apply(nightly);
  * await test.runUntil("2026-10-26T00:00Z");
  */
-export function createTestScheduler<W extends JobHandlers, Q extends string = string>(
+export function createTestScheduler<W extends WorkByName, Q extends string = string>(
   options: TestOptions<W> & { readonly queues?: { readonly [K in Q]: unknown } | undefined },
 ): TestScheduler<W> & QueuePauses<Q>;
-export function createTestScheduler<W extends JobHandlers>(
+export function createTestScheduler<W extends WorkByName>(
   options: TestOptions<W>,
 ): TestScheduler<W> {
   checkNames("createTestScheduler", options ?? null, [

@@ -1,11 +1,7 @@
 import type pg from "pg";
 import { onTestFinished } from "vitest";
-import {
-  createScheduler,
-  type HandlerContext,
-  type JobHandlers,
-  type SchedulerEvent,
-} from "../src/index.ts";
+import { createScheduler, type HandlerContext, type SchedulerEvent } from "../src/index.ts";
+import type { WorkByName } from "../src/model/handler-context.ts";
 import { migrate, postgresStore } from "../src/postgres.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
@@ -38,7 +34,7 @@ export async function sqlCallsFixture() {
     enqueue: (work: string, input: unknown, options = {}) =>
       sql("select mesh.enqueue($1, $2, $3)", [work, JSON.stringify(input), options]),
     count: async (source: string) => Number(await sql(`select count(*) from mesh.${source}`)),
-    newWorker(work: JobHandlers = handlers, pool = newPool(), listen?: pg.Pool) {
+    newWorker(work: WorkByName = handlers, pool = newPool(), listen?: pg.Pool) {
       const scheduler = createScheduler({
         store: postgresStore(pool, { schema, listen }),
         work,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { z } from "zod";
-import { createScheduler, type HandlerContext } from "../src/index.ts";
+import { createScheduler, defineWork, type HandlerContext } from "../src/index.ts";
 import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
@@ -412,4 +412,42 @@ it("a worker sends no statement for requests until there is one", async () => {
   await enqueue("mail", 1);
   await worker.runDue();
   expect(ofRequests()).toBe(1);
+});
+
+describe("with a contract", () => {
+  const refund = defineWork({
+    messages: { approval: z.object({ by: z.string() }) },
+    defaults: { priority: 1 },
+  });
+  const work = defineWork({
+    ...refund,
+    defaults: { priority: 7 },
+    handler: ({ receive }) => receive("approval", { timeoutSeconds: 600 }),
+  });
+
+  it("a wrong message is reported, and does not use up its idempotencyKey", async () => {
+    const { sql, enqueue, newWorker, problems } = await sqlCallsFixture();
+    const worker = newWorker({ refund: work });
+    const id = await enqueue("refund", null);
+    for (const [name, by] of [
+      ["aproval", "ada"],
+      ["approval", 7],
+      ["approval", "bob"],
+    ]) {
+      await sql("select mesh.send($1, $2, $3, $4)", [id, name, { by }, { idempotencyKey: "k" }]);
+    }
+    await worker.runDue();
+    expect(await worker.job(id)).toMatchObject({ result: { by: "bob" } });
+    expect(problems.map(({ message }) => message)).toEqual([
+      expect.stringContaining('lists "approval"'),
+      expect.stringContaining("message.by"),
+    ]);
+  });
+
+  it("a Job gets its worker's defaults, also if a web process converts it", async () => {
+    const { enqueue, newWorker } = await sqlCallsFixture();
+    await newWorker({ refund: work }).runDue();
+    const id = await enqueue("refund", null);
+    expect(await newWorker({ refund }).job(id)).toMatchObject({ priority: 7 });
+  });
 });

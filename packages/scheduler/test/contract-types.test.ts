@@ -6,6 +6,7 @@ import {
   defineWork,
   type HandlerContext,
   type JobContext,
+  type JobHandlers,
   type Scheduler,
   type SchedulerCalls,
   type WorkDefinition,
@@ -82,6 +83,31 @@ it("a contract types its handler", () => {
     await test.send(id, "approval", { by: "editor" }, { work });
     return [(await test.waitFor(id)).result, (await test.job(id, { work }))?.result];
   }).returns.resolves.toEqualTypeOf<({ cents: number } | undefined)[]>();
+});
+
+it("a handler returns the literals of its result's schema without a cast", () => {
+  const state = z.enum(["paid", "denied"]);
+  const pay = defineWork({ input: z.number(), result: z.object({ state, all: z.array(state) }) });
+  defineWork({ ...pay, handler: ({ input }) => ({ state: input ? "paid" : "denied", all: [] }) });
+  defineWork({
+    ...pay,
+    async handler({ input, snooze }) {
+      if (input < 0) return snooze({ seconds: 1 });
+      return { state: "paid", all: ["denied"] };
+    },
+  });
+  defineWork({ result: state, handler: async ({ attempt }) => (attempt ? "paid" : "denied") });
+  // @ts-expect-error no such state
+  defineWork({ ...pay, handler: ({ input }) => ({ state: input ? "paid" : "lost", all: [] }) });
+});
+
+it("released programs still read the handlers of a record and of an argument", () => {
+  expectTypeOf((work: JobHandlers, given: Parameters<typeof defineWork<string, number>>[0]) => [
+    Object.values(work).map((one) => (typeof one === "function" ? one : one.handler)),
+    (context: HandlerContext<string>): number => given.handler(context),
+    (more: Omit<WorkDefinition<string>, "handler">) =>
+      defineWork<string>({ ...more, handler() {} }),
+  ]).toBeFunction();
 });
 
 it("without a schema for it, the handler types the result", () => {

@@ -1,4 +1,4 @@
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import type { FlowCalls } from "./flow.ts";
 import type {
   BatchCalls,
@@ -17,7 +17,7 @@ import type { SyncCalls } from "./sync.ts";
 import type { WaitCalls } from "./wait-for.ts";
 
 /** The calls that a scheduler and a test scheduler share. */
-export type SchedulerCalls<W extends JobHandlers = Handlers> = ScheduleCalls &
+export type SchedulerCalls<W extends WorkByName = Handlers> = ScheduleCalls &
   SyncCalls &
   JobCalls<W> &
   ManageCalls &

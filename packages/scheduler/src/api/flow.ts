@@ -4,7 +4,7 @@ import { groupBy } from "../model/collections.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Scope } from "../stores/flow.ts";
@@ -40,7 +40,7 @@ export interface WorkerView {
 }
 
 /** The scheduler's methods for flow control. */
-export interface FlowCalls<W extends JobHandlers> {
+export interface FlowCalls<W extends WorkByName> {
   /** Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. */
   pauseWork<D = never, Any extends keyof W & string = Unchecked>(
     name: (keyof W & string) | ByDefinition<D, Any>,
@@ -62,7 +62,7 @@ export type QueuePauses<Q extends string> = string extends Q
   ? unknown
   : Pick<FlowCalls<Record<Q, () => void>>, "pauseWork" | "resumeWork">;
 
-export function flowCalls<W extends JobHandlers>(ready: () => Promise<Runtime>): FlowCalls<W> {
+export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): FlowCalls<W> {
   return {
     async pauseWork(name, options = {}) {
       const scope = scopeOf("pauseWork", name, options);

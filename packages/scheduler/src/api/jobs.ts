@@ -32,7 +32,7 @@ import type {
 import { rangeError, unknownJob } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import type { Handler } from "../model/handler.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
@@ -55,7 +55,7 @@ import type {
 export type Handlers = Readonly<Record<string, Handler<any>>>;
 
 /** A Job for one of the handlers `W`, with the input that this handler takes. */
-export type JobFor<W extends JobHandlers, Name extends keyof W & string = keyof W & string> = {
+export type JobFor<W extends WorkByName, Name extends keyof W & string = keyof W & string> = {
   [K in Name]: Omit<EnqueuedJob, "input"> & { readonly work: K } & InputMember<InputOf<W[K]>>;
 }[Name];
 
@@ -67,7 +67,7 @@ type TypedJob<D> = Omit<JobDetails & JobReports, "result" | "progress"> & {
 };
 
 /** The scheduler's methods for Jobs. */
-export interface JobCalls<W extends JobHandlers> {
+export interface JobCalls<W extends WorkByName> {
   /**
    * Enqueues a Job. With a `transaction`, the Job exists only if that transaction commits. If a
    * Job with the same `id` is still retained, returns that Job and changes nothing.
@@ -97,7 +97,7 @@ export interface JobCalls<W extends JobHandlers> {
 }
 
 /** The scheduler's methods for many Jobs at once. */
-export interface BatchCalls<W extends JobHandlers> {
+export interface BatchCalls<W extends WorkByName> {
   /**
    * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
    * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
@@ -117,7 +117,7 @@ export interface BatchCalls<W extends JobHandlers> {
  * nothing before its insert unless it has to, because a synchronous transaction would be over.
  * That rules out `a ?? (await b)`, which the CommonJS build turns into an unconditional await.
  */
-export function jobCalls<W extends JobHandlers>(
+export function jobCalls<W extends WorkByName>(
   ready: (transaction?: unknown) => Promise<Runtime>,
   worker: () => Worker | undefined,
   readyNow?: (transaction: unknown) => Runtime | undefined,

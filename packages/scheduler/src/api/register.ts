@@ -1,20 +1,20 @@
 import type { RegisterOptions } from "../model/handler.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import type { FlowCalls } from "./flow.ts";
 import type { BatchCalls, JobCalls } from "./jobs.ts";
 import type { WaitCalls } from "./wait-for.ts";
 
 /** The call that adds handlers to a scheduler. */
-export interface RegisterCalls<W extends JobHandlers> {
+export interface RegisterCalls<W extends WorkByName> {
   /**
    * Adds handlers, as the option `work` does, also while the scheduler is started. Returns the same
    * scheduler, typed to enqueue for them.
    */
-  register<More extends JobHandlers>(work: More, options?: RegisterOptions): Registered<W & More>;
+  register<More extends WorkByName>(work: More, options?: RegisterOptions): Registered<W & More>;
 }
 
 /** The calls of a scheduler whose types depend on its handlers. */
-export interface Registered<W extends JobHandlers>
+export interface Registered<W extends WorkByName>
   extends JobCalls<W>,
     BatchCalls<W>,
     FlowCalls<W>,

@@ -8,7 +8,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
-import { messageSchemaOf, parseValue } from "../validation/schema.ts";
+import { checkMessage } from "../validation/schema.ts";
 import { expectedWork, type InNamespace, jobKey } from "./arguments.ts";
 
 /** The options of `send`. */
@@ -77,10 +77,10 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       const work = record?.work ?? expected;
       const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
       if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
-      const schema = work && messageSchemaOf(definitions?.contractOf(work), work, name, refuse);
-      // The handler will get what is stored, so that is what the schema must accept.
-      const stored = decodeOutcome(value).value;
-      if (schema) await parseValue(schema, { work, field: "message", value: stored }, refuse);
+      if (work !== undefined) {
+        const message = { work, name, value: decodeOutcome(value).value };
+        await checkMessage(definitions?.contractOf(work), message, refuse);
+      }
     }
     const key = idempotencyKey ?? `\n${newId()}`;
     const send = () => mailboxOf(store).send(job, { name, key, value }, transaction);

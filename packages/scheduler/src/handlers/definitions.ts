@@ -10,7 +10,7 @@ import type {
   WorkContract,
   WorkDefinition,
 } from "../model/handler.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import { decodeInput, encodeInput } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
@@ -39,7 +39,7 @@ const UNKNOWN_CACHE_MS = 100;
 
 /** What a process declares, derived from its options `work` and `queues`. */
 interface Own {
-  readonly work: JobHandlers;
+  readonly work: WorkByName;
   readonly queues: QueueLimits;
   readonly records: readonly HandlerRecord[];
   readonly hooks: ReadonlySet<string>;
@@ -48,7 +48,7 @@ interface Own {
   readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
 }
 
-function ownOf(store: Store, work: JobHandlers, queues: QueueLimits): Own {
+function ownOf(store: Store, work: WorkByName, queues: QueueLimits): Own {
   const definitions = withFailureHooks(work).map(
     ([name, given]) => [name, typeof given === "function" ? { handler: given } : given] as const,
   );
@@ -64,7 +64,7 @@ function ownOf(store: Store, work: JobHandlers, queues: QueueLimits): Own {
 
 export function definitionsOf(
   store: Store,
-  work: JobHandlers = {},
+  work: WorkByName = {},
   middleware: readonly Middleware[] = [],
   queues: QueueLimits = {},
 ): Definitions {
@@ -72,7 +72,7 @@ export function definitionsOf(
   const { flow } = partsOf(store);
   let own = ownOf(store, { ...work }, queues);
   const handlers = new Map<string, Handler>();
-  const compose = (added: JobHandlers): void => {
+  const compose = (added: WorkByName): void => {
     for (const [name, given] of withFailureHooks(added)) {
       handlers.set(name, composeHandler(given, middleware));
     }
@@ -106,10 +106,18 @@ export function definitionsOf(
     const defaults = handlers.has(job.work) ? undefined : own.described.get(job.work)?.defaults;
     return defaults === undefined ? job : mergeDefaults(job, storablePolicy(defaults));
   };
+  const withDeclared: Definitions["withDefaults"] = (job) => {
+    const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
+    return defaults === undefined ? job : mergeDefaults(job, defaults);
+  };
+  const awaitsDeclared: Definitions["awaitsDefaults"] = ({ work, backoffLimit }) => {
+    if (handlers.has(work) || stored.has(work) || store.flow === undefined) return undefined;
+    return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
+  };
   const isKnown = (name: string): boolean =>
     handlers.has(name) ||
     performance.now() - readAt < (stored.has(name) ? CACHE_MS : UNKNOWN_CACHE_MS);
-  return {
+  const definitions: Definitions = {
     handlers,
     register(added, options) {
       checkRegistration(own, added, options);
@@ -156,17 +164,14 @@ export function definitionsOf(
       });
       return reading;
     },
-    withDefaults(job) {
-      const defaults = (handlers.has(job.work) ? own.defaults : stored).get(job.work);
-      const given = withContract(job);
-      return defaults === undefined ? given : mergeDefaults(given, defaults);
-    },
+    withDefaults: (job) => withDeclared(withContract(job)),
+    awaitsDefaults: (job) => awaitsDeclared(withContract(job)),
+    withoutContracts: () => ({
+      ...definitions,
+      withDefaults: withDeclared,
+      awaitsDefaults: awaitsDeclared,
+    }),
     defaultsOf: (name) => own.defaults.get(name),
-    awaitsDefaults(job) {
-      const { work } = job;
-      if (handlers.has(work) || stored.has(work) || store.flow === undefined) return undefined;
-      return withContract(job).backoffLimit === undefined ? "all" : "exceptBackoffLimit";
-    },
     perProcess: () =>
       new Map(
         own.records.flatMap(({ work, limits = "{}" }) => {
@@ -225,10 +230,11 @@ export function definitionsOf(
       }
     },
   };
+  return definitions;
 }
 
 /** A copy, as in `{ ...definition, queue }`, is found by its handler, or else by its contract. */
-function nameIn(work: JobHandlers, given: unknown, field: string): unknown {
+function nameIn(work: WorkByName, given: unknown, field: string): unknown {
   const { handler, "~contract": contract } = Object(given);
   if (typeof handler !== "function" && contract === undefined) return given;
   const sharing = (key: string, value: unknown): string[] =>

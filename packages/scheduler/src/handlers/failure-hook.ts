@@ -2,13 +2,13 @@ import { isContract } from "../model/contract.ts";
 import { PermanentError } from "../model/errors.ts";
 import { hookNameOf } from "../model/failure-hook.ts";
 import type { JobContext, WorkDefinition } from "../model/handler.ts";
-import type { AnyHandler, JobHandlers } from "../model/handler-context.ts";
+import type { AnyHandler, WorkByName } from "../model/handler-context.ts";
 import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";
 
 /** The handlers by name, without contracts. One with `onFailed` is followed by its caller. */
-export function withFailureHooks(work: JobHandlers): readonly (readonly [string, AnyHandler])[] {
+export function withFailureHooks(work: WorkByName): readonly (readonly [string, AnyHandler])[] {
   const handlers = Object.entries(work).filter(([, given]) => !isContract(given));
   return (handlers as [string, AnyHandler][]).flatMap(([name, given]) =>
     typeof given === "function" || given.onFailed === undefined

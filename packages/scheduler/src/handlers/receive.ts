@@ -1,8 +1,8 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { unreadWithRequested } from "../jobs/requests.ts";
+import { isPermanentError } from "../model/errors.ts";
 import { jobEvent } from "../model/events.ts";
 import type { ReceiveOptions } from "../model/handler-context.ts";
-import { headlineOf } from "../model/thrown.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { NO_TIMEOUT } from "../model/waits.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
@@ -184,7 +184,9 @@ async function dropInvalid(
     if (message === undefined) return hasDropped;
     const why = await parse(decodeOutcome(message.value).value).then(
       () => undefined,
-      (error: unknown) => headlineOf(error).message,
+      // A schema that has failed, such as one that queries a service, has not refused the value.
+      (error: unknown) =>
+        isPermanentError(error) ? (error as Error).message : Promise.reject(error),
     );
     if (why === undefined) return hasDropped;
     // One entry stands for all that were discarded, so that they cannot fill the journal.

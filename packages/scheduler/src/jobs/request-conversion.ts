@@ -6,12 +6,13 @@ import { isJobSpecError } from "@mesh/jobs";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
-import type { JobRecord } from "../model/records.ts";
+import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import type { StoredRequest } from "../stores/requests.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
+import { checkMessage } from "../validation/schema.ts";
 import { checkNoOwner, possibleOwner, recordOfJob } from "./enqueue.ts";
 import { type Enqueued, insertJobs } from "./insert.ts";
 
@@ -40,8 +41,14 @@ export async function convertRequests(
   const ofKind = (kind: StoredRequest["kind"]): readonly StoredRequest[] =>
     requests.filter((request) => request.kind === kind && request !== refused);
   await storeJobs(conversion, ofKind("job"));
-  for (const request of ofKind("message")) {
-    const problem = await storeMessage(conversion, request);
+  const messages = ofKind("message");
+  const isChecked = messages.length > 0 && runtime.definitions?.listsMessages();
+  const keys = [...byKeyText(messages).values()];
+  const jobs = byKeyText(isChecked ? await runtime.store.loadJobs(keys, transaction) : []);
+  for (const request of messages) {
+    const problem =
+      (await refusalOf(runtime, request, jobs.get(keyText(request)))) ??
+      (await storeMessage(conversion, request));
     if (problem !== undefined) reject(request, problem);
   }
   // Before the commit, so that a crash can repeat an event but not lose it.
@@ -56,7 +63,12 @@ async function storeJobs(
   await definitions?.refresh([...new Set(requests.map(({ name }) => name))], transaction);
   let calledAt = 0;
   // A delay and a deadline count from the call, and this process's span is not the caller's.
-  const asOfCall = { ...runtime, store: { ...store, now: () => calledAt }, telemetry: undefined };
+  const asOfCall = {
+    ...runtime,
+    store: { ...store, now: () => calledAt },
+    telemetry: undefined,
+    definitions: definitions?.withoutContracts(),
+  };
   const valid: (readonly [StoredRequest, JobRecord])[] = [];
   for (const request of requests) {
     calledAt = timeOf(runtime, request);
@@ -91,6 +103,25 @@ function recordOfRequest(runtime: Runtime, request: StoredRequest): JobRecord {
   // Only an id of the caller's can be reused, and so needs a uid.
   const uid = options.id === undefined ? undefined : runtime.newId();
   return recordOfJob(runtime, job, namespace, uid);
+}
+
+/** Why the Job's definition does not allow the message, if this process has it. */
+async function refusalOf(
+  { definitions }: Runtime,
+  { name, value }: StoredRequest,
+  job: JobRecord | undefined,
+): Promise<string | undefined> {
+  if (job === undefined) return undefined;
+  const { work } = job;
+  let refusal: string | undefined;
+  const refuse = (reason: string): Error => {
+    refusal = reason;
+    return new Error(reason);
+  };
+  const message = { work, name, value: JSON.parse(value ?? "null") };
+  // If the schema itself fails, `receive` asks it again.
+  await checkMessage(definitions?.contractOf(work), message, refuse).catch(() => {});
+  return refusal;
 }
 
 /** Returns why the message was not stored, unless its `idempotencyKey` repeats. */

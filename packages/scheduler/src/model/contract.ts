@@ -20,9 +20,9 @@ export function defineWork<
   Result = unknown,
   Given = Input,
   Keys extends keyof WorkDefinition = "handler",
-  ResultSchema extends WorkDefinition["result"] = undefined,
-  Progress extends WorkDefinition["progress"] = undefined,
-  Messages extends WorkDefinition["messages"] = undefined,
+  ResultSchema extends WorkDefinition["result"] = WorkDefinition["result"],
+  Progress extends WorkDefinition["progress"] = WorkDefinition["progress"],
+  Messages extends WorkDefinition["messages"] = WorkDefinition["messages"],
 >(
   definition: Omit<WorkDefinition<Input, Result, Given>, "handler" | SchemaField> & {
     readonly [Key in Keys]?: unknown;
@@ -33,11 +33,8 @@ export function defineWork<
     readonly progress?: Progress;
     /** The schema of each message that the handler can `receive`, by name. */
     readonly messages?: Messages;
-    /** Its return value is stored as the Job's result. */
-    readonly handler?: (
-      context: TypedContext<Input, ResultSchema, Progress, Messages>,
-    ) => Returned<ResultSchema, Result>;
-  },
+  } & NoInfer<"handler" extends Keys ? { readonly handler: object } : unknown> &
+    Handling<ResultSchema, TypedContext<Input, ResultSchema, Progress, Messages>, Result>,
 ): ("handler" extends Keys
   ? WorkDefinition<NoInfer<Input>, NoInfer<Result>, NoInfer<Given>>
   : WorkContract<NoInfer<Input>, NoInfer<Given>>) &
@@ -69,10 +66,18 @@ type Schemas<Result, Progress, Messages> = IfTyped<Result, { readonly result: Re
   IfTyped<Progress, { readonly progress: Progress }, unknown> &
   IfNamed<Messages, { readonly messages: Messages }, unknown>;
 
-type Returned<Schema, Result> =
+/** The compiler resolves this before it reads the handler, so a literal there keeps its type. */
+type Handling<Schema, Context, Result> =
   unknown extends GivenTo<Schema>
-    ? Result
-    : GivenTo<Schema> | Snoozed | PromiseLike<GivenTo<Schema> | Snoozed>;
+    ? WithHandler<Context, Result>
+    : WithHandler<Context, Returned<GivenTo<Schema>>>;
+
+interface WithHandler<Context, Result> {
+  /** Its return value is stored as the Job's result. */
+  readonly handler?: (context: Context) => Result;
+}
+
+type Returned<Value> = Value | Snoozed | PromiseLike<Value | Snoozed>;
 
 type TypedContext<Input, Result, Progress, Messages> =
   unknown extends Schemas<Result, Progress, Messages>

@@ -97,8 +97,18 @@ export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {
  */
 export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
   if (error === undefined) return event;
-  if (event.exitCode === 1) Object.defineProperty(event, "exitCode", { enumerable: false });
+  const isStandIn = event.exitCode === 1 && !hasOwnExitCode(error);
+  if (isStandIn) Object.defineProperty(event, "exitCode", { enumerable: false });
   return Object.defineProperty(event, "error", { value: error });
+}
+
+function hasOwnExitCode(error: unknown): boolean {
+  try {
+    return Object(error).exitCode === 1;
+  } catch {
+    // A handler can throw any value, such as a revoked proxy.
+    return false;
+  }
 }
 
 /** Includes the attempts that do not count against the retry limit. */

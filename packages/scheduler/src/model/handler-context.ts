@@ -110,5 +110,8 @@ export type AnyHandler =
  */
 type InlineMock = new () => Snoozed;
 
-/** Handlers by name, as functions or definitions, and contracts for those of other processes. */
-export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock | AnyContract>>;
+/** Handlers by name, as functions or definitions. */
+export type JobHandlers = Readonly<Record<string, AnyHandler | InlineMock>>;
+
+/** The same, and contracts for the handlers of other processes. */
+export type WorkByName = Readonly<Record<string, AnyHandler | InlineMock | AnyContract>>;

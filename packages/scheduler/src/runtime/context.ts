@@ -7,7 +7,7 @@ import type {
   RegisterOptions,
   WorkDefinition,
 } from "../model/handler.ts";
-import type { EnqueueOptions, JobHandlers } from "../model/handler-context.ts";
+import type { EnqueueOptions, WorkByName } from "../model/handler-context.ts";
 import type { RunFacts, WorkSpec } from "../model/job-state.ts";
 import type { JobRecord, KeptRecords } from "../model/records.ts";
 import type { Scrub } from "../model/values.ts";
@@ -94,7 +94,7 @@ export interface Definitions {
   /** It grows with each `register`. */
   readonly handlers: ReadonlyMap<string, Handler>;
   /** Adds handlers and queues, or throws and adds none. */
-  register(work: JobHandlers, options?: RegisterOptions): void;
+  register(work: WorkByName, options?: RegisterOptions): void;
   /** The definition of a handler of this process. A plain function has none. */
   definitionOf(work: string): WorkDefinition | undefined;
   /** The schemas of a definition or contract of this process. */
@@ -109,6 +109,8 @@ export interface Definitions {
   refresh(works?: readonly string[], transaction?: unknown): Promise<void> | undefined;
   /** The Job or template with its handler's defaults in the fields that it leaves out. */
   withDefaults<T extends { readonly work: string }>(job: T): T;
+  /** The same with only the defaults that workers declare, which all processes agree on. */
+  withoutContracts(): Definitions;
   /** The defaults of a handler of this process. */
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */

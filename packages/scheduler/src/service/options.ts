@@ -5,7 +5,7 @@ import type { Handlers } from "../api/jobs.ts";
 import type { Authorize } from "../http/routes.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import type { Middleware } from "../model/handler.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import type { Store } from "../stores/store.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { callable, handlers, hasCall } from "../validation/handlers.ts";
@@ -14,7 +14,7 @@ import { queueLimits, queueMembers } from "../validation/queues.ts";
 import { MAX_PREFETCH } from "../worker/pace.ts";
 
 /** The options of `createScheduler`. */
-export interface SchedulerOptions<W extends JobHandlers = Handlers> {
+export interface SchedulerOptions<W extends WorkByName = Handlers> {
   readonly store: Store;
   /** Handlers by name. A process that only enqueues needs none. */
   readonly work?: W | undefined;

@@ -1,6 +1,6 @@
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { ScopedRetention } from "../model/writes.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
@@ -16,7 +16,7 @@ const DAY = 86_400;
 
 /** What all parts share, with the defaults of the options. */
 export function runtimeOf(
-  options: Pick<SchedulerOptions<JobHandlers>, "store" | "onEvent" | "keepDays" | "zones" | "work">,
+  options: Pick<SchedulerOptions<WorkByName>, "store" | "onEvent" | "keepDays" | "zones" | "work">,
   definitions?: Definitions,
 ): Runtime {
   const { store, onEvent, keepDays = {}, zones, work = {} } = options;

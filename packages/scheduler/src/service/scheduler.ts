@@ -10,7 +10,7 @@ import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
 import { createCanceller } from "../manage/canceller.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { JobHandlers, WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
 import { turns } from "../runtime/turns.ts";
@@ -30,7 +30,7 @@ import type { RunDueOptions, RunDueResult } from "./run-due.ts";
 import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runtime.ts";
 
 /** Schedules and Jobs over one database. */
-export interface Scheduler<W extends JobHandlers = Handlers> extends SchedulerCalls<W> {
+export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCalls<W> {
   /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
   start(options?: {
     readonly concurrency?: number | undefined;
@@ -54,10 +54,10 @@ export interface Scheduler<W extends JobHandlers = Handlers> extends SchedulerCa
  * Creates a scheduler that runs cron schedules and Jobs in this process and stores them in your
  * database. Any number of processes can share one PostgreSQL database or SQLite file.
  */
-export function createScheduler<W extends JobHandlers = JobHandlers, Q extends string = string>(
+export function createScheduler<W extends WorkByName = JobHandlers, Q extends string = string>(
   options: SchedulerOptions<W> & { readonly queues?: { readonly [K in Q]: unknown } | undefined },
 ): Scheduler<W> & QueuePauses<Q>;
-export function createScheduler<W extends JobHandlers>(options: SchedulerOptions<W>): Scheduler<W> {
+export function createScheduler<W extends WorkByName>(options: SchedulerOptions<W>): Scheduler<W> {
   checkOptions(options);
   const definitions = definitionsOf(
     options.store,

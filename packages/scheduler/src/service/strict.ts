@@ -5,7 +5,7 @@ import type {
   Unchecked,
 } from "../api/by-definition.ts";
 import type { InputMember, InputOf } from "../model/enqueued-job.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import type { CronJobInput } from "../schedules/edit.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -14,7 +14,7 @@ import type { Scheduler } from "./scheduler.ts";
 // handler of another process there.
 
 /** A schedule for one of the handlers `W`, with the input that this handler takes. */
-export type CronJobFor<W extends JobHandlers> = Omit<CronJobInput, "jobTemplate"> & {
+export type CronJobFor<W extends WorkByName> = Omit<CronJobInput, "jobTemplate"> & {
   readonly jobTemplate: {
     [K in keyof W & string]: Omit<JobTemplate, "work" | "input"> & {
       readonly work: K;
@@ -34,7 +34,7 @@ type FilterFor<W, M extends FilterCall> = Argument<M, 0> & {
  * A scheduler whose schedules and filters can name only the handlers `W`, as `enqueue` does.
  * Annotate the result of `createScheduler` with it.
  */
-export type StrictScheduler<W extends JobHandlers> = Omit<Scheduler<W>, Call> & {
+export type StrictScheduler<W extends WorkByName> = Omit<Scheduler<W>, Call> & {
   apply<D = never, Any extends string = Unchecked>(
     cronJob: CronJobFor<W> | ScheduleByDefinition<D, Any>,
     options?: Argument<"apply", 1>,

@@ -6,7 +6,7 @@ import { createJob, type JobSpecError } from "@mesh/jobs";
 import { isContract } from "../model/contract.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { RegisterOptions, WorkDefinition } from "../model/handler.ts";
-import type { JobHandlers } from "../model/handler-context.ts";
+import type { WorkByName } from "../model/handler-context.ts";
 import { storablePolicy } from "./durations.ts";
 import { anyValue, check, keyName, satisfying, TEMPLATE, workName } from "./input.ts";
 import { queueLimits, queueMembers } from "./queues.ts";
@@ -27,13 +27,13 @@ export const handlers: Check = (value, pointer, problems) => {
 };
 
 interface Declared extends RegisterOptions {
-  readonly work: JobHandlers;
+  readonly work: WorkByName;
 }
 
 /** Checks the arguments of `register`, alone and together with what the scheduler has. */
 export function checkRegistration(
   before: Declared,
-  work: JobHandlers,
+  work: WorkByName,
   options: RegisterOptions | undefined,
 ): void {
   const refusal = "register received invalid arguments";
@@ -84,14 +84,13 @@ function definition(value: unknown, pointer: string, problems: Diagnostic[]): vo
     result: schema,
     progress: schema,
     messages,
-    "~contract": anyValue,
     middleware: listOf(callable),
     errors: errorClasses,
     onSucceeded: callable,
     onError: callable,
     onFailed: callable,
     defaults: mapOf({}, defaultFields),
-  })(value, pointer, problems);
+  })({ ...Object(value), "~contract": undefined }, pointer, problems);
   problems.push(...checkFlowLimits({ concurrency, rateLimit, ordered }, pointer));
   if (problems.length > before) return;
   try {

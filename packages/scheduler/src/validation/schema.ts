@@ -34,6 +34,16 @@ export function messageSchemaOf(
   throw refuse(`${work} has no message with this name; its definition lists ${names}`);
 }
 
+/** Throws `refuse` for a message that the definition does not allow. `value` is as it is stored. */
+export async function checkMessage(
+  definition: Pick<WorkDefinition, "messages"> | undefined,
+  { work, name, value }: { readonly work: string; readonly name: string; readonly value: unknown },
+  refuse: Refuse,
+): Promise<void> {
+  const schema = messageSchemaOf(definition, work, name, refuse);
+  if (schema) await parseValue(schema, { work, field: "message", value }, refuse);
+}
+
 function outputOf({ value, issues }: SchemaResult, subject: Subject, refuse: Refuse): unknown {
   if (!issues) return value;
   const { work, field } = subject;

@@ -7,6 +7,7 @@ import {
   type JobHandlers,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import type { WorkByName } from "../../src/model/handler-context.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -28,7 +29,7 @@ export function workContracts(name: string, storeAt: StoreAt): void {
   function worldOf(act: (context: Context) => unknown = () => ({ cents: 1 }), more = {}) {
     const store = storeAt(() => START);
     const events: SchedulerEvent[] = [];
-    const processOf = <W extends JobHandlers>(work: W) => {
+    const processOf = <W extends WorkByName>(work: W) => {
       const onEvent = (event: SchedulerEvent) => void events.push(event);
       const scheduler = createScheduler({ store, work, onEvent });
       onTestFinished(() => scheduler.stop());
@@ -124,6 +125,22 @@ export function workContracts(name: string, storeAt: StoreAt): void {
       expect(JSON.stringify(job?.steps)).not.toContain("discarded");
       expect(problems()).toHaveLength(3);
       expect(problems()[1]?.message).toContain("message.by");
+    });
+
+    it("keeps a message while its schema cannot answer", async () => {
+      let failures = 1;
+      const standard = {
+        validate: async (value: unknown) =>
+          failures-- > 0 ? Promise.reject(new Error("ECONNRESET")) : { value },
+      };
+      const act = async ({ receive }: Context) => ({
+        cents: (await receive("approval", DAY))?.by.length,
+      });
+      const { web, worker } = worldOf(act, { messages: { approval: { "~standard": standard } } });
+      await web.enqueue(JOB);
+      await web.send("r", "approval", { by: "ada" });
+      await worker.runDue();
+      expect(await web.job("r")).toMatchObject({ attempts: 2, result: { cents: 3 } });
     });
 
     it("does not repeat work whose result is invalid, nor store that result", async () => {
