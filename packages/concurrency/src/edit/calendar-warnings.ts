@@ -32,7 +32,7 @@ export const calendarWarnings = (edit: CalendarEdit): readonly Diagnostic[] => [
   ...monthWarnings(edit),
 ];
 
-/** `startAt: new Date()` would otherwise restart the cycle with each deploy, without a word. */
+/** A `startAt` that is set to the current time restarts the cycle with each deploy. */
 function cycleWarnings({ before, after, now, zones }: CalendarEdit): readonly Diagnostic[] {
   const isSame = before.everyWeeks === after.everyWeeks && before.everyDays === after.everyDays;
   if (!hasCycle(after) || !isSame || before.startAt === after.startAt) return [];

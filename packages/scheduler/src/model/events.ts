@@ -13,6 +13,7 @@ import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts
 import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
 import { scheduleFields, scheduleLabel } from "./schedule.ts";
+import { exitCodeOf } from "./thrown.ts";
 import { describeSnooze } from "./waits.ts";
 
 /** A structured event with a human-readable message. */
@@ -97,18 +98,9 @@ export function reopenedEvent(record: JobRecord, at: Instant): SchedulerEvent {
  */
 export function withError(event: SchedulerEvent, error: unknown): SchedulerEvent {
   if (error === undefined) return event;
-  const isStandIn = event.exitCode === 1 && !hasOwnExitCode(error);
+  const isStandIn = event.exitCode === 1 && exitCodeOf(error, 0) === 0;
   if (isStandIn) Object.defineProperty(event, "exitCode", { enumerable: false });
   return Object.defineProperty(event, "error", { value: error });
-}
-
-function hasOwnExitCode(error: unknown): boolean {
-  try {
-    return Object(error).exitCode === 1;
-  } catch {
-    // A handler can throw any value, such as a revoked proxy.
-    return false;
-  }
 }
 
 /** Includes the attempts that do not count against the retry limit. */

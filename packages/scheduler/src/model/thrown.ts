@@ -1,14 +1,14 @@
 import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/deadlines";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
-export function exitCodeOf(error: unknown): number {
+export function exitCodeOf(error: unknown, fallback = 1): number {
   try {
     const { exitCode } = error as { exitCode?: unknown };
     return Number.isInteger(exitCode) && Number(exitCode) > 0 && Number(exitCode) < 256
       ? Number(exitCode)
-      : 1;
+      : fallback;
   } catch {
-    return 1;
+    return fallback;
   }
 }
 

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import {
   defineWork,
@@ -279,8 +278,8 @@ describe("a Job does not start after a refusal", () => {
     refuse.open();
     await first.eventOf("work.paused");
     reply.open();
+    // The claim has leased it, so it is pending only once it was released or has run.
     await first.reaches("late", "pending");
-    await sleep(1_000);
     expect(ran).toEqual(["refused"]);
   });
 });

@@ -37,4 +37,6 @@ it("an event is logged with an exitCode only if its error has one", async () => 
   expect([plain?.exitCode, JSON.stringify(plain).includes("exitCode")]).toEqual([1, false]);
   const own = await failureOf(Object.assign(new PermanentError("no"), { exitCode: 64 }));
   expect(JSON.stringify(own)).toContain('"exitCode":64');
+  const one = await failureOf(Object.assign(new PermanentError("no"), { exitCode: 1 }));
+  expect(JSON.stringify(one)).toContain('"exitCode":1');
 });
