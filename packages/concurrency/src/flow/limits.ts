@@ -10,7 +10,7 @@ import {
 
 /** The limits on one handler's Jobs. Those per group do not apply to Jobs without a group. */
 export interface FlowLimits {
-  /** The most attempts at a time. */
+  /** The most attempts at a time. `perProcess` and `perGroup` must not exceed `global`. */
   readonly concurrency?:
     | {
         readonly global?: number | undefined;
@@ -26,7 +26,7 @@ export interface FlowLimits {
         readonly perGroup?: boolean | undefined;
       }
     | undefined;
-  /** Runs the Jobs of a group one at a time in enqueue order, across retries. */
+  /** Runs the Jobs of a group one at a time in enqueue order, across retries and priorities. */
   readonly ordered?: boolean | undefined;
 }
 

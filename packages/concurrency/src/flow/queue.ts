@@ -29,7 +29,7 @@ export interface Debounce {
   readonly key: string;
   /** The quiet time after the last request. */
   readonly seconds: number;
-  /** The longest delay after the first request; unlimited by default. */
+  /** The longest delay after the first request: at least `seconds`, unlimited by default. */
   readonly maxSeconds?: number | undefined;
 }
 

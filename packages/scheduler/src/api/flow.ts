@@ -41,7 +41,10 @@ export interface WorkerView {
 
 /** The scheduler's methods for flow control. */
 export interface FlowCalls<W extends WorkByName> {
-  /** Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. */
+  /**
+   * Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. Of
+   * two pauses the one that ends later holds, so call `resumeWork` first to shorten one.
+   */
   pauseWork<D = never, Any extends keyof W & string = Unchecked>(
     name: (keyof W & string) | ByDefinition<D, Any>,
     options?: PauseOptions,

@@ -16,7 +16,9 @@ export interface QueueCalls {
   queues(): Promise<readonly QueueView[]>;
   /**
    * Replaces the limits of a queue in all processes, also across deploys, until `null` resets them
-   * to those of the code. An ordered queue stays ordered unless `ordered` is false.
+   * to those of the code. An ordered queue stays ordered unless `ordered` is false. `{}` lifts the
+   * other limits, and a limit of 0 is refused: pause the queue instead. Running Jobs finish.
+   * Rejects with `notFound` if neither this process nor any worker has declared the queue.
    */
   setLimits<D = never, Any extends string = Unchecked>(
     queue: string | ByDefinition<D, Any>,

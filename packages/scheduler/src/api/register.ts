@@ -8,7 +8,9 @@ import type { WaitCalls } from "./wait-for.ts";
 export interface RegisterCalls<W extends WorkByName> {
   /**
    * Adds handlers, as the option `work` does, also while the scheduler is started. Returns the same
-   * scheduler, typed to enqueue for them.
+   * scheduler, typed to enqueue for them. Throws, and adds nothing, if a handler is invalid or
+   * already registered, or if a queue already has other limits. Until a started scheduler has a
+   * handler, its `keepDays` applies to all Jobs of the store.
    */
   register<More extends WorkByName>(work: More, options?: RegisterOptions): Registered<W & More>;
 }

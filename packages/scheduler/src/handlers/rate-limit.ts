@@ -16,7 +16,8 @@ const optionsShape = /* @__PURE__ */ mapOf(
 
 /**
  * Thrown by a handler or a step, pauses the Job's queue or group in every process, and puts the Job
- * back without using a retry. It never shortens a pause.
+ * back without using a retry or calling `onError`. It never shortens a pause, and `resumeWork` ends
+ * its pause early. If it is caught, or wrapped in another error, nothing is paused.
  */
 export class RateLimitError extends Error {
   override name = "RateLimitError";

@@ -30,7 +30,11 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly group?: string | undefined;
   /** While a Job of this handler with this key is waiting or running, that Job is returned. */
   readonly unique?: string | undefined;
-  /** Replaces the waiting Job of this handler with the same key, and postpones it. */
+  /**
+   * Replaces the waiting Job of this handler with the same key, and postpones it. It cannot be
+   * combined with `id`, `unique`, `after`, `startAt` or `delaySeconds`. In a transaction, it keeps
+   * the waiting Job from starting until that transaction ends.
+   */
   readonly debounce?: Debounce | undefined;
   /**
    * The ids of up to 1000 existing Jobs of this namespace that must succeed first. Until then, the

@@ -106,7 +106,13 @@ export interface Snoozed {
  */
 export type Middleware = (context: JobContext, next: () => Promise<unknown>) => unknown;
 
-/** Values for the fields that a Job or a schedule's template leaves out. */
+/**
+ * Values for the fields that a Job or a schedule's template leaves out. A field is replaced whole,
+ * so two `backoff` objects are not merged. A Job's own field also wins over a default that would
+ * overrule it: `ttlSecondsAfterFinished` over the TTL of an outcome, `attemptDeadlineSeconds` over
+ * a shorter `activeDeadlineSeconds`, and `countsLost` or `failurePolicy` over what the other says
+ * about lost attempts. A Job that is enqueued before any defaults are known gets them at its claim.
+ */
 export type JobDefaults = Omit<WorkSpec, "name" | "work" | "input" | "group">;
 
 /**

@@ -31,7 +31,10 @@ import { boundToTransaction, runtimeOf, storeOpener, withRecorder } from "./runt
 
 /** Schedules and Jobs over one database. */
 export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCalls<W> {
-  /** Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. */
+  /**
+   * Runs schedules and Jobs in this process, at most `concurrency` (10) Jobs at a time. Calling it
+   * again changes the options.
+   */
   start(options?: {
     readonly concurrency?: number | undefined;
     /**
@@ -42,7 +45,11 @@ export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCal
   }): Promise<void>;
   /** Decides due schedules and runs Jobs until none may start. For scripts, instead of `start`. */
   runDue(options?: RunDueOptions): Promise<RunDueResult>;
-  /** Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. */
+  /**
+   * Claims no more Jobs, lets running handlers finish within `drainSeconds`, and then stops. It
+   * also ends calls of `runDue`, and a further call with a shorter drain cuts this one short. It
+   * waits for handlers and `onEvent`, so awaiting it in one of them can last the grace period.
+   */
   stop(options: StopOptions | undefined): Promise<void>;
   /** Aborts the signals at once, waits up to `graceSeconds` for handlers and `onEvent`. */
   stop(): Promise<void>;
