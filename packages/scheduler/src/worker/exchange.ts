@@ -23,10 +23,11 @@ import {
 } from "./queues.ts";
 import { hasTooManyUnstored } from "./reserved-jobs.ts";
 import { runningInProcess, siblingsOf } from "./siblings.ts";
+import { situationOf } from "./situation.ts";
 import { noteClaim } from "./stalls.ts";
 import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
-import { addSuccessors } from "./successors.ts";
+import { addSuccessors, releaseSuccessors } from "./successors.ts";
 
 // The worker's cycle. One exchange stores the results that have gathered and claims for every due
 // queue, in one round trip. A few can be under way at once, so that a free slot does not wait for
@@ -82,15 +83,15 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     }
     const mayClaim = now >= retryAt;
     while (nextQueues === undefined) {
-      const plan = nextPlan(worker, {
-        prefetch,
-        pending,
-        inFlight: Array.from(inFlight, ({ plan }) => plan),
-        mayClaim,
-        now,
-      });
-      if (plan === undefined) break;
-      launch(plan);
+      const cycle = { pending, inFlight: Array.from(inFlight, ({ plan }) => plan), mayClaim, now };
+      const decision = nextPlan(situationOf(worker, prefetch, cycle));
+      if (decision === undefined) break;
+      const { claim, writeCount } = decision;
+      worker.contenders = decision.contenders;
+      worker.withheld = decision.withheld;
+      for (const queue of decision.released) releaseSuccessors(worker, queue);
+      if (claim.asks.length + writeCount === 0) break;
+      launch({ ...claim, writes: pending.splice(0, writeCount), plannedAt: now });
     }
     prefetch.fillSlots();
     if (queues.rotation.isShared) {

@@ -41,7 +41,7 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
-  /** How many more Jobs may be reserved, successors included. */
+  /** How many more Jobs may be reserved, successors included. Negative above a lowered bound. */
   room(): number;
   /** How much more input may be reserved, counting a byte for each character that is held. */
   freeBytes(): number;
@@ -156,7 +156,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   return {
     release,
     size: () => size,
-    room: () => Math.max(0, prefetchLimit(worker) - size - countSuccessors(worker)),
+    room: () => prefetchLimit(worker) - size - countSuccessors(worker),
     freeBytes: () => MAX_PREFETCH_BYTES - characters - successorCharacters(worker),
     holdsJobs: () =>
       size + countSuccessors(worker) + writes.size > 0 ||

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
-import { isShort, prefetchCount, prefetchLimit, waitLimitMs } from "./pace.ts";
+import { waitLimitMs } from "./pace.ts";
 import type { Queue } from "./queues.ts";
 import { checkStart, hasTooManyUnstored, releaseOf, unrecordedStart } from "./reserved-jobs.ts";
 import type { Running, StartingJob, WorkerState } from "./state.ts";
@@ -13,21 +13,6 @@ import type { Running, StartingJob, WorkerState } from "./state.ts";
 
 /** How long a queue gets no successors after one that could not start without a stored start. */
 const REST_MS = 1_000;
-
-/** The successors to reserve for the queue now. */
-export function missingSuccessors(worker: WorkerState, queue: Queue, now: number): number {
-  const { pace } = worker;
-  const mayHaveAny =
-    queue.report?.prefetch === "successors" &&
-    now >= queue.successors.restsUntil &&
-    isShort(pace, queue.name) &&
-    !isSlotWanted(worker, queue);
-  if (!mayHaveAny) return 0;
-  const slots = Math.max(queue.running, queue.successors.slots);
-  const inAll = prefetchCount(pace, worker.concurrency, prefetchLimit(worker));
-  const count = Math.ceil((inAll * slots) / worker.concurrency);
-  return count === 0 ? 0 : Math.max(0, Math.max(count, slots) - queue.successors.jobs.length);
-}
 
 /** Adds what an exchange has reserved, or releases all if the queue may have none any more. */
 export function addSuccessors(
@@ -65,7 +50,7 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
     worker.prefetch !== false &&
     worker.busy < worker.concurrency &&
     !hasTooManyUnstored(worker) &&
-    !isSlotWanted(worker, queue) &&
+    !isSlotWanted(worker.contenders, queue) &&
     checkStart(job, worker.leaseMs, job.record.claimedAt as Instant) === "start";
   if (!mayStart) return void releaseSuccessors(worker, queue);
   queue.successors.jobs.shift();
@@ -87,5 +72,5 @@ export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
 }
 
 /** Queues take turns for slots, so none keeps its own while another waits. */
-const isSlotWanted = ({ contenders }: WorkerState, queue: Queue): boolean =>
+export const isSlotWanted = (contenders: readonly Queue[], queue: Queue): boolean =>
   contenders.some((other) => other !== queue);
