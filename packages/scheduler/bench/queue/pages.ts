@@ -21,15 +21,15 @@ const PAGES = [
     sections: [ordinary, backlog, empty, sqlite, children, badDays, snapshot],
     introduction: `# Benchmarks of \`@mesh/scheduler\`
 
-\`npm run bench -w @mesh/scheduler -- FLAGS\` repeats a measurement; it needs PostgreSQL and Redis installed.
+To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/scheduler -- FLAGS\` with the flags below it.
 [Transactions, the dashboard and schedules](scheduler-operations.md) have their own page.
 
-Every library gets the same Jobs and the same number of interleaved runs, in fresh processes on the database's machine.
-A figure is the median, with the range in parentheses; a dash marks a missing feature.
-Runs are short, so small differences can be noise.
+Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs.
+A single run often differs from it by a fifth and sometimes by half, so ignore small differences.
+A dash marks a missing feature.
 
-Mesh has its default options.
-The peers are tuned for each workload in \`packages/scheduler/bench/queue/libraries\`: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} on Redis, and plainjob ${SQLITE_VERSIONS.plainjob}.
+Mesh has its default options, and the peers are tuned for each workload: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} and plainjob ${SQLITE_VERSIONS.plainjob}.
+Their settings are in \`packages/scheduler/bench/queue/libraries\`.
 PostgreSQL and SQLite sync every commit; Redis does not.
 Only graphile-worker deletes finished Jobs.`,
   },
@@ -38,8 +38,7 @@ Only graphile-worker deletes finished Jobs.`,
     sections: [transactions, manage, dashboard, operations],
     introduction: `# Benchmarks of transactions, the dashboard and schedules
 
-\`npm run bench -w @mesh/scheduler -- FLAGS\` repeats a measurement.
-The method is that of the [scheduler's benchmarks](scheduler.md).`,
+The [scheduler's benchmarks](scheduler.md) explain the method and how to repeat a measurement.`,
   },
 ];
 

@@ -13,14 +13,11 @@ export function median(samples: readonly Sample[], field = "perSecond"): number 
   return middle.reduce((sum, value) => sum + value, 0) / middle.length;
 }
 
-/** Returns the median with its range, and a dagger if a run was cut off. */
+/** Returns the median, with a dagger if a run was cut off. */
 export function summary(samples: readonly Sample[], field = "perSecond"): string {
   if (samples.length === 0) return "–";
-  const values = samples.map((sample) => figure(sample, field));
-  const range = ` (${formatNumber(Math.min(...values))}–${formatNumber(Math.max(...values))})`;
   const isCutOff = field === "perSecond" && samples.some((sample) => "cutOffAt" in sample);
-  const suffix = `${samples.length > 1 ? range : ""}${isCutOff ? " †" : ""}`;
-  return formatNumber(median(samples, field)) + suffix;
+  return `${formatNumber(median(samples, field))}${isCutOff ? " †" : ""}`;
 }
 
 /** Returns the ratio of a median to the highest median among `others`. */

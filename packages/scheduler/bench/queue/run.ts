@@ -35,7 +35,9 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
 
   for (const section of selected) {
     const sizes = section.flags?.(bench) ?? `--jobs ${bench.jobs}`;
-    const flags = `--sections ${section.name} ${sizes} --runs ${bench.runs}`;
+    const flags = [`--sections ${section.name}`, sizes, `--runs ${bench.runs}`]
+      .filter(Boolean)
+      .join(" ");
     const body = [section.headings[0], "", ...(await section.run(bench))].join("\n");
     console.log(`\n${body}\n\n${environment}\n`);
     if (bench.writesPage) publish(section, `${body}\n\nFlags: \`${flags}\`.\n${environment}`);

@@ -151,6 +151,6 @@ function withRedis<T>(options: Options, use: (redis: Redis) => Promise<T>): Prom
 function redisUrlOf({ redisUrl }: Options): string {
   if (redisUrl) return redisUrl;
   throw new Error(
-    "BullMQ needs Redis; install redis-server and use npm run bench, or leave bullmq out of --libraries",
+    "no Redis server; install redis-server and use npm run bench, or leave bullmq out of --libraries",
   );
 }

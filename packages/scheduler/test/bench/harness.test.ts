@@ -25,9 +25,9 @@ describe("a benchmark run", () => {
 });
 
 describe("the benchmark report", () => {
-  it("shows the median, the range and a cutoff", () => {
-    expect(summary(rates(900, 10_000, 2000))).toBe("2 000 (900–10 000)");
-    expect(summary([...rates(100), { perSecond: 300, cutOffAt: 9 }])).toBe("200 (100–300) †");
+  it("shows the median and a cutoff", () => {
+    expect(summary(rates(900, 10_000, 2000))).toBe("2 000");
+    expect(summary([...rates(100), { perSecond: 300, cutOffAt: 9 }])).toBe("200 †");
   });
 
   it("compares with the peer that has the highest median", () => {

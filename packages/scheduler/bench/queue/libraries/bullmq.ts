@@ -1,11 +1,36 @@
 import { peerLoader } from "../peers.ts";
-import { abort, type Job, type Library, type Queue, type Setup } from "./library.ts";
+import {
+  abort,
+  isPostgres,
+  type Job,
+  type Library,
+  type Queue,
+  type Setup,
+  STEADY_POOL_SIZE,
+} from "./library.ts";
 
 export const bullmq: Library = {
-  title: "BullMQ",
+  title: "BullMQ on Redis",
   storage: "redis",
   settings: { workers: 1, removeOnComplete: 0, slotsPerWorker: 5 },
   supports: ({ groups }) => groups === undefined,
+  open,
+};
+
+export const bullmqPostgres: Library = {
+  title: "BullMQ on PostgreSQL",
+  storage: "postgres",
+  settings: {
+    ...bullmq.settings,
+    // A `Worker` fills all its slots, one commit at a time, before it runs the first Job.
+    workers: 4,
+    poolSize: 5,
+    steadyPoolSize: STEADY_POOL_SIZE,
+    // Seconds between the polls of an idle `Worker`. Notifications wake it in between.
+    drainDelay: 30,
+  },
+  // Every steady worker would need a pool and a listener for each limited handler.
+  supports: ({ groups, globalLimit, steadyRole }) => !groups && !(globalLimit && steadyRole),
   open,
 };
 
@@ -17,9 +42,16 @@ interface BullJob {
 }
 
 async function open({ location, peersFolder, handlers, settings, load }: Setup): Promise<Queue> {
-  const { FlowProducer, Queue, Worker } = peerLoader(peersFolder)("bullmq");
+  const peer = peerLoader(peersFolder)("bullmq");
+  const { FlowProducer, Queue, Worker } = isPostgres(location)
+    ? peer.withBackend(peer.createPostgresBackend)
+    : peer;
   const [url, prefix = "bench"] = location.split("#");
-  const connection = { url };
+  const { workers = 1, slotsPerWorker = 1, poolSize = 1, removeOnComplete, drainDelay } = settings;
+  // On PostgreSQL, each `Queue` and `Worker` has its own pool, and a `Worker` also has a listener.
+  const connectionOf = (max: number, migrate: boolean): object =>
+    isPostgres(location) ? { connectionString: url, max, migrate } : { url };
+  const connection = connectionOf(poolSize, true);
   // A limit applies to a whole queue, so each limited handler needs its own.
   const nameOf = (work: string): string => (load.globalLimit ? `${prefix}-${work}` : prefix);
   const queues = new Map();
@@ -32,25 +64,35 @@ async function open({ location, peersFolder, handlers, settings, load }: Setup):
   };
   const works = Object.keys(handlers);
   const [firstWork = ""] = works;
-  const queue = queueOf(firstWork);
-  await queue.waitUntilReady();
+  // A steady worker enqueues nothing, and the server has few connections to spare.
+  const queue = load.steadyRole === "worker" ? undefined : queueOf(firstWork);
+  await queue?.waitUntilReady();
   const flows = load.hasParent ? new FlowProducer({ connection }).on("error", abort) : undefined;
   await flows?.waitUntilReady();
   let parent = async (_: BullJob): Promise<void> => {};
 
-  const { workers = 1, slotsPerWorker = 1, removeOnComplete } = settings;
   const retention = removeOnComplete ? { removeOnComplete: { count: 0 } } : {};
   const attempts = load.failEvery ? 2 : undefined;
   const entryOf = ({ work: name, input: data, priority }: Job): object =>
     priority || attempts ? { name, data, opts: { priority, attempts } } : { name, data };
   const dispatch = (job: BullJob): unknown =>
     job.name === "parent" ? parent(job) : handlers[job.name]?.(job.data, job.attemptsMade + 1);
-  const startWorkers = (work: string, slots: number): void => {
+  const workerSize = (slots: number): number => {
+    // Every idle `Worker` queries after a notification, so one is cheapest on a nearly empty queue.
+    if (load.steadyRole) return slots;
     // A `Worker` fills its free slots one round trip at a time, so several small ones are faster.
-    const size = load.handlerMs ? Math.max(1, slotsPerWorker) : Math.ceil(slots / workers);
+    return load.handlerMs ? Math.max(1, slotsPerWorker) : Math.ceil(slots / workers);
+  };
+  const startWorkers = (work: string, slots: number): void => {
+    const size = workerSize(slots);
     for (let left = slots; left > 0; left -= size) {
       const concurrency = Math.min(size, left);
-      const options = { connection, concurrency, ...retention };
+      const options = {
+        connection: connectionOf(Math.min(poolSize, concurrency + 1), false),
+        concurrency,
+        ...retention,
+        ...(drainDelay && { drainDelay }),
+      };
       new Worker(nameOf(work), dispatch, options).on("error", abort);
     }
   };

@@ -1,17 +1,17 @@
 import pg from "pg";
 import { handlersFor, type Load } from "../tasks/load.ts";
-import { bullmq } from "./bullmq.ts";
+import { bullmq, bullmqPostgres } from "./bullmq.ts";
 import { graphileWorker } from "./graphile-worker.ts";
 import { type Handler, isPostgres, type Library, type Queue, type Target } from "./library.ts";
-import { mesh, meshPrefetch, meshSqlite } from "./mesh.ts";
+import { mesh, meshSqlite } from "./mesh.ts";
 import { pgBoss } from "./pg-boss.ts";
 import { plainjob } from "./plainjob.ts";
 
 const LIBRARIES = new Map<string, Library>([
   ["mesh", mesh],
-  ["mesh-prefetch", meshPrefetch],
   ["mesh-sqlite", meshSqlite],
   ["bullmq", bullmq],
+  ["bullmq-postgres", bullmqPostgres],
   ["pg-boss", pgBoss],
   ["graphile-worker", graphileWorker],
   ["plainjob", plainjob],

@@ -34,7 +34,8 @@ const connections = new Set<pg.PoolClient>();
 export const mesh: Library = {
   title: "Mesh",
   storage: "postgres",
-  settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE },
+  // A `prefetch` of 0 leaves the option out.
+  settings: { poolSize: 10, steadyPoolSize: STEADY_POOL_SIZE, prefetch: 0 },
   async open(setup) {
     let succeeded = 0;
     let parent = async (_: HandlerContext): Promise<void> => {};
@@ -67,7 +68,7 @@ export const mesh: Library = {
             );
           scheduler.enqueue({ work: "parent" }).catch(reject);
         }),
-      start: (concurrency, { prefetch = setup.settings.prefetch } = {}) =>
+      start: (concurrency, { prefetch = setup.settings.prefetch || undefined } = {}) =>
         scheduler.start({ concurrency, ...(prefetch !== undefined && { prefetch }) }),
       async countSucceeded() {
         const counts = Object.values(await scheduler.counts());
@@ -94,13 +95,6 @@ function sqlEnqueue({ location, settings }: Target): (job: Job) => Promise<unkno
   return ({ work, input, ...options }) =>
     pool.query("select mesh.enqueue($1, $2, $3)", [work, input, options]);
 }
-
-/** Reserves about as many Jobs as the tuned peers do. */
-export const meshPrefetch: Library = {
-  ...mesh,
-  title: "Mesh, `prefetch: 1000`",
-  settings: { ...mesh.settings, prefetch: 1000 },
-};
 
 export const meshSqlite: Library = {
   ...mesh,

@@ -17,7 +17,7 @@ import {
   withWorkers,
 } from "../workers.ts";
 
-const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq"];
+const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres", "bullmq"];
 /** graphile-worker and pg-boss reserve this many Jobs, and the backlog must not run out. */
 const RESERVED_PER_SLOT = 10;
 
@@ -98,7 +98,7 @@ export const backlog: Section = {
       return interleave(cases, bench.runs);
     });
     const figures = table(
-      ["utilization, Jobs per second", ...libraries.map((name) => libraryNamed(name).title)],
+      ["Jobs per second (utilization)", ...libraries.map((name) => libraryNamed(name).title)],
       rows.map((row) => [
         row.title,
         ...libraries.map((library) => cell(results(caseName(row, library)))),
@@ -144,7 +144,8 @@ function caseOf(bench: Bench, fixtures: Fixtures, row: Row, library: string): Ca
 function cell(samples: readonly Sample[]): string {
   if (samples.length === 0) return "–";
   const mark = samples.some((sample) => "ranOutAt" in sample) ? " †" : "";
-  return `${median(samples, "utilization").toFixed(2)}, ${formatNumber(median(samples))}/s${mark}`;
+  const percent = Math.round(median(samples, "utilization") * 100);
+  return `${formatNumber(median(samples))} (${percent}%)${mark}`;
 }
 
 function caseName(row: Row, library: string): string {

@@ -61,7 +61,7 @@ const KILL_ROWS = [
 const KILL_COLUMNS = [
   { title: "Mesh", library: "mesh", prefetch: undefined },
   { title: "Mesh, `prefetch: false`", library: "mesh", prefetch: false },
-  { title: "BullMQ", library: "bullmq", prefetch: undefined },
+  { title: "BullMQ on Redis", library: "bullmq", prefetch: undefined },
 ] as const;
 
 const PAGES = `
@@ -162,8 +162,8 @@ async function besideObstacles(bench: Bench, fixtures: Fixtures): Promise<string
     ),
   ]);
   return [
-    `A worker starts on a backlog of ${HANDLER_MS} ms Jobs, as above, and must first pass any blocked groups.`,
-    "Its throughput and buffer accesses after that are relative to the same backlog on a good day.",
+    `A worker starts on a backlog of ${HANDLER_MS} ms Jobs, as above, in each of these situations.`,
+    "Throughput and buffer accesses are relative to the same backlog on a good day.",
     "",
     table(["situation", "first Job after, ms", "throughput", "buffers per Job"], figures),
   ];

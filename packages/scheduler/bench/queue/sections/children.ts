@@ -11,9 +11,8 @@ const CONCURRENCY = 200;
 const jobsOf = ({ jobs }: Bench): number => Math.min(jobs, 10_000);
 
 const ROWS = [
-  { name: "no-parent", hasParent: false, divisor: 1 },
-  { name: "children", hasParent: true, divisor: 1 },
-  { name: "few-children", hasParent: true, divisor: 10 },
+  { name: "no-parent", hasParent: false },
+  { name: "children", hasParent: true },
 ];
 
 export const children: Section = {
@@ -25,11 +24,9 @@ export const children: Section = {
   async run(bench) {
     const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
     if (libraries.includes("bullmq")) install(bench.peersFolder, VERSIONS);
-    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name)).map((row) => ({
-      ...row,
-      jobs: Math.ceil(jobsOf(bench) / row.divisor),
-    }));
-    const cases = rows.flatMap(({ name, hasParent, jobs }): Case[] => {
+    const rows = ROWS.filter(({ name }) => bench.workloads.includes(name));
+    const jobs = jobsOf(bench);
+    const cases = rows.flatMap(({ name, hasParent }): Case[] => {
       const task = { kind: "fan-out", jobs, hasParent, concurrency: CONCURRENCY } as const;
       return libraries.map((library) => ({
         name: `${name} ${library}`,
@@ -40,14 +37,13 @@ export const children: Section = {
       }));
     });
     const results = await interleave(cases, bench.runs);
-    const figures = rows.map(({ name, hasParent, jobs }) => [
-      `${formatNumber(jobs)} ${hasParent ? "children of one parent" : "plain Jobs"}`,
+    const figures = rows.map(({ name, hasParent }) => [
+      `${formatNumber(jobs)} ${hasParent ? "children of one parent" : "plain Jobs in one bulk call"}`,
       ...libraries.map((library) => summary(results(`${name} ${library}`), "elapsedMs")),
     ]);
     const titles = libraries.map((name) => libraryNamed(name).title);
     return [
       `One process with ${CONCURRENCY} slots enqueues and runs Jobs that return a number; Mesh uses PostgreSQL.`,
-      "Plain Jobs come in one bulk call.",
       "A parent reads every result, and in BullMQ it is a flow.",
       "",
       table(["from enqueue to the last completion, ms", ...titles], figures),

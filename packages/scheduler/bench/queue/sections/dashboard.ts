@@ -9,13 +9,10 @@ const STORES = [
   { name: "dashboard-sqlite", kind: "sqlite", title: "SQLite" },
 ] as const;
 
-const COST_HEADER = [
-  "an open overview on",
-  "Jobs per second without it",
-  "worker time lost per refresh, ms",
-  "seconds between refreshes",
-  "cost in %",
-];
+const COST_ROWS = {
+  lostMs: "worker time lost per refresh, ms",
+  costPercent: "share of worker time, %",
+};
 
 interface Measured {
   readonly title: string;
@@ -27,37 +24,30 @@ export const dashboard: Section = {
   name: "dashboard",
   headings: ["## Dashboard"],
   workloads: STORES.map(({ name }) => name),
+  flags: ({ history }) => `--history ${history}`,
   async run(bench) {
     const stores: Measured[] = [];
     for (const store of STORES) {
       if (bench.workloads.includes(store.name)) stores.push(await measureStore(bench, store));
     }
-    const header = stores.flatMap(({ title }) => [title, `${title}, \`redact\``]);
+    const titles = stores.map(({ title }) => title);
     const times = Object.keys(VIEWS).map((name) => [
       name,
-      ...stores.flatMap(({ views }) => [
-        summary(views("plain"), name),
-        summary(views("redact"), name),
-      ]),
+      ...stores.map(({ views }) => summary(views("views"), name)),
     ]);
-    const costs = stores.map(({ title, drains }) => [
+    const costs = Object.entries(COST_ROWS).map(([field, title]) => [
       title,
-      ...["perSecond", "lostMs", "intervalSeconds", "costPercent"].map((field) =>
-        summary(drains("watched"), field),
-      ),
+      ...stores.map(({ drains }) => summary(drains("watched"), field)),
     ]);
     return [
-      table(["milliseconds", ...header], times),
+      `The store holds ${formatNumber(bench.history)} Jobs, of which half have finished and two fifths wait in one group.`,
+      "A time covers all requests of the view, with nothing cached and no worker running.",
       "",
-      `Of ${formatNumber(bench.history)} Jobs, 48% have succeeded, 2% have failed and 1% are in backoff.`,
-      "The rest is queued: four fifths in one group, and the others in a group each.",
-      "A time covers all requests of the view, on a new connection pool with nothing cached and no worker running.",
+      table(["milliseconds for", ...titles], times),
       "",
-      table(COST_HEADER, costs),
+      `The process that serves the dashboard then drains ${formatNumber(drainedJobs(bench))} more empty Jobs, alternating seconds with and without a refresh of the overview.`,
       "",
-      `Each run adds ${formatNumber(drainedJobs(bench))} empty Jobs to that store and drains them, in the process that serves the dashboard.`,
-      "Identical drains differ by more than the cost, so a run alternates seconds with and without an uncached refresh, and compares the Jobs that succeed in them.",
-      "It then keeps the overview open, and divides the time lost per refresh by the time between refreshes.",
+      table(["cost of an open overview", ...titles], costs),
     ];
   },
 };
@@ -79,10 +69,7 @@ function measureStore(
       return interleave(cases, bench.runs);
     };
     await run({ kind: "incident", jobs: bench.history });
-    const views = await compare({
-      plain: { kind: "views", redact: [] },
-      redact: { kind: "views", redact: ["text"] },
-    });
+    const views = await compare({ views: { kind: "views" } });
     const jobs = drainedJobs(bench);
     const drains = await compare({ watched: { kind: "watched", jobs } });
     return { title, views, drains };

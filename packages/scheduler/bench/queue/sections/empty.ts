@@ -13,7 +13,7 @@ interface Row {
   readonly field?: string;
 }
 
-const LIBRARIES = ["mesh", "mesh-prefetch", "graphile-worker", "pg-boss", "bullmq"];
+const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres", "bullmq"];
 const SQLITE_LIBRARIES = ["mesh-sqlite", "plainjob"];
 const CUTOFF_SECONDS = 3;
 
@@ -48,10 +48,11 @@ export const empty: Section = {
   libraries: LIBRARIES,
   async run(bench) {
     const libraries = LIBRARIES.filter((name) => bench.libraries.includes(name));
-    if (libraries.some((name) => !name.startsWith("mesh"))) install(bench.peersFolder, VERSIONS);
+    if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
     const figures = await compare(bench, ROWS, libraries, CUTOFF_SECONDS);
     return [
-      `One worker with ${DRAIN.concurrency} slots runs no-op handlers on loopback, until every completion is stored.`,
+      `Handlers that do nothing show the cost of the queue itself.`,
+      `One worker with ${DRAIN.concurrency} slots runs them against a local database, until every completion is stored.`,
       `Jobs have 200-byte inputs, and come singly from ${CALLERS} callers or in bulk calls of ${formatNumber(BULK_SIZE)}.`,
       "",
       figures,

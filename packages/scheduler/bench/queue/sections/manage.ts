@@ -13,6 +13,7 @@ export const manage: Section = {
   name: "manage",
   headings: ["## Counting and listing Jobs"],
   workloads: STORES.map(({ name }) => name),
+  flags: ({ history }) => `--history ${history}`,
   async run(bench) {
     const stores = STORES.filter(({ name }) => bench.workloads.includes(name));
     const columns: (readonly Sample[])[] = [];
@@ -23,10 +24,9 @@ export const manage: Section = {
       ...columns.map((samples) => summary(samples, name)),
     ]);
     return [
-      table(["milliseconds for", ...header], rows),
-      "",
       `${formatNumber(bench.history)} Jobs have just been enqueued or run, without a manual vacuum.`,
-      "The search matches nothing; the next section has a filter that matches one old Job.",
+      "",
+      table(["milliseconds for", ...header], rows),
     ];
   },
 };

@@ -63,6 +63,7 @@ export const operations: Section = {
   name: "operations",
   headings: ["## Schedules and catch-up"],
   workloads: WORKLOADS.map(({ name }) => name),
+  flags: () => "",
   async run(bench) {
     const figures: string[][] = [];
     for (const { name, runs = bench.runs, stores = STORES, rows, measure } of WORKLOADS) {

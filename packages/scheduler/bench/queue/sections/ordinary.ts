@@ -3,11 +3,11 @@ import { type Bench, type Case, figure, interleave, runTask, type Section } from
 import { install, VERSIONS } from "../peers.ts";
 import { formatNumber, median, summary, table } from "../report.ts";
 import { withStorage } from "../storage.ts";
-import { TENANTS } from "../tasks/arrivals.ts";
+import { INPUT_BYTES, TENANTS } from "../tasks/arrivals.ts";
 import type { Steady } from "../tasks/steady.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
 
-const LIBRARIES = ["mesh", "graphile-worker", "pg-boss"];
+const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres"];
 const BASE = {
   jobsPerSecond: 20,
   handlers: 20,
@@ -36,7 +36,7 @@ const ROWS: readonly Row[] = [
     title: `${TENANTS} tenants`,
     load: { groups: { count: TENANTS, limit: 1 } },
   },
-  { name: "ordinary-sql", title: "from SQL", load: { isFromSql: true } },
+  { name: "ordinary-sql", title: "from SQL", load: { isFromSql: true }, isExtra: true },
   {
     name: "ordinary-sql-1",
     title: "from SQL, 1 worker",
@@ -76,42 +76,44 @@ export const ordinary: Section = {
     if (libraries.some((name) => name !== "mesh")) install(bench.peersFolder, VERSIONS);
     const cases = rows.flatMap((row) =>
       libraries
-        .filter((library) => libraryNamed(library).supports?.(row.load) ?? true)
+        .filter(
+          (library) =>
+            libraryNamed(library).supports?.({ ...row.load, steadyRole: "worker" }) ?? true,
+        )
         .filter((library) => library === "mesh" || !row.load.isFromSql)
         .map((library) => caseOf(bench, row, library)),
     );
     const results = await interleave(cases, bench.runs);
-    const figures = (title: string, field: string): string =>
+    const figures = (title: string, fields: readonly string[], shown = rows): string =>
       table(
         [title, ...libraries.map((name) => libraryNamed(name).title)],
-        rows.flatMap((row) => {
-          const columns = libraries.map((library) => results(caseName(row, library)));
-          const hasFigure = columns.flat().every((sample) => field in sample);
-          return hasFigure ? [[row.title, ...columns.map((samples) => cell(samples, field))]] : [];
-        }),
+        shown.map((row) => [
+          row.title,
+          ...libraries.map((library) => cell(results(caseName(row, library)), fields)),
+        ]),
       );
+    const withJobs = rows.filter(({ load }) => load.jobsPerSecond !== 0);
+    // WAL hardly depends on the number of workers, so the page has one row of it.
+    const withWal = bench.writesPage ? rows.slice(0, 1) : rows;
     return [
       "On an ordinary day the queue is nearly empty.",
-      `Here ${BASE.jobsPerSecond} Jobs a second arrive at random for ${BASE.handlers} handlers that take ${BASE.handlerMs} ms on average.`,
+      `Here ${BASE.jobsPerSecond} Jobs a second, with ${INPUT_BYTES}-byte inputs, arrive at random for ${BASE.handlers} handlers that take ${BASE.handlerMs} ms on average.`,
       `The workers, ${BASE.workers} unless stated, share one process; each has ${BASE.slotsPerWorker} slots and its own pool.`,
       "A tenant runs one Job at a time.",
-      ...(rows.some(({ load }) => load.isFromSql)
-        ? ["The row from SQL calls `mesh.enqueue`; the SQL calls of the peers are not measured."]
-        : []),
-      "Costs include the enqueue and background work, but a short window can miss rare upkeep, such as the 30 s poll of pg-boss.",
+      "Costs include the enqueue and background work, but a short run can miss rare upkeep, such as the 30 s polls of pg-boss and BullMQ.",
       "",
-      figures("statements per Job", "statements"),
+      figures("statements per Job", ["statements"]),
       "",
-      figures("PostgreSQL CPU per Job, ms", "databaseCpuMs"),
+      figures("PostgreSQL CPU per Job, ms", ["databaseCpuMs"]),
+      "",
+      figures("WAL per Job, kB", ["walKilobytes"], withWal),
       "",
       WAIT_HEADING,
       "",
       "In the same runs, a wait lasts from the enqueue call to the start of the handler.",
-      `A run measures ${BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds} Jobs, so p99 is approximate.`,
+      `A run measures ${formatNumber(BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds)} Jobs, so p99 is approximate.`,
       "",
-      figures("median, ms", "medianWaitMs"),
-      "",
-      figures("p99, ms", "p99WaitMs"),
+      figures("median (p99), ms", ["medianWaitMs", "p99WaitMs"], withJobs),
       ...(cases.some(({ name }) => fellBehind(results(name)))
         ? [
             "",
@@ -139,9 +141,9 @@ export const snapshot: Section = {
     const samples = (await interleave([held], bench.runs))(held.name);
     const value = (field: string): string => formatNumber(median(samples, field));
     return [
-      `A snapshot blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
+      `An open transaction blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
       `In the last ${windowSeconds} s, the median wait is ${value("medianWaitMs")} ms, p99 is ${value("p99WaitMs")} ms, and a Job costs ${value("databaseCpuMs")} ms of PostgreSQL CPU.`,
-      `The backlog at the end is ${value("backlog")}.`,
+      `The number of Jobs waiting at the end is ${value("backlog")}.`,
     ];
   },
 };
@@ -158,8 +160,12 @@ function caseOf(bench: Bench, row: Row, library: string): Case {
   };
 }
 
-function cell(samples: readonly Sample[], field: string): string {
-  return `${summary(samples, field)}${fellBehind(samples) ? " †" : ""}`;
+/** Returns the figure of the first field, and those of the others in parentheses. */
+function cell(samples: readonly Sample[], fields: readonly string[]): string {
+  if (samples.length === 0) return "–";
+  const [first, ...others] = fields.map((field) => summary(samples, field));
+  const mark = fellBehind(samples) ? ["†"] : [];
+  return [first, ...others.map((text) => `(${text})`), ...mark].join(" ");
 }
 
 function fellBehind(samples: readonly Sample[]): boolean {

@@ -1,10 +1,10 @@
 import { type Case, interleave, runTask, type Section } from "../measure.ts";
-import { formatNumber, ratio, summary, table } from "../report.ts";
+import { formatNumber, summary, table } from "../report.ts";
 import { withStorage } from "../storage.ts";
 import { CALLERS } from "../tasks/load.ts";
 
 const ROWS = [
-  { name: "minimal", title: "a bare `INSERT` into a minimal table" },
+  { name: "minimal", title: "a bare `INSERT` into a table with four columns and two indexes" },
   { name: "insert", title: "a bare `INSERT` into `mesh.jobs`" },
   { name: "enqueue", title: "`enqueue(job, { transaction })`" },
 ] as const;
@@ -24,17 +24,12 @@ export const transactions: Section = {
         ),
     }));
     const results = await interleave(cases, bench.runs);
-    const figures = ROWS.map(({ name, title }) => [
-      title,
-      summary(results(name)),
-      ratio(results("enqueue"), [results(name)]),
-    ]);
+    const figures = ROWS.map(({ name, title }) => [title, summary(results(name))]);
     return [
-      table(["Job written by", "commits per second", "`enqueue` / this"], figures),
-      "",
       `${CALLERS} callers with a connection each share ${formatNumber(commits)} transactions.`,
       "Each transaction writes one application row and one Job; no worker runs.",
-      "The minimal table has four columns, a primary key and one other index.",
+      "",
+      table(["Job written by", "commits per second"], figures),
     ];
   },
 };

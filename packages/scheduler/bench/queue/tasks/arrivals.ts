@@ -5,6 +5,9 @@ import { jobAt, type Load } from "./load.ts";
 import type { Sample } from "./stopwatch.ts";
 
 export const TENANTS = 500;
+/** The approximate size of an input as JSON: a few ids. WAL grows with it. */
+export const INPUT_BYTES = 50;
+const TEXT = "x".repeat(INPUT_BYTES - JSON.stringify({ index: 100, text: "" }).length);
 
 export interface Traffic extends Omit<Load, "jobs"> {
   readonly handlers: number;
@@ -58,7 +61,11 @@ function planPhase(
       // A tenant uses one handler, so its limit means the same whether or not a library counts it
       // per handler. The square makes some handlers busier than others.
       const { work } = jobAt(Math.floor((tenant / TENANTS) ** 2 * handlers), { handlers });
-      const job = { ...jobAt(index), work, ...(groups && { group: `tenant-${tenant}` }) };
+      const job = {
+        work,
+        input: { index, text: TEXT },
+        ...(groups && { group: `tenant-${tenant}` }),
+      };
       return { job, offsetMs, durationMs: -handlerMs * Math.log1p(-random("duration", index)) };
     });
 }

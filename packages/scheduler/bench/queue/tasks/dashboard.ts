@@ -104,10 +104,10 @@ async function load({ handler }: Scheduler, paths: readonly string[]): Promise<r
 }
 
 /** The milliseconds of each view. A new scheduler has nothing cached. */
-export async function timeViews(target: Target, redact: readonly string[]): Promise<Sample> {
+export async function timeViews(target: Target): Promise<Sample> {
   const sample: Record<string, number> = {};
   for (const [name, paths] of Object.entries(VIEWS)) {
-    const scheduler = await open(target, { redact });
+    const scheduler = await open(target, {});
     await load(scheduler, []);
     const startedAt = performance.now();
     await load(scheduler, paths);

@@ -1,4 +1,4 @@
-// What a run costs PostgreSQL: statements from pg_stat_statements and processor time from /proc.
+// What a run costs PostgreSQL: statements from pg_stat_statements, processor time and WAL.
 import { readdirSync, readFileSync } from "node:fs";
 import pg from "pg";
 
@@ -8,9 +8,10 @@ const MAX_SCANS = 10;
 /** Field numbers of /proc/PID/stat, as in proc(5). */
 const STAT = { state: 3, ppid: 4, cutime: 16, cstime: 17 } as const;
 
-const COUNT_STATEMENTS = `
+const READ_COUNTERS = `
   select coalesce(sum(calls), 0) as statements,
-         (select dealloc from pg_stat_statements_info) as evictions
+         (select dealloc from pg_stat_statements_info) as evictions,
+         pg_current_wal_insert_lsn() - '0/0' as wal_bytes
   from pg_stat_statements(showtext => false)
   where dbid = (select oid from pg_database where datname = current_database())`;
 
@@ -22,6 +23,8 @@ export interface Cost {
   readonly statements: number;
   /** The processor time of the whole server, including its background processes. */
   readonly databaseCpuMs: number;
+  /** The write-ahead log of the whole server. */
+  readonly walBytes: number;
 }
 
 /** Returns a function that measures an action. Open it before the connections that it counts. */
@@ -41,20 +44,24 @@ export async function openCostMeter(
   await client.query(`alter database ${name} set pg_stat_statements.track = 'top'`);
   await client.query("set pg_stat_statements.track = 'none'");
   // Fails before the warm-up if the module is not in shared_preload_libraries.
-  await client.query(COUNT_STATEMENTS);
+  await client.query(READ_COUNTERS);
 
   return async (action) => {
-    const before = await firstRow(COUNT_STATEMENTS);
+    const before = await firstRow(READ_COUNTERS);
     const cpuBeforeMs = serverCpuMs(postmaster);
     await action();
     const databaseCpuMs = serverCpuMs(postmaster) - cpuBeforeMs;
-    const after = await firstRow(COUNT_STATEMENTS);
+    const after = await firstRow(READ_COUNTERS);
     // Entries outlive their database, and those of many runs would fill the table.
     await client.query(RESET_STATEMENTS);
     if (after.evictions !== before.evictions) {
       throw new Error("pg_stat_statements evicted counts; raise pg_stat_statements.max");
     }
-    return { statements: after.statements - before.statements, databaseCpuMs };
+    return {
+      statements: after.statements - before.statements,
+      databaseCpuMs,
+      walBytes: after.wal_bytes - before.wal_bytes,
+    };
   };
 }
 

@@ -21,7 +21,7 @@ function perform({ task, ...rest }: Assignment): Promise<Sample> {
     case "incident":
       return seedIncident(rest.target, task.jobs);
     case "views":
-      return timeViews(rest.target, task.redact);
+      return timeViews(rest.target);
     case "watched":
       return drainWatched(rest.target, task.jobs);
     case "work":

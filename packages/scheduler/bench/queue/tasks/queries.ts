@@ -8,11 +8,8 @@ export const QUERIES: Readonly<Record<string, (scheduler: Scheduler) => Promise<
   "`jobs()`": (scheduler) => scheduler.jobs(),
   "pending Jobs": (scheduler) => scheduler.jobs({ status: "pending" }),
   "failed Jobs": (scheduler) => scheduler.jobs({ status: "failed" }),
-  "a status without Jobs": (scheduler) => scheduler.jobs({ status: "cancelled" }),
   "a handler without Jobs": (scheduler) => scheduler.jobs({ work: "other" }),
-  "a namespace without Jobs": (scheduler) => scheduler.jobs({ namespace: "other" }),
-  "a group without Jobs": (scheduler) => scheduler.jobs({ group: "other" }),
-  "a bounded search": (scheduler) => scheduler.jobs({ search: "other" }),
+  "a search without matches": (scheduler) => scheduler.jobs({ search: "other" }),
 };
 
 /** Returns the milliseconds of each query's first call. */

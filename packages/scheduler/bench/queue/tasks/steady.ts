@@ -67,6 +67,7 @@ export async function produceSteadily(assignment: Assignment<Steady>): Promise<S
     backlog,
     statements: Number((cost.statements / units).toFixed(1)),
     databaseCpuMs: Number((cost.databaseCpuMs / units).toFixed(2)),
+    walKilobytes: Number((cost.walBytes / 1000 / units).toFixed(2)),
     ...summarizeWaits(waitsMs.slice(warmUp.length)),
   };
 }

@@ -24,10 +24,9 @@ export interface Transactions {
 /** What one fresh process does. */
 export type Task =
   | ({ readonly kind: "bulk" | "produce" } & Load)
-  | { readonly kind: "queries" }
+  | { readonly kind: "queries" | "views" }
   | ({ readonly kind: "obstacle"; readonly obstacle: Obstacle } & Load)
   | { readonly kind: "incident" | "watched" | "expired"; readonly jobs: number }
-  | { readonly kind: "views"; readonly redact: readonly string[] }
   | ({ readonly kind: "work" } & Work)
   | ({ readonly kind: "fan-out" } & FanOut)
   | ({ readonly kind: "serve" } & Serve)
