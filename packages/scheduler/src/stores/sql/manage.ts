@@ -99,7 +99,8 @@ function countJobs(dialect: SqlDialect, namespace: string | undefined): Statemen
     from ${dialect.listing.counts}
     ${conditions.text}
     group by work, status
-    having sum(count) > 0`;
+    having sum(count) > 0
+    ${INDEX_ORDER}`;
   return [text, conditions.values];
 }
 

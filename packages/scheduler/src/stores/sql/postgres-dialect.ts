@@ -1,4 +1,5 @@
 import type { Columns } from "../database.ts";
+import { INDEX_ORDER } from "./builder.ts";
 import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
 import { JOB_INSERT, WORK } from "./job-rows.ts";
 import { where } from "./lists.ts";
@@ -105,8 +106,32 @@ const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
 const BLOCKED = "due_at is null and worker is null and status = 'pending'";
 const QUEUED = "due_at is not null and worker is null";
 
-/** Triggers maintain `counts`; see migration 6. */
-function listing(jobs: string, counts: string): Listing {
+const isUnfinished = (status: string | undefined): boolean =>
+  status === "pending" || status === "running";
+
+/** The Jobs in these partial indexes. The offset keeps outer conditions from choosing others. */
+function inIndexes(jobs: string, predicates: readonly string[], columns = "*"): string {
+  const parts = predicates.map((predicate) => `select ${columns} from ${jobs} where ${predicate}`);
+  return `(${parts.join(" union all ")} offset 0)`;
+}
+
+/** The status under which `job_counts` counts a Job. */
+export const COUNTED_STATUS = "case status when 'running' then 'pending' else status end";
+
+/**
+ * Triggers maintain `stored`, where pending and running Jobs share one sum. Few of them run, so the
+ * indexes of claimed Jobs count those. Rows of an earlier release can have the status `running`.
+ */
+const countsOf = (jobs: string, stored: string): string => `(
+    select namespace, work, ${COUNTED_STATUS} as status, count from ${stored}
+    union all
+    select namespace, work, moved.status, moved.count
+    from ${inIndexes(jobs, CLAIMED, "namespace, work, status")} claimed,
+      (values ('running', 1), ('pending', -1)) moved (status, count)
+    where claimed.status = 'running') counts`;
+
+function listing(jobs: string, stored: string): Listing {
+  const counts = countsOf(jobs, stored);
   return {
     counts,
 
@@ -125,22 +150,21 @@ function listing(jobs: string, counts: string): Listing {
         ["namespace = ?", namespace],
         ["status = ?", status],
       ]);
-      const [row] = await run(`select sum(count) as total from ${counts} ${text}`, values);
+      const source = isUnfinished(status) ? counts : stored;
+      const total = `select sum(count) as total from ${source} ${text} ${INDEX_ORDER}`;
+      const [row] = await run(total, values);
       return Number(row?.total) === 0;
     },
 
     // Until a vacuum, `jobs_newest` has a dead pending entry for each finished Job, and checking
     // one reads the table. Workers keep their own indexes clean, so a short queue is read there.
     async findSource(run, { status }) {
-      if (status !== "pending" && status !== "running") return undefined;
-      const text = `select sum(count)::bigint as total from ${counts} where status = $1`;
+      if (!isUnfinished(status)) return undefined;
+      const text = `select sum(count) as total from ${counts} where status = $1 ${INDEX_ORDER}`;
       const [row] = await run(text, [status]);
       if (Number(row?.total) > SHORT_QUEUE) return undefined;
-      const parts = (status === "running" ? CLAIMED : [...CLAIMED, QUEUED, BLOCKED]).map(
-        (predicate) => `select * from ${jobs} where ${predicate}`,
-      );
-      // The offset keeps the planner from choosing indexes by the outer conditions.
-      return `(${parts.join(" union all ")} offset 0) unfinished`;
+      const predicates = status === "running" ? CLAIMED : [...CLAIMED, QUEUED, BLOCKED];
+      return `${inIndexes(jobs, predicates)} unfinished`;
     },
   };
 }
