@@ -1,4 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, type Scheduler } from "../src/index.ts";
+import { postgresStore } from "../src/postgres.ts";
+import { START } from "../test/support/exchange.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 it.each(["read committed", "repeatable read"])(
@@ -52,4 +55,59 @@ it("a merge rewrites only the counts that have changed", async () => {
   expect((await written()) - before).toBeLessThan(5_100);
   expect((await admin.query(`select from ${schema}.job_counts`)).rowCount).toBeLessThan(24_000);
   expect((await scheduler.counts({ namespace: "customer-1" })).mail?.pending).toBe(5_001);
+});
+
+it("a Job writes three count rows from enqueue to success, whatever its attempts", async () => {
+  const { schema, admin, newPool } = postgresFixture();
+  let now = START;
+  const during: unknown[] = [];
+  const scheduler: Scheduler = createScheduler({
+    store: postgresStore(newPool(), { schema, now: () => now }),
+    onEvent() {},
+    work: {
+      async mail() {
+        during.push((await scheduler.counts()).mail);
+        if (during.length === 1) throw new Error("the first attempt fails");
+      },
+    },
+  });
+  onTestFinished(() => scheduler.stop());
+  await scheduler.counts();
+  // A merge may replace the rows at any time, so they are recorded as they are written.
+  await admin.query(`create table ${schema}.appended ();
+    create function ${schema}.record() returns trigger language plpgsql as $$
+      begin insert into ${schema}.appended default values; return null; end $$;
+    create trigger record after insert on ${schema}.job_counts
+      for each row when (new.written_at > '-infinity') execute function ${schema}.record()`);
+  await scheduler.enqueue({ work: "mail", backoffLimit: 1 });
+  await scheduler.runDue();
+  now += 3_600_000;
+  await scheduler.runDue();
+
+  const running = { pending: 0, running: 1 };
+  expect(during).toMatchObject([running, running]);
+  expect((await scheduler.counts()).mail).toMatchObject({ pending: 0, running: 0, succeeded: 1 });
+  expect((await admin.query(`select from ${schema}.appended`)).rowCount).toBe(3);
+});
+
+it("counts each kind of unfinished Job once, also after a recount", async () => {
+  const { schema, admin, newPool, newScheduler } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  await scheduler.counts();
+  await admin.query(`insert into ${schema}.jobs (
+      id, status, worker, lease_expires_at, remote_state,
+      namespace, version, work, spec, created_at)
+    select *, 'default', 1, 'mail', '{}', 0 from (values
+      ('waiting', 'pending', null, null, null),
+      ('counted-reservation', 'pending', null, 1, null),
+      ('assigned', 'pending', 'node', null, 'run'),
+      ('leased', 'running', 'worker', 1, null),
+      ('remote', 'running', 'node', null, 'run'),
+      ('cancelled-with-lease', 'cancelled', 'worker', 1, null),
+      ('stopping', 'cancelled', 'node', null, 'stop')) kinds`);
+  const mail = { pending: 3, running: 2, succeeded: 0, failed: 0, cancelled: 2 };
+  expect(await scheduler.counts()).toEqual({ mail });
+  await admin.query(`delete from ${schema}.job_counts`);
+  expect(await scheduler.counts({ namespace: "default" })).toEqual({ mail });
+  expect(await scheduler.counts({ namespace: "other" })).toEqual({});
 });

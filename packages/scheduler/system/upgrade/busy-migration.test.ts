@@ -24,7 +24,7 @@ const STATE = `select indexdef as fact from pg_indexes where schemaname = 'mesh'
   order by 1`;
 const WRONG_COUNTS = `select work, status from (
     select work, status, count from mesh.job_counts
-    union all select work, status, -1 from mesh.jobs) counts
+    union all select work, replace(status, 'running', 'pending'), -1 from mesh.jobs) counts
   group by 1, 2 having sum(count) <> 0`;
 const WAITING_BUILDS = `select pid from pg_stat_progress_create_index
   where datname = current_database() and phase = 'waiting for old snapshots'`;

@@ -1,6 +1,7 @@
 // What keeps the tables consistent when an operator renames their schema,
 // empties some of them, or copies them without their sequences.
 
+import { COUNTED_STATUS } from "../../sql/postgres-dialect.ts";
 import { isUnfinished } from "./deferred.ts";
 
 /** The SQLSTATE of a function that was called in a schema other than the one that it names. */
@@ -24,7 +25,7 @@ export const recount = (schema: string): string => `perform pg_advisory_xact_loc
         hashtext('mesh:recount'), '${schema}.job_counts'::regclass::int);
       insert into ${schema}.job_counts
       select namespace, work, status, sum(count)
-      from (select namespace, work, status, 1 as count from ${schema}.jobs
+      from (select namespace, work, ${COUNTED_STATUS} as status, 1 as count from ${schema}.jobs
         union all
         select namespace, work, status, -count from ${schema}.job_counts) differences
       group by 1, 2, 3

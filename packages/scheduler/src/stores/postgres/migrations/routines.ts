@@ -5,7 +5,7 @@
 
 import { HAS_REQUESTS } from "../../notifications.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
-import { GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
+import { COUNTED_STATUS, GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
 import { TURN_LIST } from "./016-upkeep.ts";
 import {
@@ -17,7 +17,7 @@ import {
 import type { PostgresMigration } from "./script.ts";
 
 /** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 8;
+export const ROUTINES_VERSION = 9;
 
 /** The installed name of a type, or of a function that is not a trigger's. */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
@@ -124,6 +124,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     insert_batch: named(statements.insert, "batch"),
     update_writes: named(statements.update, "writes"),
     lease_started: named(statements.leaseStarted, "started", "lease_end"),
+    counted_status: COUNTED_STATUS,
     recount: recount(schema),
     renumber_after_restart: renumberAfterRestart(schema),
   };

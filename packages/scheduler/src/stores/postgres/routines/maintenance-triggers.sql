@@ -1,7 +1,8 @@
 -- The triggers that keep other tables consistent with jobs, also when an operator empties some.
 
 -- A count of queues() and of the lists is the sum of its rows in job_counts. Writers only append,
--- so they never wait for each other. Migration 6 has created the four triggers.
+-- so they never wait for each other. A running Job is counted as pending, so only its insert, its
+-- end and its deletion write a row. Migration 6 has created the four triggers.
 create or replace function mesh.count_jobs() returns trigger language plpgsql as $$
 declare
   written int;
@@ -9,10 +10,10 @@ begin
   :check_trigger_schema;
   if tg_op = 'INSERT' then
     insert into mesh.job_counts
-    select namespace, work, status, count(*) from new_jobs group by 1, 2, 3;
+    select namespace, work, :counted_status, count(*) from new_jobs group by 1, 2, 3;
   elsif tg_op = 'UPDATE' then
     insert into mesh.job_counts
-    select namespace, work, status, sum(change)
+    select namespace, work, :counted_status, sum(change)
     from (select namespace, work, status, 1 as change from new_jobs
       union all
       select namespace, work, status, -1 from old_jobs) changes
@@ -20,16 +21,14 @@ begin
     having sum(change) <> 0;
   elsif tg_op = 'DELETE' then
     insert into mesh.job_counts
-    select namespace, work, status, -count(*) from old_jobs group by 1, 2, 3;
+    select namespace, work, :counted_status, -count(*) from old_jobs group by 1, 2, 3;
   else
     delete from mesh.job_counts;
   end if;
   get diagnostics written = row_count;
-  -- The rows are merged after about every thousand, so the table stays small without a worker. A
-  -- claim holds the lock of its queue, and under a stricter isolation level the merge could fail a
-  -- transaction of the application.
+  -- The rows are merged after about every thousand, so the table stays small without a worker.
+  -- Under a stricter isolation level, that could fail a transaction of the application.
   if random() * 1000 < written and tg_op <> 'TRUNCATE'
-    and current_setting('mesh.claim_step', true) is distinct from 'lease'
     and current_setting('transaction_isolation') = 'read committed'
   then
     perform mesh.merge_counts(max_rows => written + 5000);
@@ -66,11 +65,19 @@ begin
   having sum(count) <> 0;
 end $$;
 
--- A reserved Job stays pending, so no count changes.
+-- Neither a lease nor a reservation changes a count.
 create trigger count_update after update on mesh.jobs
 referencing old table as old_jobs new table as new_jobs
-for each statement when (coalesce(current_setting('mesh.claim_step', true), '') <> 'reserve')
+for each statement when (coalesce(current_setting('mesh.claim_step', true), '') = '')
 execute function mesh.count_jobs();
+
+-- Earlier triggers counted running Jobs apart, and no later write would subtract those rows.
+insert into mesh.job_counts
+select namespace, work, moved.status, moved.sign * sum(count)
+from mesh.job_counts c, (values ('pending', 1), ('running', -1)) moved (status, sign)
+where c.status = 'running'
+group by namespace, work, moved.status, moved.sign
+having sum(count) <> 0;
 
 create or replace function mesh.recount_jobs() returns trigger language plpgsql as $$
 begin
