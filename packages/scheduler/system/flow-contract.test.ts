@@ -4,6 +4,7 @@ import { defaultsContract } from "../test/contracts/defaults.ts";
 import { fairnessContract, reservationContract } from "../test/contracts/fairness.ts";
 import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
+import { queueStatesContract } from "../test/contracts/queue-states.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const postgres: StoreAt = (now) => {
@@ -15,5 +16,6 @@ flowContract("PostgreSQL", postgres);
 combinationContract("PostgreSQL", postgres);
 defaultsContract("PostgreSQL", postgres);
 fairnessContract("PostgreSQL", postgres);
+queueStatesContract("PostgreSQL", postgres);
 reservationContract("PostgreSQL", postgres);
 flowLaws("PostgreSQL", postgres, 25);

@@ -97,8 +97,8 @@ export interface ReservedJob {
  * - `locked`: another process was claiming from it.
  * - `drained`: no other Job is due.
  * - `waiting`: any other Jobs wait for their group, key or worker. A new Job may start.
- * - `full`: it is at a concurrency limit, until an attempt ends.
- * - `paused`: a pause or its rate limit stops it until `nextAt`.
+ * - `full`: a concurrency limit holds back its due Jobs, until an attempt ends.
+ * - `paused`: it is paused, or its rate limit holds back its due Jobs, until `nextAt`.
  */
 export type QueueState =
   | "skipped"

@@ -1,4 +1,4 @@
-import { decideStarts, type StartDecision } from "@mesh/concurrency";
+import { decideStarts, type FlowLimits, type StartDecision } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { groupBy, interleave, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -22,6 +22,7 @@ import {
   type Room,
   type TurnEnd,
 } from "./local-picks.ts";
+import { type Findings, limitsReport, stateOf } from "./queue-state.ts";
 import { readUsage } from "./usage.ts";
 
 // The claim of SQLite and the memory store, in the steps of `postgres/routines/claim.sql`:
@@ -119,8 +120,8 @@ export async function claimQueues(
       for (const [i, queue] of open.entries()) {
         const quota = Math.ceil(freeFor(queue) / (open.length - i));
         if (quota === 0) break;
-        const outcome = await claimQueue(claim, queue, quota);
-        queue.report = { ...queue.report, ...outcome };
+        const findings = await claimQueue(claim, queue, quota);
+        queue.report = { ...queue.report, ...stateOf(findings, now) };
       }
     }
   }
@@ -130,34 +131,32 @@ export async function claimQueues(
 const reserves = ({ request, tx, report }: QueueClaim): boolean =>
   tx.canReserve && request.mayReserve === true && !report.isLimited;
 
-type Outcome = Pick<QueueReport, "state"> & { readonly nextAt?: Instant };
-
-/** The steps for one queue: takes up to `quota` Jobs, and returns why it took no more. */
-async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promise<Outcome> {
+/** The steps for one queue: takes up to `quota` Jobs. */
+async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promise<Findings> {
   const isQuotaAhead = reserves(queue);
   const found = await inspectQueue(claim, queue);
-  if (found === undefined) return { state: "paused" };
-  if (isQuotaAhead && !reserves(queue)) return { state: "skipped" };
+  if (found === undefined) return { isPaused: true };
+  const { pausedUntil = claim.now } = found.usage.handler;
+  if (pausedUntil > claim.now) return { isPaused: true, nextAt: pausedUntil };
+  if (isQuotaAhead && !reserves(queue)) return { hasMore: true, isSkipped: true };
 
-  const { allowed, share, room } = await countRoom(claim, queue, found);
-  if (allowed.reason === "paused" || allowed.reason === "rateLimit") {
-    return { state: "paused", nextAt: allowed.until ?? Infinity };
-  }
-  const count = Math.min(quota, allowed.count, share);
+  const { slots, rate, share, room } = await countRoom(claim, queue, found);
+  const count = Math.min(quota, slots, rate.count, share);
   if (count > 0) {
     const { picked, ends, hasBacklog } = await pickInTurns(found, room, count);
     await holdJobs(claim, queue, found, picked);
     await queue.tx.endTurns(ends, found.isOrdered);
-    const isFull = picked.flat().length === allowed.count && !found.usage.limits.rateLimit;
-    if (hasBacklog) return { state: isFull ? "full" : "backlog" };
+    if (hasBacklog) return { hasMore: true, isFull: picked.flat().length === slots };
   } else if (await hasDueJobs(found)) {
-    if (allowed.count > 0) queue.leftFor.set(SHARE, 0);
-    return { state: "full" };
+    const isShareUsed = Math.min(slots, rate.count) > 0;
+    if (isShareUsed) queue.leftFor.set(SHARE, 0);
+    const isFull = slots === 0 || isShareUsed;
+    return { hasMore: true, isFull, isRateLimited: rate.count === 0, nextAt: rate.until };
   }
 
-  if (queue.leftFor.size > 0) return { state: "waiting" };
   const { nextAt, hasGroups } = await queue.tx.outlook(found.works);
-  return { state: hasGroups || found.state.hasDebouncedJobs ? "waiting" : "drained", nextAt };
+  const mayHaveBlockedJobs = hasGroups || found.state.hasDebouncedJobs;
+  return { hasLeftRoom: queue.leftFor.size > 0, mayHaveBlockedJobs, nextAt };
 }
 
 /** Undefined if the worker has yet to learn that its handlers have moved to another queue. */
@@ -175,18 +174,26 @@ async function inspectQueue({ now }: Claim, queue: QueueClaim): Promise<Inspecte
     await tx.promoteTurns(MAX_PROMOTED);
   }
   const usage = await readUsage(tx, name, state, now);
-  const isLimited = state.limits !== undefined || state.hasDebouncedJobs === true;
-  const hasProcessLimit = usage.limits.concurrency?.perProcess !== undefined;
-  queue.report = { ...report, isLimited, hasProcessLimit, prefetch: isLimited ? "none" : "any" };
+  const limits = state.limits === undefined ? undefined : usage.limits;
+  const kind = limitsReport(limits, state.hasDebouncedJobs === true);
+  queue.report = { ...report, ...kind, prefetch: kind.isLimited ? "none" : "any" };
   return { tx, works, state, usage, isOrdered: usage.limits.ordered === true, now };
 }
 
-/** What the limits allow this worker, the rest of its share, and the room of all workers. */
+/** What each limit allows this worker, and the room of all workers. */
+interface Allowance {
+  readonly slots: number;
+  readonly rate: StartDecision;
+  /** The rest of its share of a global limit. */
+  readonly share: number;
+  readonly room: Room;
+}
+
 async function countRoom(
   { request: { worker }, now, free }: Claim,
   queue: QueueClaim,
   { works, state, usage: { limits, handler } }: Inspected,
-): Promise<{ allowed: StartDecision; share: number; room: Room }> {
+): Promise<Allowance> {
   const { tx, request, jobs, leftFor } = queue;
   const { shareUsed, overtaken } = fairnessOf(request, now);
   const global = limits.concurrency?.global;
@@ -204,14 +211,17 @@ async function countRoom(
       ? shareOf(global, own, peers) - shareUsed - jobs.length
       : Infinity;
   const runningInProcess = request.running + jobs.length;
+  const under = (some: FlowLimits): StartDecision =>
+    decideStarts({ limits: some, handler, runningInProcess, now });
+  const rate = under({ rateLimit: limits.rateLimit });
   const room = {
-    count: decideStarts({ limits: { ...limits, concurrency: { global } }, handler, now }).count,
+    count: Math.min(under({ concurrency: { global } }).count, rate.count),
     bytes: reserves(queue) ? free.bytes : Infinity,
     otherWorks: lacked.filter((work) => others.some(({ works }) => works.includes(work))),
     otherSlots: sumOf(others, ({ slots }) => slots),
     leftFor,
   };
-  return { allowed: decideStarts({ limits, handler, runningInProcess, now }), share, room };
+  return { slots: under({ concurrency: limits.concurrency }).count, rate, share, room };
 }
 
 /**

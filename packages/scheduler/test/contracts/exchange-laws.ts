@@ -69,6 +69,8 @@ const caseArbitrary = fc.record({
   crowd: fc.oneof({ weight: 5, arbitrary: fc.constant(undefined) }, crowdArbitrary),
   /** Debounce keys keep a queue from being prefetched. */
   hasDebounce: fc.boolean(),
+  /** The Jobs of so many steps have no group, priority or key, and so can take the short way. */
+  plainSteps: fc.constantFrom(0, 0, 15, Infinity),
   steps: fc.array(stepArbitrary, { minLength: 20, maxLength: 40 }),
 });
 
@@ -103,6 +105,18 @@ const SHARED_TURN: ValueOf<typeof contestArbitrary> = {
   slots: 5,
 };
 
+/** Two queues without limits, whose claims take the short way first and all steps later. */
+const [BOTH_WAYS] = fc.sample(
+  fc.record({
+    queues: fc.constant(Array(2).fill({ limits: {}, handlers: 1 })),
+    crowd: fc.constant(undefined),
+    hasDebounce: fc.constant(false),
+    plainSteps: fc.constant(60),
+    steps: fc.array(stepArbitrary, { minLength: 100, maxLength: 100 }),
+  }),
+  { seed: 1, numRuns: 1 },
+) as [ValueOf<typeof caseArbitrary>];
+
 /** The exchange of a store, checked against the pure functions of `@mesh/concurrency`. */
 export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): void {
   async function openStore() {
@@ -115,6 +129,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
 
   it(`on ${name} exchanges pick what the limits allow, in order, then write nothing`, async () => {
     const opened = await openStore();
+    const picks = { plain: 0, other: 0 };
     await fc.assert(
       fc.asyncProperty(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
         // A new database is slow to migrate, and the memory store slows down with each Job.
@@ -126,16 +141,21 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
         try {
           for (const [i, step] of steps.entries()) {
             if (i === crowd?.beforeStep) await addCrowd(world, first, at(workers, 0), crowd);
-            if (step.kind === "debounce" && !hasDebounce) continue;
-            await apply(world, at(queues, step.queue), at(workers, step.actor), step, clock.now);
+            const isPlain = i < given.plainSteps;
+            if (step.kind === "debounce" && (isPlain || !hasDebounce)) continue;
+            const taken = isPlain ? { ...step, group: undefined, priority: 0 } : step;
+            await apply(world, at(queues, step.queue), at(workers, step.actor), taken, clock.now);
           }
           await checkIdle(store, world, first, workers);
         } finally {
+          picks.plain += world.picks.plain;
+          picks.other += world.picks.other;
           await world.close();
         }
       }),
-      { numRuns },
+      { numRuns, examples: [[BOTH_WAYS]] },
     );
+    expect(Math.min(picks.plain, picks.other), "picks of the rarer way").toBeGreaterThan(3);
   });
 
   it(`on ${name} a busy worker overtakes another's Job by at most two exchanges`, async () => {

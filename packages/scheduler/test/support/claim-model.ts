@@ -84,6 +84,12 @@ export function isReservable({ limits }: ModelQueue, job: ModelJob): boolean {
   return (rateLimit ?? global ?? perProcess ?? job.debounceKey) === undefined;
 }
 
+/** Whether the queue has one handler, no limits, and no Job with a group, priority or key. */
+export const isPlain = ({ works, limits, jobs }: ModelQueue): boolean =>
+  works.length === 1 &&
+  Object.keys(limits).length === 0 &&
+  [...jobs.values()].every((job) => !job.group && !job.priority && !job.debounceKey);
+
 const positionOf = ({ priority, record, seq }: ModelJob) => ({
   priority,
   dueAt: record.dueAt as number,

@@ -12,6 +12,7 @@ import {
   type Allowed,
   allowedIn,
   heldBy,
+  isPlain,
   isReservable,
   isRunning,
   type ModelJob,
@@ -63,6 +64,8 @@ export async function claimWorld(
   /** Every time for which a store may have set a timer. */
   const timers = new Set<number | undefined>();
   const groups = new Set<string>();
+  /** How often a claim has taken Jobs from a plain queue, and from any other. */
+  const picks = { plain: 0, other: 0 };
   let seq = 0;
 
   function writeOf({ record, holder }: ModelJob, outcome: Outcome): JobWrite | undefined {
@@ -127,7 +130,9 @@ export async function claimWorld(
     const records = result.jobs.map(({ record }) => record);
     for (const queue of queues) {
       const picked = records.filter(({ work }) => queue.works.includes(work));
-      if (picked.length > 0) checkPicks(allowedIn(queue, worker, clock.now), picked);
+      if (picked.length === 0) continue;
+      checkPicks(allowedIn(queue, worker, clock.now), picked);
+      picks[isPlain(queue) ? "plain" : "other"] += 1;
       for (const record of picked) hold(queue, worker, record);
     }
     const leased = records.filter((record) => record.worker !== undefined).length;
@@ -154,6 +159,7 @@ export async function claimWorld(
   }
 
   return {
+    picks,
     exchange,
     fill,
     async enqueue(queue: ModelQueue, jobs: readonly NewJob[]): Promise<void> {

@@ -30,15 +30,16 @@ export async function driverOf(store: Store, queues: Queues) {
   await declare(store, queues);
   const cursors = new Map<string, unknown>();
   /** Tests can change these fields of the requests. */
-  const request = { keepsReservations: false, mayReserve: false };
+  const request = { keepsReservations: false, mayReserve: false, startsAtOnce: false };
   let running: readonly JobRecord[] = [];
 
   /** Stores successes, by default of the previous call's Jobs, and claims up to `slots` more. */
   async function exchange(slots: number, ended = running): Promise<ExchangeResult> {
     const success = { at: store.now(), keepSeconds: 86_400, result: undefined };
-    const { keepsReservations, mayReserve } = request;
+    const { keepsReservations, mayReserve, startsAtOnce } = request;
     const result = await (store.queues as QueueStore).exchange({
       keepsReservations,
+      startsAtOnce,
       worker: "driver",
       leaseMs: 30_000,
       writes: ended.map((record) => firstSuccess(record, success)),

@@ -110,8 +110,9 @@ export function pickOperations(
     },
     async outlook() {
       const nextAt = earliest([nextDelayedAt(indexes, now), ...blocked.values()]) ?? Infinity;
-      // Every end of an attempt notifies here, so waiting groups need no poll.
-      return { nextAt, hasGroups: false };
+      const hasDueJob = (key: string): boolean =>
+        indexes.some((index) => !dueRows(index, key, now).next().done);
+      return { nextAt, hasGroups: [...blocked.keys()].some(hasDueJob) };
     },
   } satisfies Partial<QueueTransaction>;
 }

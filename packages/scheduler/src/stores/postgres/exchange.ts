@@ -18,6 +18,7 @@ import {
 import { fairnessOf, isWithin, type LeftFor, withOffers } from "../fairness.ts";
 import type { Scope } from "../flow.ts";
 import { HAS_NOTICES } from "../notifications.ts";
+import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { takenJob } from "../sql/job-rows.ts";
@@ -58,20 +59,36 @@ interface ExchangeOptions {
   readonly watchClock: () => (at: Instant) => void;
 }
 
-/** The last row of the function `claim`. The fields of a queue are those of `queue_claim`. */
+/** The last row of the function `claim`. */
 interface Report {
   /** The server's time. */
   readonly at: Instant;
   readonly queue_rows_read: number;
-  readonly queues: readonly (Pick<QueueReport, "name" | "state" | "prefetch"> & {
-    readonly fifo_at: Instant | null;
-    readonly next_at: Instant | null;
-    readonly limits: FlowLimits | null;
-    readonly has_debounce: boolean;
-    readonly per_group: number | null;
-    readonly members: readonly string[] | null;
-    readonly left_for: LeftFor;
-  })[];
+  /** From each inspection and each round, in order. */
+  readonly findings: readonly (Inspection | RoundResult)[];
+}
+
+interface Finding extends Pick<QueueReport, "name" | "prefetch"> {
+  readonly has_more: boolean;
+  readonly next_at: Instant | null;
+}
+
+/** A part of `queue_facts`. */
+interface Inspection extends Finding {
+  readonly members: readonly string[] | null;
+  readonly limits: FlowLimits | null;
+  readonly has_debounce: boolean;
+  readonly is_paused: boolean;
+  readonly fifo_at: Instant | null;
+}
+
+/** A `queue_result`. */
+interface RoundResult extends Finding {
+  readonly is_served: boolean;
+  readonly is_locked: boolean | null;
+  readonly is_full: boolean | null;
+  readonly is_rate_limited: boolean | null;
+  readonly left_for: LeftFor | null;
 }
 
 /** One call of the function `claim`. */
@@ -117,7 +134,9 @@ export function postgresExchange(database: SqlDatabase, options: ExchangeOptions
     if (claim === undefined) return { stored, leased, jobs: [], queues: [] };
     const report = JSON.parse(rows.at(-1)?.report as string) as Report;
     readClock(report.at);
-    for (const { name, limits } of report.queues) lastLimits.set(name, limits);
+    for (const found of report.findings) {
+      if (isInspection(found)) lastLimits.set(found.name, found.limits);
+    }
     const jobs = jobsOf(claim, rows.slice(1, -1));
     return { stored, leased, jobs, queues: reportsOf(claim, report) };
   }
@@ -152,7 +171,7 @@ const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 const endsLease = (write: JobWrite): boolean =>
   isLeased(write.before) && write.before.reservedUntil === undefined && !isLeased(nextOf(write));
 
-/** A `claim_request` with a `queue_claim` for each queue: see `routines/types.sql`. */
+/** A `claim_request` with a `queue_request` for each queue: see `routines/types.sql`. */
 function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOptions): string {
   const { worker, slots, ahead, leaseMs } = request;
   const queueOf = queueNames(request.queues);
@@ -174,10 +193,7 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
       share_used: shareUsed,
       overtaken,
       fifo_from: bookmarkOf(queue, now)?.dueAt ?? Number.MIN_SAFE_INTEGER,
-      limits: lastLimits.get(name),
-      is_open: true,
-      state: "skipped",
-      left_for: {},
+      last_limits: lastLimits.get(name),
     };
   });
   return JSON.stringify({
@@ -210,38 +226,49 @@ function jobsOf({ request, now }: Claim, rows: readonly Row[]): readonly Reserve
   });
 }
 
-function reportsOf(
-  { request, now }: Claim,
-  { queues, queue_rows_read }: Report,
-): readonly QueueReport[] {
+const isInspection = (found: Inspection | RoundResult): found is Inspection => "limits" in found;
+
+function reportsOf({ request, now }: Claim, report: Report): readonly QueueReport[] {
   const queueOf = queueNames(request.queues);
   const ended = new Set(request.writes.map(({ before }) => before.worker && queueOf(before.work)));
-  return queues.map(({ name, state, prefetch, limits, next_at, ...found }, i) => {
-    // A blocked group has no turn, so the claim does not know whether there is one.
-    const mayWait = found.has_debounce || found.per_group !== null;
-    const queue = request.queues[i] as QueueRequest;
-    const used = bookmarkOf(queue, now);
-    const report = {
-      name,
-      state: state === "drained" && mayWait ? "waiting" : state,
-      prefetch,
-      // A bookmark can hide a due Job, such as a woken parent.
-      nextAt: Math.min(
-        next_at === null || next_at === FOREVER ? Infinity : next_at,
-        used === undefined ? Infinity : used.setAt + BOOKMARK_MS,
-      ),
-      isLimited: limits !== null || found.has_debounce,
-      hasProcessLimit: limits?.concurrency?.perProcess !== undefined,
+  const byQueue = groupBy(report.findings, ({ name }) => name);
+  return request.queues.map((queue) => {
+    const { name } = queue;
+    const findings = byQueue.get(name) ?? [];
+    const facts = findings.findLast(isInspection) as Inspection;
+    const rounds = findings.filter((found): found is RoundResult => !isInspection(found));
+    const last = findings.at(-1) as Finding & Partial<RoundResult>;
+    // The first Job for which room was left counts.
+    const leftFor: LeftFor = Object.assign({}, ...rounds.map((one) => one.left_for).reverse());
+    const { limits, has_debounce } = facts;
+    const found: Findings = {
+      isPaused: facts.is_paused,
+      hasMore: last.has_more,
+      isLocked: last.is_locked === true,
+      isFull: last.is_full === true,
+      isRateLimited: last.is_rate_limited === true,
+      isSkipped: !rounds.some(({ is_served }) => is_served),
+      hasLeftRoom: Object.keys(leftFor).length > 0,
+      // A blocked group has no turn, so the claim does not know whether there is one.
+      mayHaveBlockedJobs: has_debounce || Boolean(limits?.ordered || limits?.concurrency?.perGroup),
+      nextAt: last.next_at === null || last.next_at === FOREVER ? Infinity : last.next_at,
     };
-    const offered = withOffers(report, {
-      queue,
-      leftFor: found.left_for,
-      members: found.members ?? [],
-      hasEnds: ended.has(name),
-      now,
-    });
-    const dueAt = Math.min(found.fifo_at ?? now, now) - BOOKMARK_MARGIN_MS;
-    const bookmark = used ?? (queue_rows_read > MANY_ROWS ? { dueAt, setAt: now } : undefined);
+    const { state, nextAt } = stateOf(found, now);
+    const used = bookmarkOf(queue, now);
+    const offered = withOffers(
+      {
+        name,
+        state,
+        // A bookmark can hide a due Job, such as a woken parent.
+        nextAt: Math.min(nextAt, used === undefined ? Infinity : used.setAt + BOOKMARK_MS),
+        prefetch: last.prefetch,
+        ...limitsReport(limits ?? undefined, has_debounce),
+      },
+      { queue, leftFor, members: facts.members ?? [], hasEnds: ended.has(name), now },
+    );
+    const dueAt = Math.min(facts.fifo_at ?? now, now) - BOOKMARK_MARGIN_MS;
+    const isSlow = report.queue_rows_read > MANY_ROWS;
+    const bookmark = used ?? (isSlow ? { dueAt, setAt: now } : undefined);
     return { ...offered, cursor: { ...(offered.cursor as object), bookmark } };
   });
 }

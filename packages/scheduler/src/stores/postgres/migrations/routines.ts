@@ -25,7 +25,7 @@ export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}
 const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
-const CALLED = read("limits", "picks", "turns", "claim", "operations", "requests");
+const CALLED = read("limits", "picks", "turns", "inspect", "claim", "operations", "requests");
 const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers");
 const PUBLIC = read("public-calls");
 
@@ -59,7 +59,7 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
   // Every release replaces this function when it installs its triggers.
   const witness = "count_jobs";
   const hasTriggers = `${namesOwnSchema(schema, witness)} and ${isUpToDate(schema, witness)}`;
-  const hasTypes = `to_regtype('${schema}.${versioned("queue_claim")}') is not null`;
+  const hasTypes = `to_regtype('${schema}.${versioned("queue_facts")}') is not null`;
   return {
     areCurrent: `${hasTriggers} and ${namesOwnSchema(schema, versioned("exchange"))}`,
     statements: [

@@ -5,12 +5,13 @@
 -- Room is a number of Jobs. A limit that is not set gives null, which least() ignores.
 -- A new limit is one more term in count_room or count_group_room, and a decision in prefetch_of.
 
--- Sets room and worker_room. If there is none, it also sets the state that says why.
-create or replace function mesh.count_room(inout q mesh.queue_claim, r mesh.claim_request)
+-- How many Jobs of the queue may start. If none, the result says why.
+create or replace function mesh.count_room(
+  q mesh.queue_facts, r mesh.claim_request, out room mesh.queue_room)
 language plpgsql as $$
 declare
   global int := q.limits #> '{concurrency,global}';
-  per_process int := q.limits #> '{concurrency,perProcess}';
+  process_room int := (q.limits #> '{concurrency,perProcess}')::int - (q.asked).running;
   global_room int;
   share_room int;
   rate mesh.group_turn;
@@ -31,41 +32,26 @@ begin
           sum(concurrency) over (order by id collate "C") as slots_so_far
         from mesh.workers
         where expires_at > r.now and jsonb_exists_any(works::jsonb, q.works)) live
-      where id = r.worker and slots > 0) - q.share_used;
+      where id = r.worker and slots > 0) - (q.asked).share_used;
   end if;
   if not q.works @> q.members then
-    q := mesh.count_other_slots(q, r);
+    select * into room.other_slots, room.other_works from mesh.count_other_slots(q, r);
   end if;
-  q.room := least(global_room, rate.room);
-  q.worker_room := least(per_process - q.running, share_room);
-
-  if least(global_room, per_process - q.running) <= 0 then
-    q.state := 'full';
-    q.next_at := null;
-  elsif rate.room <= 0 then
-    q.state := 'paused';
-    q.next_at := rate.blocked_until;
-  elsif share_room <= 0 then
-    q.state := 'full';
-    q.next_at := null;
-    -- The empty key says that room is left because this worker has its share.
-    q.left_for := q.left_for || '{"": 0}';
-  elsif q.prefetch = 'successors' then
-    q.state := 'backlog';
-  end if;
-  -- Successors would keep slots that the worker has to give up.
-  if q.prefetch = 'successors' and (least(q.room, q.worker_room) < 0 or q.other_slots > 0) then
-    q.prefetch := 'none';
-  end if;
+  room.anywhere := least(global_room, rate.room);
+  room.in_worker := least(process_room, share_room);
+  room.rate_limited_until := rate.blocked_until;
+  room.is_full := (least(global_room, process_room) <= 0) is true;
+  room.is_share_used := (share_room <= 0 and least(room.anywhere, process_room) > 0) is true;
 end $$;
 
--- Sets other_works and other_slots. A full worker counts as one slot if it runs nothing of this
--- queue, so that it finds room when one of its other attempts ends.
-create or replace function mesh.count_other_slots(inout q mesh.queue_claim, r mesh.claim_request)
+-- The free slots of the workers that have handlers which this one lacks. A full worker counts as
+-- one slot if it runs nothing of this queue, so that it finds room when another attempt ends.
+create or replace function mesh.count_other_slots(
+  q mesh.queue_facts, r mesh.claim_request, out other_slots int, out other_works text[])
 language plpgsql as $$
 declare
   lacked text[] := array(select member from unnest(q.members) member
-    where member <> all(q.works || q.overtaken));
+    where member <> all(q.works || (q.asked).overtaken));
 begin
   with leases as materialized (
     select worker, count(*) as in_all, count(*) filter (where work = any(q.members)) as in_queue
@@ -80,13 +66,13 @@ begin
     where id <> r.worker and expires_at > r.now and jsonb_exists_any(works::jsonb, lacked))
   select (select sum(slots) from others), array(select member from unnest(lacked) member
     where exists (select from others where slots > 0 and jsonb_exists(works, member)))
-  into q.other_slots, q.other_works;
+  into other_slots, other_works;
 end $$;
 
 -- Counts the room of each group. It reads their turns in the same snapshot, and only those rows
 -- are deleted later. So a row that commits meanwhile survives, and wakes its group again.
 create or replace function mesh.count_group_room(
-  q mesh.queue_claim, r mesh.claim_request, groups text[], parts int[])
+  q mesh.queue_facts, r mesh.claim_request, groups text[], parts int[])
 returns mesh.group_turn[] language plpgsql stable as $$
 declare
   max_merged constant int := 10000;
@@ -114,7 +100,7 @@ end $$;
 
 -- What the rate limit leaves to a group, or with '' to the whole queue. Null if it does not apply.
 create or replace function mesh.rate_room(
-  q mesh.queue_claim, r mesh.claim_request, of_group text, out allowed mesh.group_turn)
+  q mesh.queue_facts, r mesh.claim_request, of_group text, out allowed mesh.group_turn)
 language plpgsql stable as $$
 declare
   clock_skew_ms constant int := 1000;
@@ -134,7 +120,8 @@ begin
 end $$;
 
 -- Counts the picked Jobs against the rate limit.
-create or replace function mesh.record_starts(q mesh.queue_claim, r mesh.claim_request)
+create or replace function mesh.record_starts(
+  q mesh.queue_facts, r mesh.claim_request, picked tid[])
 returns void language plpgsql as $$
 declare
   is_per_group boolean := q.limits @> '{"rateLimit": {"perGroup": true}}';
@@ -149,7 +136,7 @@ begin
   select q.name, case when is_per_group then group_key else '' end,
     step_ms * ceil((r.now + window_ms + margin_ms) / step_ms), count(*)
   from mesh.jobs
-  where ctid = any(q.picked) and (length(group_key) > 0 or not is_per_group)
+  where ctid = any(picked) and (length(group_key) > 0 or not is_per_group)
     -- The worker fails a Job that is past its deadline, and does not start it.
     and coalesce(wake_at > r.now, true)
   group by 2

@@ -5,55 +5,43 @@
 -- ordered by due time. Any other is in delayed until it is due, and then in sorted, ordered by
 -- group and priority. So no scan passes the Jobs of tomorrow.
 
--- Picks up to quota Jobs, and opens the queue for another round if it may have more.
+-- Picks up to quota Jobs. turn_at is when a delayed Job or a group next needs a visit.
 create or replace function mesh.pick_queue(
-  inout q mesh.queue_claim, r mesh.claim_request, quota int)
+  q mesh.queue_facts, r mesh.claim_request, quota int, reserves boolean,
+  inout picks mesh.queue_picks, out has_more boolean, out turn_at bigint)
 language plpgsql as $$
 declare
+  has_turns boolean := q.has_turns;
+  has_new_jobs boolean := false;
+  has_new_turns boolean := false;
   ungrouped mesh.group_turn;
+  picked record;
 begin
   if q.timer_at <= r.now then
-    q := mesh.promote_due(q, r);
+    select * into has_new_jobs, has_new_turns, has_turns from mesh.promote_due(q, r);
   end if;
-  if q.has_turns or q.other_slots > 0 then
-    q := mesh.pick_in_turns(q, r, quota);
+  if has_turns or picks.other_slots > 0 then
+    picked := mesh.pick_in_turns(q, r, quota, reserves,
+      may_have_ungrouped => has_new_jobs or q.ungrouped_at <= r.now, picks => picks);
+    picks := picked.picks;
+    turn_at := least(q.timer_at, picked.turn_at);
+    -- Another round is of use if this one has made progress, and groups are still ready.
+    has_more := (turn_at <= r.now) is true and (picked.has_progress or picks.jobs <> '{}');
   else
     ungrouped.group_key := '';
     ungrouped.wanted := quota;
-    q := mesh.pick_jobs(q, r, array[ungrouped]);
-    q.is_open := q.is_open or cardinality(q.picked) = quota or (q.bytes_left <= 0) is true;
+    picks := (mesh.pick_jobs(q, r, array[ungrouped], picks)).picks;
+    turn_at := q.timer_at;
+    has_more := cardinality(picks.jobs) = quota or picks.bytes_left <= 0;
   end if;
-end $$;
-
--- Picks Jobs that will start only in slots that their queue already has, so no limit applies.
--- Without them, 25 ms Jobs at a global limit use 0.81 of their slots across a 2 ms link.
-create or replace function mesh.pick_successors(
-  inout queues mesh.queue_claim[], r mesh.claim_request)
-language plpgsql as $$
-declare
-  q mesh.queue_claim;
-begin
-  for i in 1..cardinality(queues) loop
-    q := queues[i];
-    q.picked := '{}';
-    if q.successors > 0 and q.prefetch = 'successors' and q.state in ('full', 'backlog') then
-      -- Successors need no room, so claim_queue gets a queue without limits or an earlier count.
-      q.limits := null;
-      q.room := null;
-      q.freed := 0;
-      q.worker_room := null;
-      q.may_reserve := true;
-      q.bytes_left := r.ahead_bytes;
-      q := mesh.claim_queue(q, r, quota => q.successors, may_wait => false);
-      r.ahead_bytes := q.bytes_left;
-    end if;
-    queues[i] := q;
-  end loop;
+  has_more := has_more or has_new_jobs or has_new_turns;
 end $$;
 
 -- Moves due Jobs to the sorted lane, where a trigger gives their groups a turn, and due turns to
 -- the back of the ready ones.
-create or replace function mesh.promote_due(inout q mesh.queue_claim, r mesh.claim_request)
+create or replace function mesh.promote_due(
+  q mesh.queue_facts, r mesh.claim_request,
+  out has_new_jobs boolean, out has_new_turns boolean, out has_turns boolean)
 language plpgsql as $$
 declare
   max_rows constant int := 5000;
@@ -63,56 +51,55 @@ begin
     select ctid from mesh.jobs
     where work = member and lane = 'delayed' and due_at <= r.now and worker is null
     order by due_at, seq limit max_rows for update skip locked) due));
-  q.is_open := found;
-  q.ungrouped_at := least(q.ungrouped_at, case when found then r.now end);
+  has_new_jobs := found;
   update mesh.turns set ready_at = 0, seq = default, xid = default
   where ctid = any(array(select ctid from mesh.turns
     where work = q.name and ready_at between 1 and r.now
     order by ready_at, seq limit max_rows));
-  q.is_open := q.is_open or found;
-  q.has_turns := q.has_turns or (select true from mesh.turns
+  has_new_turns := found;
+  has_turns := q.has_turns or (select true from mesh.turns
     where work = q.name and ready_at = 0 and group_key <> '' order by seq limit 1) is true;
 end $$;
 
--- Adds the first Jobs of each group to picked. A Job that only another worker can run uses up room
--- too, so that a limit does not let one handler overtake another.
+-- Adds the first Jobs of each group to the picks. A Job that only another worker can run uses up
+-- room too, so that a limit does not let one handler overtake another. For each group, it returns
+-- the number of its picked Jobs, and whether its first Job was left to another worker.
 create or replace function mesh.pick_jobs(
-  inout q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[])
+  q mesh.queue_facts, r mesh.claim_request, turns mesh.group_turn[],
+  inout picks mesh.queue_picks, out taken int[], out has_left_head boolean[])
 language plpgsql as $$
 declare
-  picked tid[] := q.picked;
-  taken int[] := array_fill(0, array[cardinality(turns)]);
-  used int[] := taken;
-  has_left_head boolean[] := array_fill(false, array[cardinality(turns)]);
+  jobs tid[] := picks.jobs;
+  used int[] := array_fill(0, array[cardinality(turns)]);
   job record;
 begin
-  for job in select * from mesh.lock_first_jobs(q, r, turns) with ordinality
+  taken := used;
+  has_left_head := array_fill(false, array[cardinality(turns)]);
+  for job in select * from mesh.lock_first_jobs(q, r, turns, picks) with ordinality
     order by turn, ordinality
   loop
-    exit when q.room = 0 or q.bytes_left <= 0;
+    exit when picks.room = 0 or picks.bytes_left <= 0;
     continue when taken[job.turn] = job.wanted or used[job.turn] = job.room;
     if job.handler = any(q.works) then
-      picked := array_append(picked, job.address);
+      jobs := array_append(jobs, job.address);
       taken[job.turn] := taken[job.turn] + 1;
-      q.bytes_left := q.bytes_left - job.bytes;
+      picks.bytes_left := picks.bytes_left - job.bytes;
     else
-      continue when q.other_slots = 0 or least(q.room, job.room) is null;
-      q.other_slots := q.other_slots - 1;
-      q.left_for := jsonb_build_object(job.handler, job.job_seq) || q.left_for;
+      continue when picks.other_slots = 0 or least(picks.room, job.room) is null;
+      picks.other_slots := picks.other_slots - 1;
+      picks.left_for := jsonb_build_object(job.handler, job.job_seq) || picks.left_for;
       has_left_head[job.turn] := has_left_head[job.turn] or used[job.turn] = 0;
     end if;
     used[job.turn] := used[job.turn] + 1;
-    q.room := q.room - 1;
+    picks.room := picks.room - 1;
   end loop;
-  q.picked := picked;
-  q.taken := taken;
-  q.has_left_head := has_left_head;
+  picks.jobs := jobs;
 end $$;
 
 -- Locks the first startable Jobs that each handler has in each group, and returns them in start
 -- order. It skips the rows that other transactions have locked.
 create or replace function mesh.lock_first_jobs(
-  q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[])
+  q mesh.queue_facts, r mesh.claim_request, turns mesh.group_turn[], picks mesh.queue_picks)
 returns table (turn int, wanted int, room int, address tid, handler text, job_seq bigint, bytes int)
 language plpgsql as $$
 begin
@@ -122,14 +109,14 @@ begin
       from unnest(turns) with ordinality t, mesh.ordered_head(q, r, t.group_key) head, lateral (
         select ctid, work, seq, mesh.bytes_of(spec, history) from mesh.jobs
         where ctid = head.address and head.is_startable
-          and head.handler = any(q.works || q.other_works)
+          and head.handler = any(q.works || picks.other_works)
         for update skip locked) job
       where t.group_key <> '' and t.room > 0;
   end if;
   return query select t.ordinality::int, t.wanted, t.room, job.ctid, name, job.seq, job.size
-    from unnest(turns) with ordinality t, unnest(q.works || q.other_works) name,
-      lateral (select least(t.room, q.room,
-        case when name = any(q.works) then t.wanted else q.other_slots end) as count) most,
+    from unnest(turns) with ordinality t, unnest(q.works || picks.other_works) name,
+      lateral (select least(t.room, picks.room,
+        case when name = any(q.works) then t.wanted else picks.other_slots end) as count) most,
       lateral (
         select * from (select ctid, priority, due_at, seq, mesh.bytes_of(spec, history) as size
           from mesh.jobs
@@ -157,7 +144,7 @@ $$;
 -- When a Job of these handlers in the group is next due and unreserved, and which of them have a
 -- waiting one. Picked Jobs do not count, nor do those that wait for a debounce key.
 create or replace function mesh.next_start(
-  q mesh.queue_claim, r mesh.claim_request, of_group text, handlers text[],
+  q mesh.queue_facts, r mesh.claim_request, of_group text, handlers text[], picked tid[],
   out free_at bigint, out waiting_works text[])
 language plpgsql as $$
 declare
@@ -172,28 +159,38 @@ begin
   -- In each lane: the first unreserved Job, or the end of a reservation.
   select min(at), array_agg(name) filter (where at is not null) into free_at, waiting_works
   from unnest(handlers) name, lateral (
-    with fifo as not materialized (select due_at, reserved_until from mesh.jobs
-      where work = name and lane = 'fifo' and of_group = ''
-        and due_at >= q.fifo_at and worker is null and ctid <> all(q.picked)
-      order by due_at, seq),
-    sorted as not materialized (select due_at, reserved_until from mesh.jobs
+    with sorted as not materialized (select due_at, reserved_until from mesh.jobs
       where work = name and lane = 'sorted' and group_key = of_group
-        and due_at is not null and worker is null and ctid <> all(q.picked)
+        and due_at is not null and worker is null and ctid <> all(picked)
         and (debounce_key is null or mesh.is_first_of_key(work, debounce_key, seq))
       order by priority desc, due_at, seq)
     select least(
-      (select due_at from fifo where coalesce(reserved_until <= r.expired_by, true) limit 1),
-      (select reserved_until from fifo limit 1),
+      case when of_group = '' then mesh.next_in_fifo(name, q.fifo_at, r, picked) end,
       coalesce(
         (select due_at from sorted where coalesce(reserved_until <= r.expired_by, true) limit 1),
         (select min(reserved_until) from sorted))) as at
     offset 0) first;
 end $$;
 
+-- The same for one handler's lane fifo, from the due time from_at on.
+create or replace function mesh.next_in_fifo(
+  handler text, from_at bigint, r mesh.claim_request, picked tid[])
+returns bigint language plpgsql as $$
+begin
+  return (
+    with fifo as not materialized (select due_at, reserved_until from mesh.jobs
+      where work = handler collate "default" and lane = 'fifo' and due_at >= from_at
+        and worker is null and ctid <> all(picked)
+      order by due_at, seq)
+    select least(
+      (select due_at from fifo where coalesce(reserved_until <= r.expired_by, true) limit 1),
+      (select reserved_until from fifo limit 1)));
+end $$;
+
 -- The waiting Job of a group that was enqueued first. While it waits for its debounce key, it has
 -- no free_at.
 create or replace function mesh.ordered_head(
-  q mesh.queue_claim, r mesh.claim_request, of_group text,
+  q mesh.queue_facts, r mesh.claim_request, of_group text,
   out address tid, out handler text, out free_at bigint, out is_startable boolean)
 language plpgsql as $$
 declare

@@ -4,13 +4,16 @@
 -- Triggers only append rows, so no writer waits for a group. A claim replaces the rows of a group
 -- by at most one. A blocked group gets a time or no row at all, and then costs nothing.
 
--- Deals quota to the groups whose turn it is.
+-- Deals quota to the groups whose turn it is. turn_at is now while groups are still ready, and else
+-- the earliest time that it has given to one. has_progress says that a turn has left the front.
 create or replace function mesh.pick_in_turns(
-  inout q mesh.queue_claim, r mesh.claim_request, quota int)
+  q mesh.queue_facts, r mesh.claim_request, quota int, reserves boolean, may_have_ungrouped boolean,
+  inout picks mesh.queue_picks, out turn_at bigint, out has_progress boolean)
 language plpgsql as $$
 declare
   -- The rows beyond the quota are for groups that turn out to be blocked.
   page_size int := quota + 200;
+  from_seq bigint := coalesce(q.turn_seq, 0);
   groups text[];
   is_page_full boolean;
   part int := 1;
@@ -19,27 +22,28 @@ declare
   visited int := 0;
   batch_end int;
   turns mesh.group_turn[];
+  picked record;
+  ended record;
 begin
   -- No trigger gives a turn to the Jobs without a group.
-  if q.ungrouped_at <= r.now
-    and (mesh.next_start(q, r, '', q.works || q.other_works)).free_at <= r.now
+  if may_have_ungrouped
+    and (mesh.next_start(q, r, '', q.works || picks.other_works, picks.jobs)).free_at <= r.now
   then
     insert into mesh.turns (work, group_key)
     select q.name, '' where (select true from mesh.turns
       where work = q.name and group_key = '' order by seq limit 1) is null;
-    q.turn_seq := null;
+    from_seq := 0;
   end if;
 
   select coalesce(array_agg(group_key order by seq), '{}'), sum(row_count) >= page_size
   into groups, is_page_full
   from (select group_key, min(seq) as seq, count(*) as row_count
-    from (select * from mesh.ready_turns(q.name, q.members, q.works, page_size,
-        from_seq => coalesce(q.turn_seq, 0))
+    from (select * from mesh.ready_turns(q.name, q.members, q.works, page_size, from_seq)
       union all
       -- The groups of other workers for which a limit of the whole queue must leave room.
-      select * from mesh.ready_turns(q.name, q.members, q.other_works,
-        least(q.room, q.other_slots), with_unmarked => false)
-      where q.room > 0 and q.other_slots > 0) page
+      select * from mesh.ready_turns(q.name, q.members, picks.other_works,
+        least(picks.room, picks.other_slots), with_unmarked => false)
+      where picks.room > 0 and picks.other_slots > 0) page
     group by group_key) merged;
   -- A group gets a second Job only if no group beyond this page waits for its first.
   if not is_page_full and quota > cardinality(groups) then
@@ -51,20 +55,24 @@ begin
   parts := array_fill(part, array[cardinality(groups) - remainder])
     || array_fill(part + 1, array[remainder]);
 
-  q.has_turns := false;
+  has_progress := false;
   -- Each batch has as many groups as Jobs are missing.
   while visited < cardinality(groups) loop
-    batch_end := visited + quota - cardinality(q.picked);
-    exit when batch_end = visited or q.room = 0 or q.bytes_left <= 0;
+    batch_end := visited + quota - cardinality(picks.jobs);
+    exit when batch_end = visited or picks.room = 0 or picks.bytes_left <= 0;
     turns := mesh.count_group_room(
       q, r, groups[visited + 1 : batch_end], parts[visited + 1 : batch_end]);
-    q := mesh.pick_jobs(q, r, turns);
-    q := mesh.end_turns(q, r, turns, is_page_full);
+    picked := mesh.pick_jobs(q, r, turns, picks);
+    picks := picked.picks;
+    ended := mesh.end_turns(
+      q, r, turns, picks, picked.taken, picked.has_left_head, reserves, is_page_full);
+    turn_at := least(turn_at, ended.turn_at);
+    has_progress := has_progress or ended.has_progress;
     visited := batch_end;
   end loop;
-  -- Another round is of use if this one has made progress, and groups are still ready.
-  q.has_turns := q.has_turns or is_page_full is true or visited < cardinality(groups);
-  q.is_open := (q.is_open or q.picked <> '{}') and (q.has_turns or q.timer_at <= r.now) is true;
+  if is_page_full or visited < cardinality(groups) then
+    turn_at := least(turn_at, r.now);
+  end if;
 end $$;
 
 -- The first max_rows ready turns of a queue, except those that are marked for none of the handlers.
@@ -105,9 +113,11 @@ begin
 end $$;
 
 -- Decides when each group has its next turn: at the back of the ready ones, at a time, or only when
--- a trigger wakes it.
+-- a trigger wakes it. Its results are those of pick_in_turns.
 create or replace function mesh.end_turns(
-  inout q mesh.queue_claim, r mesh.claim_request, turns mesh.group_turn[], is_page_full boolean)
+  q mesh.queue_facts, r mesh.claim_request, turns mesh.group_turn[], picks mesh.queue_picks,
+  taken_by_turn int[], has_left_head boolean[], reserves boolean, is_page_full boolean,
+  out turn_at bigint, out has_progress boolean)
 language plpgsql as $$
 declare
   turn mesh.group_turn;
@@ -117,50 +127,52 @@ declare
   next_turns bigint[] := array_fill(null::bigint, array[cardinality(turns)]);
   ended tid[];
 begin
+  has_progress := false;
   for i in 1..cardinality(turns) loop
     turn := turns[i];
-    taken := q.taken[i];
+    taken := taken_by_turn[i];
     if turn.room <= 0 or turn.slots = taken then
       -- It is blocked, or now full.
       next_turn_at := turn.blocked_until;
-    elsif taken > 0 and q.has_left_head[i] then
+    elsif taken > 0 and has_left_head[i] then
       -- Its first Job was left to another worker, which must find the group at the front too.
       perform mesh.keep_turn(turn.addresses, handlers => null);
-      q.has_turns := true;
+      turn_at := least(turn_at, r.now);
       continue;
     elsif taken = turn.wanted then
       -- It may have more.
       next_turn_at := 0;
     else
       -- It had fewer Jobs than its part.
-      upcoming := mesh.next_start(q, r, turn.group_key, q.members);
+      upcoming := mesh.next_start(q, r, turn.group_key, q.members, picks.jobs);
       -- A group that could have started a Job keeps its place, unless such groups fill the page.
       if taken = 0 and upcoming.free_at <= r.now then
         if turn.group_key <> '' and not upcoming.waiting_works && q.works then
           -- Sorted, so that equal sets of handlers are one list for ready_turns.
-          q.is_open := mesh.keep_turn(turn.addresses,
-            array(select unnest(upcoming.waiting_works) order by 1)) or q.is_open;
+          has_progress := mesh.keep_turn(turn.addresses,
+            array(select unnest(upcoming.waiting_works) order by 1)) or has_progress;
           continue;
         end if;
-        q.has_turns := q.has_turns or upcoming.waiting_works && q.works;
-        continue when not is_page_full or q.has_left_head[i] or q.room = 0 or q.bytes_left <= 0;
+        turn_at := least(turn_at, case when upcoming.waiting_works && q.works then r.now end);
+        continue when not is_page_full or has_left_head[i]
+          or picks.room = 0 or picks.bytes_left <= 0;
       end if;
       -- No trigger fires when a reservation expires.
       next_turn_at := case when upcoming.free_at <= r.now then 0
         when turn.group_key <> '' then least(upcoming.free_at,
-          case when q.may_reserve and taken > 0 then r.lease_until end) end;
+          case when reserves and taken > 0 then r.lease_until end) end;
     end if;
     ended := ended || turn.addresses;
     next_turns[i] := next_turn_at;
-    q.has_turns := q.has_turns or (next_turn_at = 0) is true;
-    q.timer_at := least(q.timer_at, nullif(next_turn_at, 0));
-    q.is_open := q.is_open or next_turn_at is distinct from 0 or cardinality(turn.addresses) > 1;
+    turn_at := least(turn_at, case next_turn_at when 0 then r.now else next_turn_at end);
+    has_progress :=
+      has_progress or next_turn_at is distinct from 0 or cardinality(turn.addresses) > 1;
   end loop;
 
   with deleted as (delete from mesh.turns where ctid = any(ended))
   insert into mesh.turns (work, group_key, ready_at, may_be_shared)
   -- If the queue becomes shared, wake_for_limits gives a new turn to every group but ''.
-  select q.name, t.group_key, next_turns[t.ordinality], q.is_shared or t.group_key = ''
+  select q.name, t.group_key, next_turns[t.ordinality], (q.asked).is_shared or t.group_key = ''
   from unnest(turns) with ordinality t
   where next_turns[t.ordinality] is not null;
 end $$;
@@ -183,7 +195,8 @@ create or replace function mesh.repair_turns(
 returns table (handler text, next_group text) language plpgsql :pinned_plans as $$
 declare
   r mesh.claim_request;
-  q mesh.queue_claim;
+  asked mesh.queue_request;
+  q mesh.queue_facts;
   upcoming record;
 begin
   r.now := at;
@@ -198,21 +211,19 @@ begin
     exit when not found;
     return next;
     continue when next_group = '';
-    if q.works is distinct from array[handler] then
-      q := null;
-      q.name := (select queue from mesh.handlers where work = handler);
-      q.is_shared := q.name is not null;
-      q.name := coalesce(q.name, handler);
-      q.works := array[handler];
-      q.is_open := true;
-      q := (mesh.inspect_queues(array[q], r))[1];
+    if asked.works is distinct from array[handler] then
+      asked.name := (select queue from mesh.handlers where work = handler);
+      asked.is_shared := asked.name is not null;
+      asked.name := coalesce(asked.name, handler);
+      asked.works := array[handler];
+      select * into q from mesh.inspect_queues(array[asked], r);
     end if;
     continue when (select true from mesh.turns
       where work = q.name and group_key = next_group and ready_at + 0 <= at
-        and coalesce(only_for && q.works, true) and (may_be_shared or not q.is_shared)
+        and coalesce(only_for && q.works, true) and (may_be_shared or not asked.is_shared)
       order by seq limit 1);
     continue when (mesh.count_group_room(q, r, array[next_group], array[1]))[1].room <= 0;
-    upcoming := mesh.next_start(q, r, next_group, q.works);
+    upcoming := mesh.next_start(q, r, next_group, q.works, '{}');
     if upcoming.free_at <= at and upcoming.waiting_works && q.works then
       insert into mesh.turns (work, group_key) values (q.name, next_group);
     end if;

@@ -1,4 +1,5 @@
 -- The values that the steps of a claim pass to each other. Times are milliseconds since 1970.
+-- One step makes each value, and no later step changes it. Only a queue_picks accumulates.
 
 create type mesh.claim_request as (
   worker text,
@@ -8,8 +9,6 @@ create type mesh.claim_request as (
   slots int,
   ahead int,
   ahead_bytes bigint,
-  -- The most bytes of input and history to return. The Job that crosses either bound is the last.
-  response_bytes bigint,
   -- The end of new leases and reservations.
   lease_until bigint,
   -- A reservation that ends by this time has expired.
@@ -19,11 +18,10 @@ create type mesh.claim_request as (
   starts_at_once boolean,
   is_clock_real boolean);
 
-create type mesh.queue_claim as (
-  -- What the worker sends: see QueueRequest in stores/exchange.ts, and stores/fairness.ts.
+-- What the worker asks of one queue: see QueueRequest in stores/exchange.ts.
+create type mesh.queue_request as (
   name text,
   is_shared boolean,
-  -- The handlers of the queue that this worker has.
   works text[],
   running int,
   may_lease boolean,
@@ -37,47 +35,86 @@ create type mesh.queue_claim as (
   overtaken text[],
   -- The lane fifo is read from this due time on: see Bookmark in stores/postgres/exchange.ts.
   fifo_from bigint,
+  -- The limits of the last claim stay in force while an operator has deleted the queue's row.
+  last_limits jsonb);
 
-  -- What inspect_queues finds. The members are all handlers of the queue.
+-- What inspect_queues finds.
+create type mesh.queue_facts as (
+  asked mesh.queue_request,
+  name text,
+  -- All handlers of the queue, and those of them that this worker has.
   members text[],
+  works text[],
   limits jsonb,
   is_ordered boolean,
   per_group int,
-  prefetch text,
   has_debounce boolean,
-  -- When the first Job without a group is due.
+  prefetch text,
+  -- Its Jobs are reserved instead of leased.
+  reserves boolean,
+  is_paused boolean,
+  -- A Job may start now. If not, time alone can change that at next_at.
+  is_due boolean,
+  next_at bigint,
+  -- Two picks at once would conflict even without limits, so row locks are not enough.
+  needs_lock boolean,
+  -- It has no limits and needs no lock, and its due Jobs are all in the lane fifo.
+  is_plain boolean,
+  -- When the first Job without a group is due, and when the next delayed Job or timed turn is.
   ungrouped_at bigint,
+  timer_at bigint,
+  has_turns boolean,
   -- The first Job of the lane fifo and the first turn of a group. The pick starts there, so that
   -- the dead rows of an old snapshot are passed only once.
   fifo_at bigint,
-  turn_seq bigint,
-  has_turns boolean,
-  -- When the next delayed Job or timed turn is due.
-  timer_at bigint,
+  turn_seq bigint);
 
-  -- What count_room finds: how many Jobs may start anywhere, and in this worker. Null is no limit.
-  room int,
-  worker_room int,
+-- The part of them that inspect_turns finds.
+create type mesh.turn_facts as (has_turns boolean, turn_seq bigint, timed_turn_at bigint);
+
+-- What count_room finds. Null is no limit.
+create type mesh.queue_room as (
+  -- How many Jobs may start anywhere, and in this worker.
+  anywhere int,
+  in_worker int,
+  -- Why there is no room: a concurrency limit, the worker's share of one, or the rate limit.
+  is_full boolean,
+  is_share_used boolean,
+  rate_limited_until bigint,
   -- The handlers that only other live workers have, and the free slots of those workers.
   other_works text[],
-  other_slots int,
+  other_slots int);
 
-  -- The progress of the claim. An open queue may have more, and is read again in the next round.
-  is_open boolean,
-  has_lock boolean,
+-- The Jobs that a pick has taken so far, and what they leave. Only pick_jobs changes it.
+create type mesh.queue_picks as (
+  jobs tid[],
   bytes_left bigint,
-  picked tid[],
-  -- For each group of the last pick: its picked Jobs, and whether its first was left to others.
-  taken int[],
-  has_left_head boolean[],
-
-  -- The report. The state says why no more Jobs were taken: backlog or skipped (no free slot),
-  -- drained (none is due), waiting (they are left to others), full (a concurrency limit), paused
-  -- (a pause or the rate limit) or locked. At next_at, time alone can change that.
-  state text,
-  next_at bigint,
-  -- By handler, the seq of the first Job for which room was left. The key '' is for the share.
+  room int,
+  other_works text[],
+  other_slots int,
+  -- By handler, the seq of the first Job for which room was left.
   left_for jsonb);
+
+-- What one round has done for a queue. stores/queue-state.ts derives the queue's state from it.
+create type mesh.queue_result as (
+  name text,
+  jobs tid[],
+  bytes bigint,
+  -- The round could pick Jobs, or was only asked whether the limits leave room.
+  is_served boolean,
+  -- Due Jobs may be left. The next three fields say what, other than the quota, has left them.
+  has_more boolean,
+  is_locked boolean,
+  is_full boolean,
+  is_rate_limited boolean,
+  -- When the rate limit ends, or else when the next Job is due. Past if a due Job is locked.
+  next_at bigint,
+  -- As in queue_picks. The key '' says that room was left because the worker has its share.
+  left_for jsonb,
+  -- As in queue_facts, or none if the worker has to give up slots.
+  prefetch text,
+  -- Another round may find more, or find out whether there is more.
+  is_open boolean);
 
 -- A group whose turn it is.
 create type mesh.group_turn as (

@@ -1,0 +1,86 @@
+-- Step 1 of the claim: which queues have a due Job. It takes no lock and writes nothing, and is all
+-- that an idle worker runs.
+
+-- Whether a group has a turn that is worth a visit, and when the next timed turn is due. Without
+-- from_seq, no turn is ready.
+create or replace function mesh.inspect_turns(
+  asked mesh.queue_request, members text[], from_seq bigint, out facts mesh.turn_facts)
+language plpgsql stable as $$
+declare
+  -- An ended attempt leaves a turn. A few such turns without a Job are not worth a write.
+  few_turns constant int := 4;
+begin
+  select count(*) = few_turns or bool_or((
+      select true from unnest(members) member, lateral (select from mesh.jobs
+        where work = member and lane = 'sorted' and group_key = ready.group_key
+          and due_at is not null and worker is null
+        order by priority desc limit 1) waiting
+      limit 1)),
+    min(seq),
+    (select ready_at from mesh.turns
+      where work = asked.name and ready_at > 0 order by ready_at, seq limit 1)
+  into facts
+  from mesh.ready_turns(asked.name, members, asked.works, few_turns, from_seq,
+    with_ungrouped => false) ready
+  where from_seq is not null;
+end $$;
+
+-- Reads the limits, the pause, and the first Jobs and turn of each queue. It is an SQL function, so
+-- the planner makes it a part of its caller's statement.
+create or replace function mesh.inspect_queues(queues mesh.queue_request[], r mesh.claim_request)
+returns setof mesh.queue_facts language sql stable as $$
+  select asked, asked.name, members, heads.works, limits, is_ordered,
+    case when is_ordered then 1 else (limits #> '{concurrency,perGroup}')::int end as per_group,
+    has_debounce, prefetch, asked.may_reserve and prefetch = 'any' as reserves, is_paused,
+    not is_paused and (has_turns or least(own_at, timed_turn_at) <= r.now) is true as is_due,
+    case when is_paused then paused_until else least(own_at, timed_turn_at) end as next_at,
+    needs_lock, limits is null and not needs_lock and sorted_at is null as is_plain,
+    least(fifo_at, sorted_at) as ungrouped_at, least(delayed_at, timed_turn_at) as timer_at,
+    has_turns, fifo_at, turn_seq
+  from unnest(queues) asked
+  cross join lateral (
+    select case when h.work is null then asked.last_limits
+        else nullif(coalesce(h.override, h.limits)::jsonb, '{}') end as limits,
+      case when asked.is_shared then array(select work from mesh.handlers where queue = asked.name)
+        when h.queue is null then array[asked.name] end as members
+    from (select) one left join mesh.handlers h on h.work = asked.name
+    offset 0) declared
+  cross join lateral (
+    select array_agg(member) filter (where member = any(asked.works)) as works,
+      min(least(fifo_at, sorted_at, delayed_at)) filter (where member = any(asked.works)) as own_at,
+      min(fifo_at) as fifo_at, min(sorted_at) as sorted_at, min(delayed_at) as delayed_at,
+      bool_or(has_debounce) is true as has_debounce, max(paused_until) as paused_until
+    from unnest(members) member, lateral (select
+      (select due_at from mesh.jobs
+        where work = member and lane = 'fifo' and due_at >= asked.fifo_from and worker is null
+        order by due_at, seq limit 1) as fifo_at,
+      (select due_at from mesh.jobs
+        where work = member and lane = 'delayed' and due_at is not null and worker is null
+        order by due_at, seq limit 1) as delayed_at,
+      (select due_at from mesh.jobs
+        where work = member and lane = 'sorted' and group_key = ''
+          and due_at is not null and worker is null
+        order by priority desc, due_at, seq limit 1) as sorted_at,
+      (select true from mesh.jobs
+        where work = member and debounce_key is not null
+          and coalesce(due_at, lease_expires_at) is not null
+        order by debounce_key limit 1) as has_debounce,
+      (select until_at from mesh.work_pauses
+        where work = member and group_key = '' and until_at > r.now) as paused_until
+      offset 0) handler) heads
+  -- Only a queue with groups has turns.
+  cross join lateral (
+    select (turns).has_turns is true as has_turns, (turns).turn_seq, (turns).timed_turn_at
+    from (select (
+      select mesh.inspect_turns(asked, members, from_seq => case ready_at when 0 then seq end)
+      from (select ready_at, seq from mesh.turns
+        where work = asked.name order by ready_at, seq limit 1) first) as turns
+      offset 0) found) turns
+  cross join lateral (
+    select (limits @> '{"ordered": true}') is true as is_ordered,
+      mesh.prefetch_of(limits, has_debounce or paused_until is not null) as prefetch,
+      -- Without handlers, they have moved to another queue and the worker has yet to learn of that.
+      paused_until is not null or heads.works is null as is_paused,
+      asked.is_shared or has_debounce or has_turns
+        or (least(delayed_at, timed_turn_at) <= r.now) is true as needs_lock) derived
+$$;
