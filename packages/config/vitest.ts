@@ -63,6 +63,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "monitor/gauges-volume",
     "stores/size",
     "stores/released-store",
+    "stores/sqlite/default-prefetch",
     "stores/sqlite/durability",
     "stores/sqlite/exit",
     "stores/sqlite/prefetch",

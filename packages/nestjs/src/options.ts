@@ -15,7 +15,7 @@ export interface MeshModuleOptions extends SchedulerOptions<WorkOption> {
   readonly enqueueOnly?: boolean | undefined;
   /** How many Jobs this process runs at a time; 10 by default. */
   readonly concurrency?: number | undefined;
-  /** The most Jobs to reserve ahead, `concurrency` by default, or false for none. */
+  /** The most Jobs to reserve, or false for none; 250 by default, or a larger `concurrency`. */
   readonly prefetch?: boolean | number | undefined;
   /** How long handlers may continue at shutdown before their signals are aborted; 25 by default. */
   readonly drainSeconds?: number | undefined;

@@ -38,8 +38,8 @@ export interface Scheduler<W extends WorkByName = Handlers> extends SchedulerCal
   start(options?: {
     readonly concurrency?: number | undefined;
     /**
-     * The most Jobs to reserve ahead, up to 1000; `concurrency` by default. False reserves none, so
-     * that a crash repeats at most `concurrency` Jobs.
+     * The most Jobs to reserve ahead, up to 1000. The default is 250, or `concurrency` if that is
+     * more. False reserves none, so that a crash repeats at most `concurrency` Jobs.
      */
     readonly prefetch?: boolean | number | undefined;
   }): Promise<void>;

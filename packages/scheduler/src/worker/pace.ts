@@ -10,6 +10,8 @@ const MAX_HORIZON_MS = 250;
 const HOLD_MS = 100;
 /** Attempts in a row that must have been short before anything is prefetched. */
 const MIN_STREAK = 20;
+/** The bound of a worker with fewer slots. This many Jobs can wait a lease for a dead worker. */
+const DEFAULT_PREFETCH = 250;
 export const MAX_PREFETCH = 1_000;
 /** Bounds the memory of prefetched inputs. */
 export const MAX_PREFETCH_BYTES = 4_000_000;
@@ -76,7 +78,8 @@ export function prefetchLimit(options: {
   readonly concurrency: number;
 }): number {
   const { prefetch, concurrency } = options;
-  return prefetch === true ? Math.min(concurrency, MAX_PREFETCH) : prefetch || 0;
+  if (prefetch !== true) return prefetch || 0;
+  return Math.min(Math.max(DEFAULT_PREFETCH, concurrency), MAX_PREFETCH);
 }
 
 /** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */

@@ -135,10 +135,9 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     });
 
     it.each([
-      ["its concurrency", {}, true, 4],
-      ["its concurrency, also of groups", { concurrency: { perGroup: 50 } }, true, 4],
-      ["a smaller number", {}, 2, 2],
-      ["a larger number", {}, 30, 30],
+      ["a number below its concurrency", {}, 2, 2],
+      ["a number above it", {}, 30, 30],
+      ["a number, also of groups", { concurrency: { perGroup: 50 } }, 4, 4],
     ])("holds at most as many unstarted Jobs as %s", async (_, limits, prefetch, expected) => {
       const fields = "concurrency" in limits ? { group: "g" } : {};
       const { store, all, allSucceed } = await backlog(300, fields);

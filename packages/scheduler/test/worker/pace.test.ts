@@ -4,6 +4,7 @@ import {
   MAX_PREFETCH,
   newPace,
   prefetchCount,
+  prefetchLimit,
   recordAttempt,
   recordExchange,
 } from "../../src/worker/pace.ts";
@@ -40,3 +41,13 @@ it.each([
     expect(["below", "at", "new"].map((work) => isShort(pace, work))).toEqual([true, false, false]);
   },
 );
+
+it.each([
+  [true, 1, 250],
+  [true, 400, 400],
+  [true, 5_000, 1_000],
+  [5, 400, 5],
+  [false, 10, 0],
+])("prefetch %j with concurrency %i holds at most %i Jobs", (prefetch, concurrency, expected) => {
+  expect(prefetchLimit({ prefetch, concurrency })).toBe(expected);
+});
