@@ -8,6 +8,7 @@ const SERIAL = [
   "chaos",
   // A lease, timeout or debounce interval of a few seconds or less must not expire.
   "connections",
+  "exchange/bursts",
   "failover",
   "flow/debounce",
   "flow/limits",

@@ -8,7 +8,7 @@
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import { emitter, type PeerChannel } from "../stores/notifications.ts";
-import type { Cancel, Clock } from "./clock.ts";
+import { type Cancel, type Clock, waitAtMost } from "./clock.ts";
 import type { Runtime } from "./context.ts";
 import { type Loop, startLoop } from "./loop.ts";
 
@@ -18,6 +18,8 @@ export const POLL_TURN_MS = 900;
 const UPKEEP_SLOTS = 11;
 const UPKEEP_TURN_MS = UPKEEP_SLOTS * POLL_TURN_MS;
 const MEMBERSHIP_MS = 1.5 * UPKEEP_TURN_MS;
+/** How long Jobs wait for their worker's announcement, which an outage or a full pool delays. */
+export const LEAVE_MS = 200;
 
 export interface Rotation {
   /** False if the store has no channel, so that this worker is always alone. */
@@ -31,6 +33,8 @@ export interface Rotation {
   onPoll(poll: () => void): void;
   /** A worker that cannot keep up leaves the rotation, and the next member polls at once. */
   setAvailable(isAvailable: boolean): void;
+  /** While this worker is leaving: resolves once that is sent, or after `LEAVE_MS`. */
+  leaving(): Promise<void> | undefined;
   /**
    * Starts a loop that one worker can run for all, and so polls only in this worker's turns. With
    * `isOnlyInTurn`, a later time that the pass returns is also left to the worker of that turn.
@@ -61,6 +65,8 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   const polls = emitter<[]>();
   const upkeep = new Set<Loop>();
   let members: readonly string[] = [];
+  /** The last member cannot leave, so it may be blocked until it is heard again. */
+  let unconfirmed: string | undefined;
   /** The handlers with which this worker has joined, and their digest. */
   let team: { readonly works: readonly string[]; readonly name: string } | undefined;
   let isAvailable = true;
@@ -69,16 +75,20 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   /** In order, and each only once, so that an outage builds up no backlog. */
   const unsent = new Set<string>();
   let sending: Promise<void> | undefined;
+  let leaving: Promise<void> | undefined;
   let ticks = 0;
   let upkeepTick = 0;
   let cancelTick: Cancel | undefined;
 
   const hasPeers = (): boolean => members.length > 1 && heardAt.has(id);
+  const memberAt = (index: number): string | undefined => members[index % members.length];
+  /** The next member also takes the turns of an unconfirmed one. */
+  const isAt = (index: number): boolean =>
+    memberAt(index) === id || (memberAt(index) === unconfirmed && memberAt(index + 1) === id);
   const hasTurn: Rotation["hasTurn"] = (ticket) =>
-    ticket === undefined || !hasPeers() || members[ticket % members.length] === id;
+    ticket === undefined || !hasPeers() || isAt(ticket);
   const slot = (): number => Math.round(now() / POLL_TURN_MS);
-  const hasUpkeepTurn = (): boolean =>
-    (members[Math.floor(slot() / UPKEEP_SLOTS) % members.length] ?? id) === id;
+  const hasUpkeepTurn = (): boolean => (memberAt(Math.floor(slot() / UPKEEP_SLOTS)) ?? id) === id;
 
   const sendAll = async (): Promise<void> => {
     for (const message of unsent) {
@@ -95,6 +105,13 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     unsent.add(message);
     sending ??= sendAll();
   };
+  const leave = (): void => {
+    announce("unavailable");
+    const sent = waitAtMost(Promise.resolve(sending), LEAVE_MS, clock).then(() => {
+      if (leaving === sent) leaving = undefined;
+    });
+    leaving = sent;
+  };
   /** Announces what has changed. */
   const update = (): void => {
     const works = channel?.isConnected() && !isStopped ? options.works() : undefined;
@@ -106,20 +123,22 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       announce("join");
     }
     // The last member has nobody to pass its turn to.
-    if (isAnnounced && !isAvailable && hasPeers()) announce("unavailable");
+    if (isAnnounced && !isAvailable && members.some((member) => member !== id)) leave();
     if (!isAnnounced && isAvailable) announce("available");
   };
   const receive = ([kind, name, sender]: readonly string[]): void => {
     if (team === undefined || name !== team.name || typeof sender !== "string") return;
+    if (members.length === 1) unconfirmed = members[0];
+    if (sender === unconfirmed) unconfirmed = undefined;
     if (kind === "unavailable") heardAt.delete(sender);
     else heardAt.set(sender, clock.elapsed());
     members = [...heardAt.keys()].sort();
-    const next = members.find((member) => member > sender) ?? members[0] ?? id;
-    if (kind === "unavailable" && next === id) options.takeOver();
+    const next = members.filter((member) => member < sender).length;
+    if (kind === "unavailable" && (members.length === 0 || isAt(next))) options.takeOver();
     if (kind === "join" && sender !== id && isAnnounced) announce("available");
     update();
   };
-  const tick = (): void => {
+  const beginSlot = (): void => {
     scheduleTick();
     ticks += 1;
     for (const [member, at] of heardAt) {
@@ -134,7 +153,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     for (const loop of upkeep) loop.wake();
   };
   const scheduleTick = (): void => {
-    cancelTick = clock.after((slot() + 1) * POLL_TURN_MS - now(), tick);
+    cancelTick = clock.after((slot() + 1) * POLL_TURN_MS - now(), beginSlot);
   };
 
   const unlisten = channel?.listen(receive);
@@ -149,6 +168,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       isAvailable = value;
       update();
     },
+    leaving: () => leaving,
     startUpkeep(pass, { isOnlyInTurn } = { isOnlyInTurn: false }) {
       if (channel === undefined) return startLoop(runtime, pass, clock);
       const inTurn: Pass = async () => {

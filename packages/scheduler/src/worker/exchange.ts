@@ -17,6 +17,7 @@ import {
   endClaim,
   hasQueues,
   isBehind,
+  leavesJobs,
   nextDueAt,
   queueOf,
   replaceQueues,
@@ -96,13 +97,10 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
     prefetch.fillSlots();
     if (queues.rotation.isShared) {
       const promised = Array.from(inFlight).reduce((sum, { plan }) => sum + plan.slots, 0);
-      const hasRoom =
-        mayClaim &&
-        !worker.isExclusive &&
-        !hasTooManyUnstored(worker) &&
-        worker.busy - promised < worker.concurrency;
+      const hasRoom = mayClaim && hasRoomBeside(worker, prefetch, worker.busy - promised);
       if (isBehind(queues, { hasRoom, now })) queues.rotation.setAvailable(false);
-      else if (hasRoom) queues.rotation.setAvailable(true);
+      // A claim that is under way may use up the room, so its result decides.
+      else if (hasRoom && promised === 0) queues.rotation.setAvailable(true);
     }
     if (inFlight.size === 0) for (const { resolve } of waiters.splice(0)) resolve();
     const flushAt = pending.length > 0 ? now + LONE_RESULTS_MS : Infinity;
@@ -153,6 +151,12 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
   };
 }
 
+/** Whether a new Job could start at once if this many slots were in use. */
+function hasRoomBeside(worker: WorkerState, prefetch: Prefetch, busy: number): boolean {
+  const isOpen = !worker.isExclusive && !hasTooManyUnstored(worker);
+  return isOpen && busy + prefetch.size() < worker.concurrency;
+}
+
 /** Running attempts move to the new queues of their handlers, and reserved Jobs go back. */
 function changeQueues(
   worker: WorkerState,
@@ -184,6 +188,13 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const result = await send(worker, plan);
     settle(worker, plan, result?.stored ?? []);
     if (result === undefined || asks.length === 0) return;
+    const { rotation } = worker.queues;
+    const busy = worker.busy - promised + result.jobs.length;
+    const hasRoom = !result.queues.some(leavesJobs) && hasRoomBeside(worker, prefetch, busy);
+    // A handler can block the process, so the worker leaves before it starts any.
+    if (!hasRoom && result.jobs.length > 0) rotation.setAvailable(false);
+    const leaving = rotation.leaving();
+    if (leaving !== undefined) await leaving;
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;
     const byQueue = groupBy(result.jobs, nameOf);
     const outcomes = result.queues.map((report) => ({
@@ -191,6 +202,8 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       count: byQueue.get(report.name)?.length ?? 0,
     }));
     endClaim(worker.queues, outcomes, { sentAt, receivedAt: runtime.store.now() });
+    const isKeepingUp = hasRoom && !isBehind(worker.queues, { hasRoom, now: clock.elapsed() });
+    if (isKeepingUp) rotation.setAvailable(true);
     const reserved = result.jobs.filter(({ record }) => record.worker === undefined);
     const others = new Set<string>();
     for (const { queue } of asks.filter(({ mayReserve }) => !mayReserve)) {

@@ -138,6 +138,10 @@ export function isBehind(
   return false;
 }
 
+/** Whether the claim may have left Jobs that others can start, for lack of slots or of a share. */
+export const leavesJobs = ({ state, wakes }: QueueReport): boolean =>
+  state === "backlog" || (wakes?.includes(EVERY_WORKER) ?? false);
+
 /** When the first queue that is not due yet will be. */
 export function nextDueAt({ all }: Queues, now: number): number {
   let next = Infinity;

@@ -95,6 +95,17 @@ describe.each([1, 16])("with %i workers", (size) => {
   );
 });
 
+describe.each([
+  { size: 8, most: 8 },
+  { size: 32, most: 10 },
+])("with $size workers of one slot", ({ size, most }) => {
+  it(`a Job costs at most ${most} statements`, async () => {
+    const { oneByOne } = await cluster(size, { concurrency: 1 });
+    await oneByOne(2 * size);
+    expect(await oneByOne(160)).toBeLessThanOrEqual(most);
+  });
+});
+
 it("a plain Job costs the same statements while a parent and a receiver wait", async () => {
   const { newPool, schema } = postgresFixture();
   let statements = 0;

@@ -1,0 +1,120 @@
+// One worker beside members that the test plays. Its clock stands still, so no poll helps.
+
+import { setImmediate } from "node:timers/promises";
+import { expect, it, onTestFinished, vi } from "vitest";
+import type { Store } from "../src/index.ts";
+import { LEAVE_MS } from "../src/runtime/rotation.ts";
+import { emitter, type NewsListener, type PeerChannel } from "../src/stores/notifications.ts";
+import { memoryStore } from "../src/testing.ts";
+import { START } from "./support/exchange.ts";
+import { gate, started } from "./support/started.ts";
+
+/** Lets everything happen that needs no timer. */
+async function settle(): Promise<void> {
+  for (let i = 0; i < 30; i += 1) await setImmediate();
+}
+
+async function member({ concurrency = 1, peers = ["!peer"] } = {}) {
+  vi.useFakeTimers({ now: START, toFake: ["setTimeout", "clearTimeout", "Date", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const messages = emitter<[readonly string[]]>();
+  const news = emitter<Parameters<NewsListener>>();
+  /** The announcements that have been sent, and the starts of handlers. */
+  const log: string[] = [];
+  let team = "";
+  let wire: Promise<void> | undefined;
+  const channel: PeerChannel = {
+    isConnected: () => true,
+    listen: messages.listen,
+    async send(message) {
+      await Promise.all([wire, setImmediate()]);
+      team = message[1] ?? "";
+      log.push(message[0] ?? "");
+      messages.emit(message);
+    },
+  };
+  const inner = memoryStore(Date.now);
+  const store = { ...inner, onNews: news.listen, queues: { ...inner.queues, peers: channel } };
+  const held = gate();
+  const render = (): Promise<void> => {
+    log.push("start");
+    return held.opened;
+  };
+  const { scheduler } = await started({ render }, { store: store as Store, concurrency });
+  await settle();
+  const hear = async (kind: string, sender: string): Promise<void> => {
+    messages.emit([kind, team, sender]);
+    await settle();
+  };
+  for (const peer of peers) await hear("available", peer);
+  log.length = 0;
+  onTestFinished(held.open);
+  return {
+    scheduler,
+    log,
+    hear,
+    finish: () => Promise.all([held.open(), settle()]),
+    /** The peers sort before the worker, so the last index is its own. */
+    async enqueue(count: number, ticket?: number): Promise<void> {
+      await scheduler.enqueueMany(Array(count).fill({ work: "render" }));
+      news.emit("jobs", ["render"], ticket);
+      await settle();
+    },
+    /** Announcements wait until the returned function is called. */
+    stall(): () => void {
+      const { open, opened } = gate();
+      wire = opened;
+      onTestFinished(open);
+      return open;
+    },
+  };
+}
+
+it.each([
+  { concurrency: 1, jobs: 1 },
+  { concurrency: 2, jobs: 5 },
+])("a member leaves before it fills its slots, and returns once: %j", async (row) => {
+  const { enqueue, finish, log } = await member(row);
+  await enqueue(row.jobs);
+  await finish();
+  expect(log).toEqual(["unavailable", ...Array(row.jobs).fill("start"), "available"]);
+});
+
+it.each([{ concurrency: 10 }, { peers: [] }])("nothing is announced with %j", async (options) => {
+  const { enqueue, finish, log } = await member(options);
+  await enqueue(1);
+  await finish();
+  expect(log).toEqual(["start"]);
+});
+
+it("a Job waits only briefly for an announcement that cannot be sent", async () => {
+  const { enqueue, stall, log } = await member();
+  stall();
+  await enqueue(1);
+  expect(log).toEqual([]);
+  await vi.advanceTimersByTimeAsync(LEAVE_MS);
+  await settle();
+  expect(log).toEqual(["start"]);
+});
+
+it("whether a Job may still start is checked after the announcement", async () => {
+  const { scheduler, enqueue, stall, log } = await member();
+  const send = stall();
+  await enqueue(1);
+  const stopped = scheduler.stop();
+  send();
+  await stopped;
+  expect(log).toEqual(["unavailable"]);
+});
+
+it("the turns of the last member are shared until it is heard again", async () => {
+  const { enqueue, hear, finish, log } = await member({ concurrency: 2 });
+  const starts = (): number => log.filter((entry) => entry === "start").length;
+  await enqueue(2);
+  await finish();
+  await enqueue(1, 0);
+  expect(starts()).toBe(3);
+  await hear("available", "!peer");
+  await enqueue(1, 0);
+  expect(starts()).toBe(3);
+});
