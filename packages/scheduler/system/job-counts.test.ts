@@ -111,3 +111,31 @@ it("counts each kind of unfinished Job once, also after a recount", async () => 
   expect(await scheduler.counts({ namespace: "default" })).toEqual({ mail });
   expect(await scheduler.counts({ namespace: "other" })).toEqual({});
 });
+
+it("counts() reads only the claimed Jobs, also if the statistics say that all run", async () => {
+  const { schema, admin, newPool, newScheduler } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  await scheduler.counts();
+  const pool = newPool({ max: 1 });
+  const jobs = `${schema}.jobs`;
+  await admin.query(`alter table ${jobs} set (autovacuum_enabled = off);
+    insert into ${jobs} (namespace, id, version, work, status, spec, created_at, lease_expires_at)
+    select 'default', n, 1, 'mail', 'running', '{}', 0, 1 from generate_series(1, 2000) n;
+    analyze ${jobs};
+    update ${jobs} set status = 'succeeded', lease_expires_at = null where id::int > 3`);
+  const plans: string[] = [];
+  pool.on("connect", (client) => {
+    client.on("notice", ({ message }) => void plans.push(String(message)));
+    void client.query(`load 'auto_explain';
+      set auto_explain.log_min_duration = 0; set auto_explain.log_level = info`);
+  });
+  const counts = await newScheduler(pool).scheduler.counts();
+
+  expect(counts.mail).toMatchObject({ pending: 0, running: 3, succeeded: 1997 });
+  const plan = plans.find((text) => text.includes("group by work, status"));
+  const scans = plan?.match(/\w+ Scan (using \w+ )?on jobs\b/g);
+  expect(scans).toEqual([
+    "Index Scan using jobs_leases on jobs",
+    "Index Scan using jobs_remote on jobs",
+  ]);
+});
