@@ -66,6 +66,7 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
       `if not (${hasTypes}) then\n${render(TYPES, schema)}end if`,
       `if not (${hasTriggers}) then\n${installPublicCalls(schema)};\nend if`,
       `if not (${hasTriggers}) then\n${dropTriggers(schema)};\n${render(TRIGGERS, schema)}end if`,
+      dropUnusedFunction(schema),
       `begin\n${render(CALLED, schema)}end`,
       grantToWriters(schema),
     ],
@@ -145,6 +146,9 @@ const REMOVED_TRIGGERS = {
     "notice_other_claim",
     "keep_unique_key",
     "keep_before_delete",
+    "wake_after_delete",
+    "notice_after_delete",
+    "forget_on_truncate",
   ],
   work_pauses: ["wake_on_resume"],
   handlers: [
@@ -169,6 +173,12 @@ export function dropTriggers(schema: string): string {
     )
     .join(";\n");
 }
+
+/** The function of the removed trigger `notice_after_delete`. */
+const dropUnusedFunction = (schema: string): string =>
+  `if exists (select from pg_proc where oid = to_regprocedure('${schema}.notice_deletion()')
+      and strpos(prosrc, 'routines version') > 0)
+    then drop function ${schema}.notice_deletion(); end if`;
 
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
 const grantToWriters = (schema: string): string => `declare

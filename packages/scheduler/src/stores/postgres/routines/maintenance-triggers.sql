@@ -23,14 +23,17 @@ begin
     insert into mesh.job_counts
     select namespace, work, :counted_status, -count(*) from old_jobs group by 1, 2, 3;
   else
+    -- A truncation fires no row trigger, so this also does the work of forget_jobs.
     delete from mesh.job_counts;
+    delete from mesh.dependencies;
+    delete from mesh.job_data;
+    delete from mesh.turns;
+    return null;
   end if;
   get diagnostics written = row_count;
   -- The rows are merged after about every thousand, so the table stays small without a worker.
   -- Under a stricter isolation level, that could fail a transaction of the application.
-  if random() * 1000 < written and tg_op <> 'TRUNCATE'
-    and current_setting('transaction_isolation') = 'read committed'
-  then
+  if random() * 1000 < written and current_setting('transaction_isolation') = 'read committed' then
     perform mesh.merge_counts(max_rows => written + 5000);
   end if;
   return null;
@@ -90,23 +93,34 @@ end $$;
 create trigger recount_on_delete after delete or truncate on mesh.job_counts
 for each statement when (pg_trigger_depth() = 0) execute function mesh.recount_jobs();
 
--- A later Job with the same id must not inherit the dependencies of a deleted one.
+-- A Job was deleted while it waited or held a lease. The trigger's condition joins the three in
+-- here, so that retention calls no function for a finished Job.
 create or replace function mesh.forget_jobs() returns trigger language plpgsql as $$
 begin
   :check_trigger_schema;
-  if tg_op = 'DELETE' then
+  -- A later Job with the same id must not inherit its dependencies.
+  if old.due_at is null and old.worker is null and old.status = 'pending' then
     delete from mesh.dependencies where namespace = old.namespace and id = old.id;
-  else
-    delete from mesh.dependencies;
-    delete from mesh.job_data;
-    delete from mesh.turns;
+  end if;
+  -- Its parent may go on, and its children must be cancelled: see notice-triggers.sql.
+  if (old.parent_id is not null or old.has_waits) and old.status in ('pending', 'running') then
+    insert into mesh.notices (namespace, id, cause)
+    select old.namespace, old.parent_id, 'changed' where old.parent_id is not null
+    union all
+    select old.namespace, old.id, 'ended' where old.has_waits;
+  end if;
+  -- It may have held other Jobs back: see wake-triggers.sql.
+  if (old.group_key <> '' or old.debounce_key is not null)
+    and coalesce(old.due_at, old.lease_expires_at) is not null
+  then
+    perform mesh.wake_behind(old.work, old.group_key, old.debounce_key);
   end if;
   return null;
 end $$;
 
 create trigger forget_on_delete after delete on mesh.jobs
-for each row when (old.due_at is null and old.worker is null and old.status = 'pending')
+for each row when (old.due_at is null and old.worker is null and old.status = 'pending'
+  or (old.parent_id is not null or old.has_waits) and old.status in ('pending', 'running')
+  or (old.group_key <> '' or old.debounce_key is not null)
+    and coalesce(old.due_at, old.lease_expires_at) is not null)
 execute function mesh.forget_jobs();
-
-create trigger forget_on_truncate after truncate on mesh.jobs
-for each statement execute function mesh.forget_jobs();

@@ -85,22 +85,13 @@ referencing old table as old_jobs new table as new_jobs
 for each statement when (coalesce(current_setting('mesh.claim_step', true), '') = '')
 execute function mesh.wake_for_update();
 
--- An unfinished Job was deleted, or the pause of a group was changed or lifted.
+-- The pause of a group was changed or lifted. For a deleted Job, see forget_jobs.
 create or replace function mesh.wake_for_row() returns trigger language plpgsql as $$
 begin
   :check_trigger_schema;
-  if tg_table_name = 'jobs' then
-    perform mesh.wake_behind(old.work, old.group_key, old.debounce_key);
-  else
-    perform mesh.wake_behind(old.work, old.group_key, job_key => null);
-  end if;
+  perform mesh.wake_behind(old.work, old.group_key, job_key => null);
   return null;
 end $$;
-
-create trigger wake_after_delete after delete on mesh.jobs
-for each row when ((old.group_key <> '' or old.debounce_key is not null)
-  and coalesce(old.due_at, old.lease_expires_at) is not null)
-execute function mesh.wake_for_row();
 
 create trigger wake_after_resume after update or delete on mesh.work_pauses
 for each row when (old.group_key <> '') execute function mesh.wake_for_row();
