@@ -72,9 +72,11 @@ it("the keys of counts and turns stay unique after their sequences have restarte
 it("the manual says what needs each index and trigger of jobs", async () => {
   await open();
   const page = readFileSync(new URL("../../../docs/internals/tables.md", import.meta.url), "utf8");
-  const { rows } = await pool.query(`select 'index ' || indexname as name from pg_indexes
+  const { rows } = await pool.query(`select indexname as name from pg_indexes
       where schemaname = '${schema}' and tablename = 'jobs'
-    union all select 'trigger ' || tgname from pg_trigger where tgrelid = '${schema}.jobs'::regclass`);
-  const listed = page.replaceAll("`", "").match(/(?<=^\| )(index|trigger) \w+(?= \|)/gm);
+    union all select tgname from pg_trigger where tgrelid = '${schema}.jobs'::regclass`);
+  const section = page.split(/^## /m).find((text) => text.startsWith("Indexes and triggers"));
+  const firstCells = section?.match(/^\| `[^|]+/gm)?.join("");
+  const listed = firstCells?.match(/\w+/g);
   expect(listed?.sort()).toEqual(rows.map(({ name }) => name).sort());
 });
