@@ -89,7 +89,7 @@ function* turns(journal: Journal, judged: Tally): Iterable<string> {
     if (hasGap(wait, obstacles, 2 * noticeMsOf(journal))) judged();
     for (const span of settledSpans(journal, wait, [...obstacles, ...windowsOf(own, 0)])) {
       for (const [other, { length }] of startsByGroup(journal, ofSameHandler(wait), span)) {
-        // One turn can fill every slot, and reserve as many Jobs again.
+        // Reservations are dealt in turns too, so the tolerance does not grow with the prefetch.
         if (length <= 2 * slotsOf(journal)) continue;
         yield `the group "${other}" started ${length} Jobs before ${labelOf(wait)} ${textOf(span)}`;
       }
