@@ -42,8 +42,8 @@ async function member({ concurrency = 1, peers = ["!peer"] } = {}) {
   };
   const { scheduler } = await started({ render }, { store: store as Store, concurrency });
   await settle();
-  const hear = async (kind: string, sender: string): Promise<void> => {
-    messages.emit([kind, team, sender]);
+  const hear = async (kind: string, ...fields: readonly string[]): Promise<void> => {
+    messages.emit([kind, team, ...fields]);
     await settle();
   };
   for (const peer of peers) await hear("available", peer);
@@ -117,4 +117,15 @@ it("the turns of the last member are shared until it is heard again", async () =
   await hear("available", "!peer");
   await enqueue(1, 0);
   expect(starts()).toBe(3);
+});
+
+it.each([
+  { heard: "the same ticket", fields: ["3"], starts: [] },
+  { heard: "an earlier ticket", fields: ["2"], starts: ["start"] },
+  { heard: "no stated ticket", fields: [], starts: ["start"] },
+])("the next member takes over unless the leaver was caught up: $heard", async (row) => {
+  const { enqueue, hear, log } = await member({ concurrency: 10, peers: ["!a", "!b"] });
+  await enqueue(1, 3);
+  await hear("unavailable", "!b", ...row.fields);
+  expect(log).toEqual(row.starts);
 });

@@ -31,8 +31,13 @@ export interface Rotation {
   hasUpkeepTurn(): boolean;
   /** Calls `poll` in each slot of this worker. */
   onPoll(poll: () => void): void;
-  /** A worker that cannot keep up leaves the rotation, and the next member polls at once. */
-  setAvailable(isAvailable: boolean): void;
+  /** Takes note of a notification about Jobs, whoever has its turn. */
+  noteTicket(ticket: number | undefined): void;
+  /**
+   * A worker that cannot keep up leaves the rotation, and the next member polls at once. With
+   * `isCaughtUp`, it does so only if it has heard something that this worker had not.
+   */
+  setAvailable(isAvailable: boolean, options?: { readonly isCaughtUp: boolean }): void;
   /** While this worker is leaving: resolves once that is sent, or after `LEAVE_MS`. */
   leaving(): Promise<void> | undefined;
   /**
@@ -67,13 +72,15 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   let members: readonly string[] = [];
   /** The last member cannot leave, so it may be blocked until it is heard again. */
   let unconfirmed: string | undefined;
+  /** The last ticket or departure, either of which can give a member something to claim. */
+  let lastHeard = "";
   /** The handlers with which this worker has joined, and their digest. */
   let team: { readonly works: readonly string[]; readonly name: string } | undefined;
   let isAvailable = true;
   let isAnnounced = false;
   let isStopped = false;
   /** In order, and each only once, so that an outage builds up no backlog. */
-  const unsent = new Set<string>();
+  const unsent = new Map<string, readonly string[]>();
   let sending: Promise<void> | undefined;
   let leaving: Promise<void> | undefined;
   let ticks = 0;
@@ -91,29 +98,29 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
   const hasUpkeepTurn = (): boolean => (memberAt(Math.floor(slot() / UPKEEP_SLOTS)) ?? id) === id;
 
   const sendAll = async (): Promise<void> => {
-    for (const message of unsent) {
-      unsent.delete(message);
-      await channel?.send([...message.split(" "), id]);
+    for (const [key, message] of unsent) {
+      unsent.delete(key);
+      await channel?.send(message);
     }
     sending = undefined;
   };
-  const announce = (kind: Announcement): void => {
+  const announce = (kind: Announcement, ...rest: readonly string[]): void => {
     if (team === undefined) return;
-    const message = `${kind} ${team.name}`;
+    const key = `${kind} ${team.name}`;
     isAnnounced = kind !== "unavailable";
-    unsent.delete(message);
-    unsent.add(message);
+    unsent.delete(key);
+    unsent.set(key, [kind, team.name, id, ...rest]);
     sending ??= sendAll();
   };
-  const leave = (): void => {
-    announce("unavailable");
+  const leave = (isCaughtUp: boolean): void => {
+    announce("unavailable", ...(isCaughtUp ? [lastHeard] : []));
     const sent = waitAtMost(Promise.resolve(sending), LEAVE_MS, clock).then(() => {
       if (leaving === sent) leaving = undefined;
     });
     leaving = sent;
   };
   /** Announces what has changed. */
-  const update = (): void => {
+  const update = (isCaughtUp = false): void => {
     const works = channel?.isConnected() && !isStopped ? options.works() : undefined;
     if (works !== team?.works) {
       if (isAnnounced) announce("unavailable");
@@ -123,10 +130,10 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
       announce("join");
     }
     // The last member has nobody to pass its turn to.
-    if (isAnnounced && !isAvailable && members.some((member) => member !== id)) leave();
+    if (isAnnounced && !isAvailable && members.some((member) => member !== id)) leave(isCaughtUp);
     if (!isAnnounced && isAvailable) announce("available");
   };
-  const receive = ([kind, name, sender]: readonly string[]): void => {
+  const receive = ([kind, name, sender, caughtUpTo]: readonly string[]): void => {
     if (team === undefined || name !== team.name || typeof sender !== "string") return;
     if (members.length === 1) unconfirmed = members[0];
     if (sender === unconfirmed) unconfirmed = undefined;
@@ -134,7 +141,11 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     else heardAt.set(sender, clock.elapsed());
     members = [...heardAt.keys()].sort();
     const next = members.filter((member) => member < sender).length;
-    if (kind === "unavailable" && (members.length === 0 || isAt(next))) options.takeOver();
+    if (kind === "unavailable") {
+      const isNext = members.length === 0 || isAt(next);
+      if (isNext && caughtUpTo !== lastHeard) options.takeOver();
+      lastHeard = sender;
+    }
     if (kind === "join" && sender !== id && isAnnounced) announce("available");
     update();
   };
@@ -164,9 +175,12 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     hasTurn,
     hasUpkeepTurn,
     onPoll: polls.listen,
-    setAvailable(value) {
+    noteTicket(ticket) {
+      lastHeard = String(ticket);
+    },
+    setAvailable(value, options) {
       isAvailable = value;
-      update();
+      update(options?.isCaughtUp);
     },
     leaving: () => leaving,
     startUpkeep(pass, { isOnlyInTurn } = { isOnlyInTurn: false }) {

@@ -17,6 +17,7 @@ import {
   endClaim,
   hasQueues,
   isBehind,
+  isCaughtUp,
   leavesJobs,
   nextDueAt,
   queueOf,
@@ -192,7 +193,10 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const busy = worker.busy - promised + result.jobs.length;
     const hasRoom = !result.queues.some(leavesJobs) && hasRoomBeside(worker, prefetch, busy);
     // A handler can block the process, so the worker leaves before it starts any.
-    if (!hasRoom && result.jobs.length > 0) rotation.setAvailable(false);
+    if (!hasRoom && result.jobs.length > 0) {
+      const at = runtime.store.now();
+      rotation.setAvailable(false, { isCaughtUp: isCaughtUp(worker.queues, result.queues, at) });
+    }
     const leaving = rotation.leaving();
     if (leaving !== undefined) await leaving;
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;

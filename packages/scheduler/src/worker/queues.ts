@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { sumOf } from "../model/collections.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { POLL_TURN_MS, type Rotation } from "../runtime/rotation.ts";
 import type { QueueReport, QueueState, ReservedJob, ServedQueue } from "../stores/exchange.ts";
@@ -142,6 +143,15 @@ export function isBehind(
 export const leavesJobs = ({ state, wakes }: QueueReport): boolean =>
   state === "backlog" || (wakes?.includes(EVERY_WORKER) ?? false);
 
+/** Whether the claim with these reports, which has just returned, leaves nothing to look for. */
+export function isCaughtUp({ all }: Queues, reports: readonly QueueReport[], at: Instant): boolean {
+  const isEmpty = ({ state, nextAt }: QueueReport): boolean =>
+    state === "drained" && nextAt - at > 2 * POLL_TURN_MS;
+  const asked = sumOf([...all.values()], (queue) => queue.asked);
+  const isAwaited = [...all.values()].some(({ dueAt }) => dueAt < Infinity);
+  return reports.every(isEmpty) && asked === reports.length && !isAwaited;
+}
+
 /** When the first queue that is not due yet will be. */
 export function nextDueAt({ all }: Queues, now: number): number {
   let next = Infinity;
@@ -157,6 +167,7 @@ export const hasLockedJobs = ({ all }: Queues): boolean =>
 export function notify(queues: Queues, works?: readonly string[], ticket?: number): void {
   const { all, clock, rotation } = queues;
   const now = clock.elapsed();
+  rotation.noteTicket(ticket);
   const isForAll = works?.includes(EVERY_WORKER) ?? false;
   // In a shared queue, the notification may say that another worker has left room.
   const isBlocked = (queue: Queue): boolean =>
