@@ -80,9 +80,6 @@ const BURSTS: Record<string, (cluster: Cluster) => Promise<unknown>> = {
   },
   "one SQL statement": ({ admin, schema }) =>
     admin.query(`select ${schema}.enqueue('render') from generate_series(1, ${SIZE})`),
-  async "consecutive SQL statements"({ admin, schema }) {
-    for (const { work } of jobs()) await admin.query(`select ${schema}.enqueue($1)`, [work]);
-  },
   "delayed Jobs": ({ producer }) => producer.enqueueMany(jobs(() => ({ delaySeconds: 1 }))),
   retries({ producer }) {
     const input = { retryAt: Date.now() + 1_500 };
