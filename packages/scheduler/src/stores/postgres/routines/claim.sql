@@ -7,6 +7,10 @@
 --   5. hold     hold_jobs                     their leases or reservations
 --
 -- A plain queue takes a short way from step 1 to step 5: see claim_plain.
+--
+-- The routines run with sorts and table scans discouraged, and each scan names the order of its
+-- index, so stale statistics do not change their plans. An offset 0 or + 0 keeps the planner from
+-- rewriting a subquery or choosing another index.
 
 -- Deals the free slots to the queues, and returns the Jobs and then a report. A queue may have less
 -- than its part, so the steps repeat. The rounds also bound the blocked groups that a claim passes.

@@ -3,7 +3,14 @@
 -- recent starts again. It holds the lock of the queue, unless it only refills its own slots.
 --
 -- Room is a number of Jobs. A limit that is not set gives null, which least() ignores.
--- A new limit is one more term in count_room or count_group_room, and a decision in prefetch_of.
+--
+-- A new kind of limit needs:
+--   1. a term in count_room, or in count_group_room for a group. If it counts something other than
+--      leases, write that where claim_queue calls record_starts. A limit on something that differs
+--      from Job to Job is spent in pick_jobs, as bytes_left is;
+--   2. a way back for a blocked group: a time in blocked_until, or a trigger in wake-triggers.sql;
+--   3. none in prefetch_of, unless reserved Jobs cannot exceed it;
+--   4. a generator in test/contracts/exchange-laws.ts, which compares the stores with the rule.
 
 -- How many Jobs of the queue may start. If none, the result says why.
 create or replace function mesh.count_room(
