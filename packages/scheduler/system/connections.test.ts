@@ -257,3 +257,24 @@ it("fake timers neither block a call nor make it time out", async () => {
   await vi.advanceTimersByTimeAsync(60_000);
   expect([await first, await second]).toEqual([[{ n: 1 }], [{ n: 1 }]]);
 });
+
+it.each(["before", "after"])(
+  "a transaction that times out under a blocked event loop is repeated: %s a response",
+  async (when) => {
+    const { newPool, schema } = postgresFixture();
+    const store = postgresStore(newPool(), { schema });
+    await store.open();
+    onTestFinished(() => store.close());
+    let calls = 0;
+    const rows = await store.database?.transact(async (run) => {
+      if (++calls === 1) {
+        const sent = run("set local idle_in_transaction_session_timeout = 20", []);
+        await (when === "after" ? sent : new Promise(setImmediate));
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
+        await sent;
+      }
+      return run("select 1 as one", []);
+    });
+    expect({ calls, rows }).toEqual({ calls: 2, rows: [{ one: 1 }] });
+  },
+);

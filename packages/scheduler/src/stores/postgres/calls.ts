@@ -2,6 +2,7 @@ import { performance } from "node:perf_hooks";
 import { LostRaceError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import {
+  IDLE_TIMEOUT,
   LOCK_TIMEOUT,
   lockError,
   noResponse,
@@ -93,6 +94,12 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);
     const session = sessionOn(client, timeouts, usage.canPrepare);
+    // Between two statements, the server's reason for closing the connection is only an event.
+    let idleTimeout: unknown;
+    const onError = (error?: unknown): void => {
+      if (sqlStateOf(error) === IDLE_TIMEOUT) idleTimeout = error;
+    };
+    client.on("error", onError);
     checkouts.inCalls += 1;
     try {
       const startedAt = performance.now();
@@ -103,13 +110,14 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
       }
       return await work(session);
     } catch (error) {
-      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw error;
+      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw idleTimeout ?? error;
       const locked = await lockError(session.run, { schema, retryMs: lockRetryMs(pool) }, error);
       usage.lastLock = { error: locked, at: performance.now() };
       throw locked;
     } finally {
       checkouts.inCalls -= 1;
       release(pool, client, session.isBroken());
+      client.off("error", onError);
       client.off("error", ignore);
     }
   };
@@ -150,10 +158,13 @@ function retryPolicy(pool: PostgresPool, usage: Usage, retriesLocks: boolean) {
   const startedAt = performance.now();
   let races = 0;
   let discarded = 0;
+  let idleTimeouts = 0;
   return (error: unknown): boolean => {
     const sqlState = sqlStateOf(error);
     const now = performance.now();
     if (sqlState === LOCK_TIMEOUT) return retriesLocks && now - startedAt < lockRetryMs(pool);
+    // A handler has blocked the event loop in the middle of a transaction, which is no outage.
+    if (sqlState === IDLE_TIMEOUT) return ++idleTimeouts === 1;
     if (sqlState === READ_ONLY) {
       discarded += 1;
       // Avoid a storm of connections while there is no primary at all.

@@ -6,6 +6,7 @@ import { type Index, indexesOf } from "../sql/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";
 
+export const IDLE_TIMEOUT = "25P03";
 export const LOCK_TIMEOUT = "55P03";
 export const READ_ONLY = "25006";
 export const PERMISSION_DENIED = "42501";
