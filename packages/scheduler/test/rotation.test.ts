@@ -14,7 +14,7 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 30; i += 1) await setImmediate();
 }
 
-async function member({ concurrency = 1, peers = ["!peer"] } = {}) {
+async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) {
   vi.useFakeTimers({ now: START, toFake: ["setTimeout", "clearTimeout", "Date", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const messages = emitter<[readonly string[]]>();
@@ -40,7 +40,10 @@ async function member({ concurrency = 1, peers = ["!peer"] } = {}) {
     log.push("start");
     return held.opened;
   };
-  const { scheduler } = await started({ render }, { store: store as Store, concurrency });
+  const { scheduler } = await started(
+    { render: { ...limits, handler: render } },
+    { store: store as Store, concurrency },
+  );
   await settle();
   const hear = async (kind: string, ...fields: readonly string[]): Promise<void> => {
     messages.emit([kind, team, ...fields]);
@@ -94,6 +97,15 @@ it("a Job waits only briefly for an announcement that cannot be sent", async () 
   expect(log).toEqual([]);
   await vi.advanceTimersByTimeAsync(LEAVE_MS);
   await settle();
+  expect(log).toEqual(["start"]);
+});
+
+it("a Job under a rate limit does not wait for it, because its start is counted", async () => {
+  const { enqueue, stall, log } = await member({
+    limits: { rateLimit: { starts: 5, perSeconds: 1 } },
+  });
+  stall();
+  await enqueue(1);
   expect(log).toEqual(["start"]);
 });
 

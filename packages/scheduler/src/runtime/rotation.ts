@@ -149,6 +149,7 @@ export function startRotation(runtime: Runtime, options: RotationOptions): Rotat
     if (kind === "join" && sender !== id && isAnnounced) announce("available");
     update();
   };
+  // system/exchange/blocking-worker.mjs finds this timer by its name.
   const beginSlot = (): void => {
     scheduleTick();
     ticks += 1;

@@ -198,7 +198,9 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       rotation.setAvailable(false, { isCaughtUp: isCaughtUp(worker.queues, result.queues, at) });
     }
     const leaving = rotation.leaving();
-    if (leaving !== undefined) await leaving;
+    // A rate limit has counted the starts already, so they wait only for an idle connection's send.
+    const mayBeMetered = result.queues.some(({ prefetch }) => prefetch === "none");
+    if (leaving !== undefined) await (mayBeMetered ? clock.yield() : leaving);
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;
     const byQueue = groupBy(result.jobs, nameOf);
     const outcomes = result.queues.map((report) => ({

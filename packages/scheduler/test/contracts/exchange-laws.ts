@@ -69,7 +69,7 @@ const caseArbitrary = fc.record({
   crowd: fc.oneof({ weight: 5, arbitrary: fc.constant(undefined) }, crowdArbitrary),
   /** Debounce keys keep a queue from being prefetched. */
   hasDebounce: fc.boolean(),
-  /** The Jobs of so many steps have no group, priority or key, and so can take the short way. */
+  /** The Jobs of so many steps have no group, priority or key, and so can take the fast path. */
   plainSteps: fc.constantFrom(0, 0, 15, Infinity),
   steps: fc.array(stepArbitrary, { minLength: 20, maxLength: 40 }),
 });
@@ -105,7 +105,7 @@ const SHARED_TURN: ValueOf<typeof contestArbitrary> = {
   slots: 5,
 };
 
-/** Two queues without limits, whose claims take the short way first and all steps later. */
+/** Two queues without limits, whose claims take the fast path first and all steps later. */
 const [BOTH_WAYS] = fc.sample(
   fc.record({
     queues: fc.constant(Array(2).fill({ limits: {}, handlers: 1 })),

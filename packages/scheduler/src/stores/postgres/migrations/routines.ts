@@ -174,7 +174,7 @@ export function dropTriggers(schema: string): string {
     .join(";\n");
 }
 
-/** The function of the removed trigger `notice_after_delete`. */
+/** Drops the function of the removed trigger `notice_after_delete`, unless it is a user's own. */
 const dropUnusedFunction = (schema: string): string =>
   `if exists (select from pg_proc where oid = to_regprocedure('${schema}.notice_deletion()')
       and strpos(prosrc, 'routines version') > 0)

@@ -6,7 +6,7 @@
 --   4. pick     pick_queue (picks.sql)        which Jobs
 --   5. hold     hold_jobs                     their leases or reservations
 --
--- A plain queue takes a short way from step 1 to step 5: see claim_plain.
+-- A plain queue takes a fast path from step 1 to step 5: see claim_plain.
 --
 -- The routines run with sorts and table scans discouraged, and each scan names the order of its
 -- index, so stale statistics do not change their plans. An offset 0 or + 0 keeps the planner from
@@ -88,7 +88,7 @@ begin
         leased := leased || result.jobs;
       end if;
       -- A plain queue knows that it has more, so only a free slot is worth another round.
-      if result.is_open and (free[kind] > 0 or not q.is_plain) then
+      if result.is_open and round < max_rounds and (free[kind] > 0 or not q.is_plain) then
         asked := asked || mesh.next_request(q.asked, cardinality(result.jobs));
       elsif result.prefetch = 'successors' and result.has_more and not result.is_locked
         and (q.asked).successors > 0
@@ -119,8 +119,8 @@ begin
   asked.freed := asked.freed - taken;
 end $$;
 
--- The short way: without limits, groups or priorities, the Jobs to start are the first ones of the
--- lane fifo. Inputs so large that they must be counted one by one take the other way.
+-- The fast path: without limits, groups or priorities, the Jobs to start are the first ones of the
+-- lane fifo. Inputs so large that they must be counted one by one take all steps.
 create or replace function mesh.claim_plain(
   q mesh.queue_facts, r mesh.claim_request, quota int, max_bytes bigint,
   out result mesh.queue_result)

@@ -35,7 +35,7 @@ it("an idle poll only inspects its queues", async () => {
   expect(called.filter((name) => /^(claim_|inspect_|pick_|hold_|ready_)/.test(name))).toEqual([]);
 });
 
-it.each([false, true])("plain Jobs take the short way (reserved: %s)", async (mayReserve) => {
+it.each([false, true])("plain Jobs take the fast path (reserved: %s)", async (mayReserve) => {
   const queue = await setUp();
   queue.request.mayReserve = mayReserve;
   await queue.enqueue(4, (i) => ({ work: "a", id: `j${i}` }));
@@ -58,7 +58,7 @@ it.each<[string, FlowLimits, Partial<NewJob>]>([
   expect(await queue.calledFunctions()).not.toContain("claim_plain");
 });
 
-it("the short way skips a locked Job, and reports that it is due", async () => {
+it("the fast path skips a locked Job, and reports that it is due", async () => {
   const { admin, schema, enqueue, exchange } = await setUp();
   await enqueue(2, (i) => ({ work: "a", id: `j${i}` }));
   const other = await admin.connect();
