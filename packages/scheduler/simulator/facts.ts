@@ -187,3 +187,12 @@ export const sentTo = ({ calls }: Journal, runId: string, name: string): readonl
   calls
     .filter((call) => call.method === "send" && isNewMessage(call))
     .filter((call) => receiverOf(call) === runId && call.args[1] === name);
+
+/** The run ids of the parents that poll at rest, because an unfinished Job has a child's key. */
+export function pollingParents({ end }: Journal): ReadonlySet<string> {
+  const unfinished = end?.jobs.filter(({ status }) => status === "pending") ?? [];
+  const parents = unfinished.filter(({ wait }) =>
+    unfinished.some(({ id }) => wait?.message.includes(`is in use by the Job ${id})`)),
+  );
+  return new Set(parents.map(({ namespace, id }) => runIdOf(namespace, id)));
+}

@@ -1,5 +1,5 @@
 import { groupBy, sumOf } from "../src/model/collections.ts";
-import { definitionsOf, type Tally } from "./facts.ts";
+import { definitionsOf, pollingParents, type Tally } from "./facts.ts";
 import type { Call, Journal, Request, Span, StoreCall } from "./journal.ts";
 import { disturbancesOf } from "./obstacles.ts";
 import type { Input, Release } from "./scenario.ts";
@@ -26,9 +26,11 @@ export function* quiet(journal: Journal, judged: Tally): Iterable<string> {
   const { end, hasRotation } = journal;
   if (end === undefined) return;
   const mode = hasRotation ? "in a rotation" : "alone";
-  judged(`idle ${mode}`);
-  yield* idleWrites(journal);
-  yield* excess(journal, end.idle, 0);
+  if (pollingParents(journal).size === 0) {
+    judged(`idle ${mode}`);
+    yield* idleWrites(journal);
+    yield* excess(journal, end.idle, 0);
+  }
   for (const stream of streamsOf(journal)) {
     judged(`stream ${mode}`);
     yield* excess(journal, stream, stream.jobs);

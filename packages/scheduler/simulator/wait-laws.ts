@@ -4,6 +4,7 @@ import {
   isNewMessage,
   type Law,
   pairs,
+  pollingParents,
   receiverOf,
   sentTo,
   type Tally,
@@ -24,11 +25,12 @@ export const WAIT_LAWS: Readonly<Record<string, Law>> = {
 const isUnfinished = ({ status }: { readonly status: string }): boolean =>
   status === "pending" || status === "running";
 
-/** At rest, a Job waits only for unfinished children, or for a message that was not sent. */
+/** At rest, a Job waits only for unfinished children, a child's key, or an unsent message. */
 function* wakeUps(journal: Journal, judged: Tally): Iterable<string> {
   const { end, attempts } = journal;
+  const polling = pollingParents(journal);
   for (const { namespace, id, input, wait } of end?.jobs ?? []) {
-    if (wait?.reason !== "snoozed") continue;
+    if (wait?.reason !== "snoozed" || polling.has(runIdOf(namespace, id))) continue;
     const own = attempts.filter(({ runId }) => runId === runIdOf(namespace, id));
     const last = own.at(-1);
     if (last === undefined) continue;
