@@ -12,6 +12,8 @@ const LATENCY_MS = 0.3;
 const ORDER_MS = 0.001;
 /** The optional parts of a store that cannot cross a network. */
 const LOCAL_ONLY = ["database", "onWarning", "bindCall", "handlersSync"];
+/** Methods that answer at once, from what an earlier reply has said. */
+const SYNCHRONOUS = ["wereSeen"];
 const TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
 /** What is wrong with the network of one machine. Times are on the timeline. */
@@ -103,7 +105,7 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
     const entries = keys.map((key) => {
       const value: unknown = Reflect.get(local, key);
       if (typeof value === "object" && value !== null) return [key, remote(value)];
-      if (typeof value !== "function") return [key, value];
+      if (typeof value !== "function" || SYNCHRONOUS.includes(String(key))) return [key, value];
       return [key, (...values: unknown[]) => send(async () => value(...values), String(key))];
     });
     return Object.fromEntries(entries);

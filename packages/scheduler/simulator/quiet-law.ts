@@ -55,7 +55,11 @@ function* excess(journal: Journal, span: Span, jobs: number): Iterable<string> {
   const workers = [...journal.workers].flatMap(([process, own]) =>
     overlap(own, span) ? (journal.releases[process] as Release) : [],
   );
-  const handlersOf = ({ work }: Release): readonly string[] => Object.keys(work).sort();
+  // A failure hook is a handler of its own.
+  const handlersOf = ({ work }: Release): readonly string[] =>
+    Object.entries(work)
+      .flatMap(([name, { onFailed }]) => (onFailed ? [name, `${name} hook`] : name))
+      .sort();
   const teams = hasRotation
     ? [...new Map(workers.map((one) => [handlersOf(one).join(), one])).values()]
     : workers;
