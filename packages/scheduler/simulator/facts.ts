@@ -192,7 +192,7 @@ export const sentTo = ({ calls }: Journal, runId: string, name: string): readonl
 export function pollingParents({ end }: Journal): ReadonlySet<string> {
   const unfinished = end?.jobs.filter(({ status }) => status === "pending") ?? [];
   const parents = unfinished.filter(({ wait }) =>
-    unfinished.some(({ id }) => wait?.message.includes(`is in use by the Job ${id})`)),
+    unfinished.some(({ id }) => String(wait?.message).includes(`is in use by the Job ${id})`)),
   );
   return new Set(parents.map(({ namespace, id }) => runIdOf(namespace, id)));
 }
