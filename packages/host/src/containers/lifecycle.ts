@@ -1,6 +1,7 @@
 import type { ContainerSpec, ContainerState, Engine } from "../engine/engine.ts";
 import { EngineError, isEngineError, messageOf } from "../engine/errors.ts";
 import { retry } from "../engine/retry.ts";
+import type { StopReason } from "../journal/journal.ts";
 import { type Clock, orAborted } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
@@ -13,6 +14,7 @@ import {
   TEXT_LIMIT,
 } from "./exit-status.ts";
 import type { Outputs } from "./log-collector.ts";
+import { createStopper, type StopJournal } from "./stopper.ts";
 
 /** A container that ends by itself, from its creation to its end: a task's or a module's. */
 export interface SupervisedContainer {
@@ -22,8 +24,6 @@ export interface SupervisedContainer {
   stop(reason: StopReason, graceSeconds?: number): Promise<void>;
   isStopping(): boolean;
 }
-
-export type StopReason = "removed" | "replaced" | "deadlineExceeded" | "nodeLost" | "agentStops";
 
 export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
   removed: "stopped, because it is no longer declared",
@@ -54,7 +54,7 @@ export interface ContainerResult {
 }
 
 /** What differs between the containers of tasks and of modules. */
-export interface Work {
+export interface Work extends StopJournal {
   /** The id of the task or run. */
   readonly id: string;
   /** The id of an existing container, or a function that returns the spec of a new one. */
@@ -83,8 +83,9 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const { engine, clock, signal, outputs } = context;
   let containerId = typeof work.container === "string" ? work.container : undefined;
   let isStarted = false;
-  let stopReason: StopReason | undefined;
-  let stopRequestedAt = Number.POSITIVE_INFINITY;
+  const stopper = createStopper(context, work);
+  let stopReason = work.earlierStop?.reason;
+  let stopRequestedAt = work.earlierStop?.requestedAt ?? Number.POSITIVE_INFINITY;
   let grace = context.settings.stopGraceSeconds;
   /** Aborts on a stop request, which ends the wait for the image. */
   const unwanted = new AbortController();
@@ -94,7 +95,8 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const requestStop = async (): Promise<void> => {
     const id = containerId;
     // Before it has started, the start itself checks the stop reason.
-    if (id !== undefined && isStarted) await retry(clock, signal, () => engine.stop(id, grace));
+    if (id === undefined || !isStarted || stopReason === undefined) return;
+    await stopper.stop(id, { reason: stopReason, requestedAt: stopRequestedAt }, grace);
   };
   const { giveUp = new AbortController().signal } = work;
   const create = async (specOf: Exclude<Work["container"], string>): Promise<string> => {
@@ -124,7 +126,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     });
     isStarted = true;
     work.onStarted(id, found?.startedAt ?? clock.now());
-    if (stopReason !== undefined) void requestStop().catch(() => undefined);
+    void requestStop().catch(() => undefined);
     return id;
   };
   const track = async (): Promise<ContainerResult> => {
@@ -144,6 +146,8 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     } catch (error) {
       signal.throwIfAborted();
       end = runEndOfError(error);
+    } finally {
+      stopper.close();
     }
     const reason = stopReason;
     await outputs.finish(work.id, { wasStopped });

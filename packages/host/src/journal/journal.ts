@@ -12,6 +12,15 @@ export interface InstalledSchedule {
   readonly decided: readonly Interval[];
 }
 
+export type StopReason = "removed" | "replaced" | "deadlineExceeded" | "nodeLost" | "agentStops";
+
+/** A container was sent its stop signal, and is to be killed at `killAt`. */
+export interface StopRecord {
+  readonly reason: StopReason;
+  readonly requestedAt: number;
+  readonly killAt: number;
+}
+
 /** A run of a module's container that has not ended; its end removes the row. */
 export interface OpenRun {
   readonly runId: string;
@@ -26,6 +35,7 @@ export interface OpenRun {
   readonly phase: "starting" | "running";
   readonly containerId?: string;
   readonly startedAt?: number;
+  readonly stop?: StopRecord;
 }
 
 /**
@@ -36,6 +46,7 @@ export interface TaskRecord {
   readonly phase: "starting" | "running" | "ended";
   readonly containerId?: string;
   readonly startedAt?: number;
+  readonly stop?: StopRecord;
   /** The Job's own tolerance, which replaces the server's. */
   readonly disconnectToleranceSeconds?: number | undefined;
   /** The report of its end; the container stays until the server has acknowledged it. */

@@ -2,7 +2,6 @@ import { failure, type RunEnd } from "../containers/exit-status.ts";
 import {
   type ContainerResult,
   STOP_TEXTS,
-  type StopReason,
   type SupervisedContainer,
   type SupervisorContext,
   supervise,
@@ -10,7 +9,7 @@ import {
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
-import type { Journal, OpenRun } from "../journal/journal.ts";
+import type { Journal, OpenRun, StopReason } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import type { ContainerSpecs } from "./container-spec.ts";
 import { recordEnd, startedReport } from "./run-records.ts";
@@ -123,6 +122,11 @@ function begin(
   const supervised = supervise(context, {
     id: run.runId,
     container: containerId ?? (() => specOf(context, run)),
+    earlierStop: run.stop,
+    recordStop: (stop) => {
+      live.run = { ...live.run, stop };
+      context.journal.putRun(live.run);
+    },
     checkStart: () => {
       if (containerId !== undefined) checkNotLate(run, clock.now());
     },

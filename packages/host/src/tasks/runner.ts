@@ -3,7 +3,6 @@ import { failure, taskReportOf } from "../containers/exit-status.ts";
 import {
   type ContainerResult,
   STOP_TEXTS,
-  type StopReason,
   type SupervisedContainer,
   type SupervisorContext,
   supervise,
@@ -12,7 +11,7 @@ import {
 import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
-import type { Journal, TaskRecord } from "../journal/journal.ts";
+import type { Journal, StopReason, TaskRecord } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
 
@@ -158,6 +157,11 @@ function createActiveTasks(context: TasksContext) {
         container,
         // Another node can have a task only if it is certain not to have started here.
         ...(typeof container === "string" ? {} : { giveUp: context.health.whileHealthy() }),
+        earlierStop: context.journal.task(taskId)?.stop,
+        recordStop: (stop) => {
+          const stored = context.journal.task(taskId);
+          if (stored !== undefined) context.journal.putTask({ ...stored, stop });
+        },
         onCreated: (containerId) => {
           const stored = context.journal.task(taskId);
           context.journal.putTask({ ...stored, taskId, phase: "starting", containerId });

@@ -145,6 +145,16 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
       expect(taskEndOf(exit)).toEqual({ status: "stopped", exitCode: 137 });
     });
 
+    it("a kill ends a container during the grace period of its stop", async () => {
+      const id = await launch({ does: "ignoreAsking" });
+      await harness.ready(engine, id);
+      const stopping = engine.stop(id, 600);
+      await engine.kill(id);
+      await stopping;
+      expect(await endOf(engine.wait(id, forever))).toMatchObject({ exitCode: 137 });
+      await engine.kill(id);
+    });
+
     it("[C31-31] an unknown command is a start that failed, with its reason (A8)", async () => {
       const id = await engine.create(specOf({ does: "beUnknown" }));
       const error = await engine.start(id).catch((thrown: unknown) => thrown);

@@ -67,7 +67,7 @@ export function createLife(): Life {
 function isEffect(key: string | symbol): boolean {
   return (
     typeof key === "string" &&
-    /^(set|put|remove|add|acknowledge|transaction|create|start|stop|ensure|register|heartbeat|report|send)/.test(
+    /^(set|put|remove|add|acknowledge|transaction|create|start|stop|kill|ensure|register|heartbeat|report|send)/.test(
       key,
     )
   );
@@ -78,7 +78,7 @@ function die(key: string | symbol): unknown {
   if (key === "after") return () => undefined;
   if (key === "now" || key === "elapsed") return 0;
   const asynchronous =
-    /^(create|start|stop|remove|wait|inspect|list|ensure|output|has|poll|register|heartbeat|report)$/;
+    /^(create|start|stop|kill|remove|wait|inspect|list|ensure|output|has|poll|register|heartbeat|report)$/;
   if (
     typeof key === "string" &&
     (asynchronous.test(key) || /^(ensureImage|outputTail|hasImage|follow|sendOutput)$/.test(key))

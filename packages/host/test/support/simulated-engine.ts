@@ -53,7 +53,7 @@ export interface Stretch {
 }
 
 export interface EngineCall {
-  readonly kind: "pull" | "create" | "start" | "stop" | "remove";
+  readonly kind: "pull" | "create" | "start" | "stop" | "kill" | "remove";
   readonly at: number;
   readonly name: string;
 }
@@ -67,6 +67,8 @@ export interface SimulatedEngine extends Engine {
   setAvailable(available: boolean): void;
   /** Ends everything that runs, as an engine does that restarts: code 137. */
   restart(): void;
+  /** No stop that is under way ends in a kill. */
+  forgetStops(): void;
   /** Ends one container from outside, with a code or in an unknown way. */
   end(id: string, exit: Exit): void;
 }
@@ -98,6 +100,9 @@ export function simulatedEngine(options: SimulatedEngineOptions): SimulatedEngin
     restart: () => {
       for (const id of world.containers.keys()) endContainer(world, id, code(137));
     },
+    forgetStops: () => {
+      for (const cancel of world.kills.splice(0)) cancel();
+    },
     end: (id, exit) => endContainer(world, id, exit),
     hasImage: async (image) => response(() => world.images.has(image)),
     ensureImage: async (image) => {
@@ -115,6 +120,13 @@ export function simulatedEngine(options: SimulatedEngineOptions): SimulatedEngin
     wait: (id, signal) => waitForEnd(world, id, signal),
     inspect: async (id) => response(() => world.containers.get(id)?.state),
     stop: (id, graceSeconds) => stopContainer(world, id, graceSeconds),
+    kill: async (id) => {
+      check(world);
+      const container = world.containers.get(id);
+      if (container?.state.phase !== "running") return;
+      record(world, "kill", container.spec.name);
+      endContainer(world, id, code(137));
+    },
     remove: (idOrName) => removeContainer(world, idOrName),
     list: async (labels) => {
       check(world);
@@ -140,6 +152,8 @@ interface SimulatedWorld {
   readonly images: Set<string>;
   readonly starts: Map<string, number>;
   readonly waiters: Map<string, Set<Waiter>>;
+  /** Each cancels the kill at the end of a stop. */
+  readonly kills: (() => void)[];
   /** Called after anything was printed, and after any end. */
   readonly readers: Set<() => void>;
   available: boolean;
@@ -159,6 +173,7 @@ function emptyWorld({ clock, behave }: SimulatedEngineOptions): SimulatedWorld {
     images: new Set(),
     starts: new Map(),
     waiters: new Map(),
+    kills: [],
     readers: new Set(),
     available: true,
     created: 0,
@@ -303,6 +318,7 @@ async function stopContainer(
   if (ignoresStop !== true) return endContainer(world, id, code(stopCode ?? 143));
   const end = waitForEnd(world, id, new AbortController().signal);
   const cancel = world.clock.after(graceSeconds * 1000, () => endContainer(world, id, code(137)));
+  world.kills.push(cancel);
   await end;
   cancel();
 }

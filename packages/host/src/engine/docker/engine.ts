@@ -115,6 +115,7 @@ export function dockerEngine(options: {
       const call = docker.getContainer(id).stop({ t: Math.ceil(graceSeconds) });
       return ignoreAbsent(withTimeout(connection, call, graceSeconds * 1000 + TIMEOUT_MS));
     },
+    kill: (id) => ignoreAbsent(withTimeout(connection, docker.getContainer(id).kill())),
     remove: (id) => {
       const call = docker.getContainer(id).remove({ force: true, v: true });
       return ignoreAbsent(withTimeout(connection, call));
@@ -226,7 +227,7 @@ async function ignoreAbsent(action: Promise<unknown>): Promise<void> {
     await action;
   } catch (error) {
     const status = statusOf(error);
-    // 304: already stopped; 404: not there; 409: its removal is under way.
+    // 304: already stopped; 404: not there; 409: it does not run, or is being removed.
     if (status === 304 || status === 404 || status === 409) return;
     if (status === undefined) throw unavailable(error);
     throw new EngineError("refused", engineText(error), { cause: error });

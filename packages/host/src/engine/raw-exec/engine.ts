@@ -127,6 +127,9 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
       stopping.delete(id);
       if (isRunning(id)) await forceEnd(id);
     },
+    kill: async (id) => {
+      if (isRunning(id)) await forceEnd(id);
+    },
     remove: async (id) => {
       if (isRunning(id)) await forceEnd(id);
       releaseRun(location(id));
