@@ -24,6 +24,7 @@ export const bullmqPostgres: Library = {
     ...bullmq.settings,
     // A `Worker` fills all its slots, one commit at a time, before it runs the first Job.
     workers: 4,
+    slotsPerWorker: 10,
     poolSize: 5,
     steadyPoolSize: STEADY_POOL_SIZE,
     // Seconds between the polls of an idle `Worker`. Notifications wake it in between.
