@@ -14,7 +14,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  * The version of these messages that this release's agent understands. Agents refuse unknown
  * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 4;
+export const AGENT_PROTOCOL = 5;
 
 const limit = v.union([count, v.literal("none")]);
 const toleranceSeconds = v.pipe(v.number(), v.minValue(0), v.maxValue(86_400));
