@@ -30,7 +30,7 @@ bound:
     cpu: "2"
     pids: 512
 
-# What Jobs may ask for by name; nothing if left out. See docs/fleet/host-offers.md.
+# What Jobs may ask for by name; nothing if left out. See docs/fleet/containers.md#host-offers.
 # offers:
 #   folders:
 #     photos: { path: /srv/photos, uid: 1000, gid: 1000 }

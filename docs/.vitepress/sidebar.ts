@@ -31,7 +31,7 @@ const sections: readonly Section[] = [
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
-    order: `quickstart install operations import containers volume-claims host-offers secrets
+    order: `quickstart install operations import containers
       access security monitoring
       webhooks time-zones outages troubleshooting`,
   },

@@ -70,7 +70,7 @@ export function secretAdvice(names: readonly string[]): string {
   return [
     `what looks like a secret (${names.join(", ")}): keep it out of the file`,
     `with mesh secret set ${secret}, and read it from "$MESH_SECRETS/${secret}":`,
-    "see docs/fleet/secrets.md",
+    "see docs/fleet/containers.md#secrets",
   ].join("\n");
 }
 

@@ -64,7 +64,7 @@ const secretHelp = [
   "\nA Job names its secrets and finds them as files in the folder $MESH_SECRETS:",
   "  secrets: [{name: db, key: password, file: db-password}]",
   "  command: [sh, -c, 'login --password-file \"$MESH_SECRETS/db-password\"']",
-  "See docs/fleet/secrets.md.",
+  "See docs/fleet/containers.md#secrets.",
   examples("mesh secret set db password", "mesh secret list", "mesh secret delete db"),
 ].join("\n");
 
