@@ -31,9 +31,7 @@ const sections: readonly Section[] = [
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
-    order: `quickstart install operations import containers
-      access security monitoring
-      webhooks time-zones outages troubleshooting`,
+    order: "quickstart install containers operations security import troubleshooting",
   },
   {
     text: "Concepts",

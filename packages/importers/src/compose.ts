@@ -221,6 +221,6 @@ function globalNotes({ daemons, services }: Context): readonly string[] {
   if (labels.length === 0) return [];
   return [
     `${labels.join(", ")}: see mesh status for runs that failed,\n` +
-      "or set up notifications: docs/fleet/monitoring.md",
+      "or set up notifications: docs/fleet/operations.md",
   ];
 }

@@ -152,7 +152,7 @@ function notesOf(
   if (MAILTO !== "") {
     remarks.push(
       `cron mailed its output to ${MAILTO}; here mesh logs shows it,\n` +
-        "and webhooks report failures: docs/fleet/monitoring.md",
+        "and webhooks report failures: docs/fleet/operations.md",
     );
   }
   if ("LOGNAME" in environment) remarks.push("the setting LOGNAME is ignored, as under cron");
