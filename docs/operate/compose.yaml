@@ -25,6 +25,12 @@ services:
     environment:
       MESH_DATABASE_URL: postgres://mesh:${POSTGRES_PASSWORD:?}@postgres/mesh
       MESH_OPERATOR_TOKEN: ${MESH_OPERATOR_TOKEN:?}
+      # Alerts: set these in .env. An empty one is unset. Check with `mesh notify test`.
+      MESH_NOTIFY_URL: ${MESH_NOTIFY_URL:-}
+      MESH_NOTIFY_FORMAT: ${MESH_NOTIFY_FORMAT:-}
+      MESH_NOTIFY_SECRET: ${MESH_NOTIFY_SECRET:-}
+      MESH_HEARTBEAT_URL: ${MESH_HEARTBEAT_URL:-}
+      MESH_PUBLIC_URL: ${MESH_PUBLIC_URL:-}
       # For the mesh command in this container.
       MESH_TOKEN: ${MESH_OPERATOR_TOKEN:?}
     # Other machines reach it only with TLS in front, or with MESH_TLS_CERTIFICATE and MESH_TLS_KEY.

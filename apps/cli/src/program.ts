@@ -52,6 +52,7 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
       "assign unassign": async () => (await import("./commands/modules.ts")).addModuleCommands,
       namespace: async () => (await import("./commands/namespaces.ts")).addNamespaceCommands,
       secret: async () => (await import("./commands/secrets.ts")).addSecretCommands,
+      notify: async () => (await import("./commands/notify.ts")).addNotifyCommands,
       backup: async () => (await import("./commands/backup.ts")).addBackupCommand,
     },
   };

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { type ServerConfig, StartError } from "@mesh/fleet";
+import { type ServerConfig, StartError, withAlertVariables } from "@mesh/fleet";
 
 /**
  * Settings from a JSON file, if one is named; the environment overrides the file. An empty variable
@@ -34,7 +34,7 @@ export function readSettings(
       Object.keys(keepDays).length === 0 ? undefined : { ...fromFile.keepDays, ...keepDays },
     log: environment.MESH_LOG,
   };
-  return { ...fromFile, ...defined(set) };
+  return withAlertVariables({ ...fromFile, ...defined(set) }, environment);
 }
 
 function defined(fields: object): object {

@@ -17,6 +17,20 @@ export const RECOVERY: Operations = {
     query: querySchemas(listQuery),
     response: items("AttentionItem"),
   },
+  "POST /v1/test-notification": {
+    does: "Sends a test notification to every webhook receiver, and waits for their responses",
+    response: object({
+      receivers: list({
+        ...object({
+          receiver: { ...text, description: "Its host, or its position such as `notify.0`" },
+          format: text,
+          isDelivered: { type: "boolean" },
+          reason: { ...text, description: "Why it was not delivered" },
+        }),
+        required: ["receiver", "format", "isDelivered"],
+      }),
+    }),
+  },
   [`GET ${cronJob}/why`]: {
     does: "Explains an occurrence, or without `at` what the schedule would do now",
     query: querySchemas(whyQuery),

@@ -35,6 +35,7 @@ import type {
   ModuleView,
   NodeView,
   OutputPiece,
+  ReceiverResult,
   RunView,
   SecretView,
   StepView,
@@ -69,6 +70,8 @@ export interface MeshClient extends DashboardCalls {
   health(): Promise<HealthView>;
   namespaces(): Promise<readonly string[]>;
   createNamespace(namespace: string): Promise<void>;
+  /** Has the server send a test notification to every webhook receiver, and waits for them. */
+  testNotification(): Promise<{ readonly receivers: readonly ReceiverResult[] }>;
   secrets(namespace: string): Promise<readonly SecretView[]>;
   /** Sets keys of a secret; the others go, unless they are kept. A Job reads the key `value`. */
   setSecret(
@@ -204,6 +207,7 @@ export function createClient(options: {
     ...dashboardCalls(call, list),
     namespaces: () => list(at("namespaces"), ALL),
     createNamespace: (ns) => call("PUT", at("namespaces", ns)),
+    testNotification: () => call("POST", at("test-notification"), {}),
     secrets: (ns) => list(secret(ns), ALL),
     setSecret: (ns, name, values, o) => call("PUT", secret(ns, name), { values, ...o }),
     deleteSecret: (ns, name, key) => call("DELETE", withQuery(secret(ns, name), { key })),

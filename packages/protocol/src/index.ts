@@ -58,6 +58,7 @@ export type {
   ModuleView,
   NodeView,
   OutputPiece,
+  ReceiverResult,
   RunOrigin,
   RunView,
   ScheduledRunView,

@@ -280,3 +280,13 @@ export interface AboutView
 export interface ScheduleView extends Parsed<Omit<ScheduleRow, "spec">> {
   readonly spec: ScheduleState["spec"];
 }
+
+/** How a webhook receiver responded to a test notification. */
+export interface ReceiverResult {
+  /** Its host, or its position such as `notify.0`; never the path or query of its URL. */
+  readonly receiver: string;
+  readonly format: string;
+  readonly isDelivered: boolean;
+  /** Why it was not delivered. */
+  readonly reason?: string;
+}

@@ -49,6 +49,7 @@ const calls: readonly [string, (client: MeshClient) => Promise<unknown>, string,
     "POST /v1/suspend-all",
     { because: "an upgrade" },
   ],
+  ["testNotification", (c) => c.testNotification(), "POST /v1/test-notification", {}],
   ["resumeAll", (c) => c.resumeAll(), "POST /v1/resume-all", {}],
   ["rerun", (c) => c.rerun("t", "v1/x"), "POST /v1/namespaces/t/jobs/v1%2Fx/rerun", {}],
   [

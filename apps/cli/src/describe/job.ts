@@ -1,4 +1,4 @@
-import { explainJobReason, type Task } from "@mesh/jobs";
+import { explainFailure, explainJobReason, type Task } from "@mesh/jobs";
 import type { EventView, JobView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
@@ -65,11 +65,13 @@ export function whyText(
 ): string | undefined {
   switch (job.status) {
     case "failed": {
-      const why = job.reason === undefined ? undefined : explainJobReason(job.reason);
+      const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
+      const why = job.reason === undefined || hadNoRetry ? undefined : explainJobReason(job.reason);
       const last = tasks.at(-1);
       const cause =
         failedStart(last) ?? (last?.failureReason && explainJobReason(last.failureReason));
-      return [...new Set([why, cause])].filter(Boolean).join(": ") || undefined;
+      const parts = [...new Set([why, cause])].filter(Boolean);
+      return parts.join(": ") || explainFailure({ exitCode: last?.exitCode }) || undefined;
     }
     case "cancelled": {
       if (job.deletedAt !== undefined) return "it was deleted";

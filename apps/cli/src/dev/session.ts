@@ -1,6 +1,6 @@
 import type { CronJobManifest, Manifest, ModuleManifest } from "@mesh/declaration";
 import { parseManifestYaml } from "@mesh/declaration/yaml";
-import { isStartError, type RunningServer, startServer } from "@mesh/fleet";
+import { isStartError, type RunningServer, startServer, withAlertVariables } from "@mesh/fleet";
 import type { ApplyAnswer, EventView, MeshClient } from "@mesh/protocol";
 import { createClient } from "@mesh/protocol";
 import { badInput, cannot } from "../errors/command-error.ts";
@@ -62,6 +62,7 @@ async function runUntilAsked(
   const { url, upgradeMessages = [] } = await startDevServer(cleanup, folder, {
     port: options.port,
     pid: s.processId,
+    env: s.env,
   });
   if (signal.aborted) return;
   const client = createClient({ baseUrl: url, fetch: s.fetch });
@@ -120,10 +121,11 @@ const agentBase = (serverUrl: string, folder: DevFolder) => ({
 async function startDevServer(
   cleanup: Cleanup,
   folder: DevFolder,
-  { port, pid }: { port: number; pid: number },
+  { port, pid, env }: { port: number; pid: number; env: Context["s"]["env"] },
 ): Promise<RunningServer> {
-  const starting = startServer({ dataDir: folder.serverDir, port, dev: true, log: "silent" });
+  const config = { dataDir: folder.serverDir, port, dev: true, log: "silent" } as const;
   try {
+    const starting = startServer(withAlertVariables(config, env));
     const { started } = await cleanup.track(starting, async (running) => {
       removeNote(folder);
       await running.stop();

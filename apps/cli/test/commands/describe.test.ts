@@ -134,7 +134,7 @@ describe("mesh describe job", () => {
     await apply(job("hopeless"));
     await endNext(17);
     const failed = await server.mesh(["describe", "job", "hopeless"]);
-    expect(failed.out).toMatch(/^why +the retry limit was reached$/m);
+    expect(failed.out).toMatch(/^why +exit code \d+$/m);
     expect(failed.out).toMatch(/^last exit +17$/m);
     await apply(job("homeless", "placement: [{key: zone, operator: equals, value: mars}]\n"));
     const waiting = await server.mesh(["describe", "job", "homeless"]);

@@ -144,6 +144,16 @@ it("notifies of a problem again when it returns", async () => {
   expect(scene.inbox.got.map(({ container }) => container)).toEqual(["scan", "scan"]);
 });
 
+it("gives a failed container's error line and output", async () => {
+  const scene = await startScene();
+  const output = "sh: scan: not found\ndone";
+  await reportScans(scene, { ...failedScan(1), output });
+  const reason = "exit code 3: sh: scan: not found";
+  const message = expect.stringContaining(reason);
+  expect(scene.inbox.got).toMatchObject([{ type: "container-failed", message, reason, output }]);
+  expect((await scene.cli("status")).out).toContain(reason);
+});
+
 it("notifies of a nightly schedule's first skip, and clears when the run ends", async () => {
   const scene = await startScene();
   await hangs("Skip", { schedule: "1,2 12 * * *" })(scene);

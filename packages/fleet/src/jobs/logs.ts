@@ -8,6 +8,7 @@ import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
+import { errorLine, SEARCHED_CHARACTERS } from "./error-line.ts";
 import { jobsOfTasks, stateOf } from "./lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
@@ -322,6 +323,7 @@ async function readAnnouncement(
 export async function outputTails(
   { database }: Fleet,
   runs: readonly string[],
+  length = TAIL_CHARACTERS,
 ): Promise<ReadonlyMap<string, string>> {
   const output = database.table("output");
   const text = `select i."of" as "of", o.text, s.tail from ${database.rows(RUN)} i
@@ -335,24 +337,15 @@ export async function outputTails(
   const tails = new Map<string, string>();
   for (const row of rows) {
     const { of, text: part, tail } = row as { of: string; text: string; tail: string | null };
-    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-TAIL_CHARACTERS));
+    tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-length));
   }
   return tails;
 }
 
-/** The maximum length of a line in a list of problems. */
-const LINE = 200;
-
-/** The last non-empty line of a run's output, without control sequences. */
-export async function lastLine(fleet: Fleet, run: string): Promise<string | undefined> {
-  const tail = (await outputTails(fleet, [run])).get(run) ?? "";
-  const lines = tail.split(/[\r\n]+/).map((line) => line.replace(CONTROL, "").trim());
-  const line = lines.findLast((one) => one !== "");
-  return line === undefined || line.length <= LINE ? line : `${line.slice(0, LINE).trimEnd()}…`;
+/** The line of a run's output that most likely says why it failed. */
+export async function readErrorLine(fleet: Fleet, run: string): Promise<string | undefined> {
+  return errorLine((await outputTails(fleet, [run], SEARCHED_CHARACTERS)).get(run) ?? "");
 }
-
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is about
-const CONTROL = /\u001b\[[\d;?]*[a-zA-Z]|[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g;
 
 const DAY = 86_400_000;
 /** How many runs lose their output in one transaction. */

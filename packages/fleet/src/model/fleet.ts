@@ -1,4 +1,4 @@
-import type { HealthView } from "@mesh/protocol";
+import type { HealthView, ReceiverResult } from "@mesh/protocol";
 import type { ControlPlane, StoredJob } from "@mesh/scheduler/control-plane";
 import type { Database, NodeRecord, Table } from "../db/tables.ts";
 import type { Feed, NewEvent } from "../events/feed.ts";
@@ -20,6 +20,8 @@ export interface Fleet {
   readonly namespaces: Set<string>;
   /** A cache, by key, of the Jobs that this server has just placed, whose reports are expected. */
   readonly placed: Map<string, StoredJob>;
+  /** Sends a test notification to every receiver, and returns their results. */
+  testReceivers(signal: AbortSignal): Promise<readonly ReceiverResult[]>;
   /** Runs every controller once, for tests on a virtual clock. Returns when work is next due. */
   pass(): Promise<number | undefined>;
   /** Starts the controllers. */

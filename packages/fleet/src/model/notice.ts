@@ -21,7 +21,8 @@ export interface Notice {
    * would repeat in another installation or after a restore.
    */
   readonly id: string;
-  readonly type: (typeof KINDS)[number];
+  /** No receiver can subscribe to `test`: all of them get it. */
+  readonly type: (typeof KINDS)[number] | "test";
   readonly message: string;
   /** Empty for nodes and modules. */
   readonly namespace: string;
@@ -35,4 +36,6 @@ export interface Notice {
   readonly run?: string | undefined;
   /** The last lines that the run has printed, without its environment values and secrets. */
   readonly output?: string | undefined;
+  /** Its page in the dashboard, if the server knows its own address. */
+  readonly url?: string | undefined;
 }

@@ -8,6 +8,8 @@ export interface FleetSettings {
   readonly keepDays?: SchedulerOptions["keepDays"];
   readonly ceilings: Ceilings;
   readonly output?: OutputLimits | undefined;
+  /** Where users open the dashboard, for the links in notifications. */
+  readonly publicUrl?: string | undefined;
 }
 
 /** Optional ceilings: they delay when tasks get a node, and change nothing that is created. */

@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import type { ReceiverResult } from "@mesh/protocol";
 import type { Columns, Controller, Row } from "@mesh/scheduler/control-plane";
 import { insertRows, unqualified } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -12,6 +13,7 @@ import {
 } from "../webhooks/receivers.ts";
 import { deliver, INTERVAL_MS } from "./delivery.ts";
 import { type QueuedNotice, readHappenings } from "./outbox.ts";
+import { sendTest } from "./send-test.ts";
 
 const RECEIVER: Columns = [
   ["name", "name", "text"],
@@ -36,6 +38,8 @@ export interface Notifier {
   wake(): void;
   /** Does all that is due, once. Returns when to run again. */
   pass(): Promise<number | undefined>;
+  /** Sends a test notification to every receiver. */
+  test(signal: AbortSignal): Promise<readonly ReceiverResult[]>;
   /** To be called before schedules are decided. */
   noteOverdue(): Promise<void>;
   start(
@@ -94,6 +98,7 @@ export function createNotifier(
       for (const { pass } of posts) nexts.push((await pass()) ?? Infinity);
       return Math.min(...nexts);
     },
+    test: (signal) => sendTest(fleet, endpoints, { stopping: signal, timeoutMs }),
     noteOverdue: async () => (hasReceivers ? noteOverdue(fleet) : undefined),
     start(startController) {
       if (!hasReceivers) return;

@@ -5,6 +5,7 @@ import { type Columns, keyText } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import { fromRow, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
+import { errorLine, lastLines, SEARCHED_CHARACTERS } from "../jobs/error-line.ts";
 import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { outputTails } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -12,6 +13,7 @@ import { jobView, originOf } from "../model/job-views.ts";
 import type { Notice } from "../model/notice.ts";
 import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
 import { jobValues, redact } from "../problems/redact.ts";
+import { linkTo } from "./links.ts";
 
 /** A row of the outbox; most are written by triggers. */
 interface Happening {
@@ -63,8 +65,10 @@ export async function readHappenings(fleet: Fleet) {
     ids: { columns: ID, items: all.map(({ id }) => ({ id: String(id) })) },
     notices: [
       ...(await runNotices(fleet, known)),
-      ...(await otherNotices(fleet, known)),
-      ...all.flatMap(problemNotice),
+      ...[...(await otherNotices(fleet, known)), ...all.flatMap(problemNotice)].map((one) => ({
+        ...one,
+        notice: { ...one.notice, ...linkTo(fleet.settings.publicUrl, one.notice) },
+      })),
     ],
   };
 }
@@ -93,7 +97,7 @@ async function runNotices(
   const jobs = new Map(found.map((job) => [keyText(job), job]));
   const views = new Map(found.map((job) => [keyText(job), jobView(job).state]));
   const taskIds = [...views.values()].flatMap(({ tasks }) => tasks.at(-1)?.id ?? []);
-  const tails = await outputTails(fleet, taskIds);
+  const tails = await outputTails(fleet, taskIds, SEARCHED_CHARACTERS);
   const notices: QueuedNotice[] = [];
   for (const one of ofRuns) {
     const { kind, namespace, jobId: run = "" } = one;
@@ -103,13 +107,16 @@ async function runNotices(
     const task = state?.tasks.at(-1);
     const output = tails.get(task?.id ?? "");
     const at = job && originOf(job)?.occurrenceAt;
-    const common = { run, ...(at ? { occurrence: new Date(at).toISOString() } : {}) };
+    // A Job that was removed has no page.
+    const link = linkTo(fleet.settings.publicUrl, { ...one, run: job?.id });
+    const common = { run, ...link, ...(at ? { occurrence: new Date(at).toISOString() } : {}) };
     if (kind === "succeeded") {
       notices.push(noticeOf(one, "recovered", `has recovered: ${run} succeeded`, common));
       continue;
     }
     const failure = await (state ? failureOf(fleet, state, output) : removedFailure(fleet, one));
-    const because = failure.reason === undefined ? "" : `, because ${failure.reason}`;
+    const conjunction = failure.reason?.startsWith("exit code") ? "with" : "because";
+    const because = failure.reason === undefined ? "" : `, ${conjunction} ${failure.reason}`;
     const fields = { ...common, ...failure };
     notices.push(
       kind === "job-failed"
@@ -131,14 +138,18 @@ async function failureOf(fleet: Fleet, state: JobState, output?: string): Promis
     exitCode,
     message: redact(message, values),
   });
+  const printed = output !== undefined && isComplete ? redact(output, values) : undefined;
+  const hadNoRetry = job.reason === "backoffLimit" && tasks.length === 1;
   // After the Job's own deadline, the exit code only shows how the container was stopped.
   const parts = [
-    job.reason && explainJobReason(job.reason),
+    job.reason && !hadNoRetry && explainJobReason(job.reason),
     job.reason !== "deadlineExceeded" && cause,
+    // Where Mesh knows the reason, such as the memory limit, the output does not.
+    job.reason !== "deadlineExceeded" && !failureReason && errorLine(printed ?? ""),
   ];
   return {
     reason: parts.filter(Boolean).join(": ") || undefined,
-    output: output !== undefined && isComplete ? lastLines(redact(output, values)) : undefined,
+    output: printed === undefined ? undefined : lastLines(printed),
   };
 }
 
@@ -146,9 +157,6 @@ async function removedFailure(fleet: Fleet, run: Happening): Promise<Failure> {
   const reason = await runFailureReason(fleet, run);
   return { reason: reason && explainJobReason(reason) };
 }
-
-const LINES = 20;
-const lastLines = (output: string): string => output.trimEnd().split("\n").slice(-LINES).join("\n");
 
 /** Notices about occurrences that were missed or are overdue. */
 async function otherNotices(

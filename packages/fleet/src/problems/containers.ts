@@ -1,6 +1,7 @@
 import { explainFailure } from "@mesh/jobs";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
+import { errorLine, lastLines } from "../jobs/error-line.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { containersOf } from "../nodes/registry.ts";
 import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
@@ -17,6 +18,8 @@ interface Streak {
   /** The last failure, as JSON. */
   readonly record?: string;
 }
+
+type Failure = Parameters<typeof explainFailure>[0] & { readonly output?: string };
 
 const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container = c.container";
 
@@ -60,11 +63,13 @@ export async function containerProblems(
 function problemOf(streak: Streak, host: NodeRecord): Problem {
   const { node, module, container, record, firstAt, lastAt, count } = streak;
   const isBlocked = record === undefined;
-  const failure = readStored<Parameters<typeof explainFailure>[0]>(record, {});
-  const detail = redact(failure.message ?? "", moduleValues(host, module));
+  const failure = readStored<Failure>(record, {});
+  const values = moduleValues(host, module);
+  const output = redact(failure.output ?? "", values);
+  const cause = explainFailure({ ...failure, message: redact(failure.message ?? "", values) });
   const message = isBlocked
     ? "its occurrences are skipped while an earlier run is still active"
-    : explainFailure({ ...failure, message: detail });
+    : [cause, !failure.reason && errorLine(output)].filter(Boolean).join(": ");
   const work = `${container} of ${module} on ${node}`;
   const type = isBlocked ? "container-blocked" : "container-failed";
   const occurrence = new Date(lastAt).toISOString();
@@ -84,6 +89,11 @@ function problemOf(streak: Streak, host: NodeRecord): Problem {
       count,
       message,
     },
-    notice: { type, occurrence, message: `${headline}: ${message}` },
+    notice: {
+      type,
+      occurrence,
+      message: `${headline}: ${message}`,
+      output: lastLines(output) || undefined,
+    },
   };
 }

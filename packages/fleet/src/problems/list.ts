@@ -5,7 +5,7 @@ import type { Attention } from "@mesh/views";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { runFailureReason } from "../jobs/failure-reasons.ts";
-import { lastLine } from "../jobs/logs.ts";
+import { readErrorLine } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { listNodes } from "../nodes/registry.ts";
@@ -33,7 +33,7 @@ export const namingOf = (fleet: Fleet): Naming => ({
   workOf: (record) =>
     readStored<{ input?: { image?: string } }>(record.spec, {})?.input?.image ?? "",
   attemptId: (record, taskId) => taskIdOf(record, jobIdOf(record), taskId),
-  lastLine: (run) => lastLine(fleet, run),
+  lastLine: (run) => readErrorLine(fleet, run),
 });
 
 /** The part of the list that the scheduler does not supply. */

@@ -7,7 +7,9 @@ export interface Problem {
   readonly key: string;
   readonly attention: Attention;
   /** Absent while no notification is due, or where another path sends it. */
-  readonly notice?: Pick<Notice, "type" | "message" | "occurrence" | "reason"> | undefined;
+  readonly notice?:
+    | Pick<Notice, "type" | "message" | "occurrence" | "reason" | "output">
+    | undefined;
 }
 
 /** How long due work may wait before that is a problem. */

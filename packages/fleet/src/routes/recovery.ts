@@ -4,7 +4,7 @@ import { callsOf } from "../cronjobs/actions.ts";
 import { requireSchedule } from "../cronjobs/manage.ts";
 import { keyString, type Page, type PageQuery, pageInMemory, pager } from "../db/paging.ts";
 import { Refusal } from "../errors/api-error.ts";
-import type { Routes } from "../http/context.ts";
+import { type Routes, signalOf } from "../http/context.ts";
 import {
   backfillBody,
   backfillQuery,
@@ -31,6 +31,12 @@ export const recoveryRoutes: Routes = (app) => {
   app.get("/v1/attention", async ({ fleet, query }) =>
     readAttention(fleet, parseInput(listQuery, query)),
   );
+
+  app.post("/v1/test-notification", async ({ fleet, query, body }, reply) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    return { receivers: await fleet.testReceivers(signalOf(reply)) };
+  });
 
   app.get<Named>(`${cronJob}/why`, async ({ fleet, params: { ns, name }, query }) => {
     const { at } = parseInput(whyQuery, query);

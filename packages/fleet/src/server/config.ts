@@ -5,7 +5,7 @@ import { stringMap } from "../admission/string-map.ts";
 import { StartError } from "../errors/start-error.ts";
 import { ANONYMOUS, OPERATOR } from "../http/actor.ts";
 import { type Ceilings, OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
-import { type ReceiverConfig, receiver } from "../webhooks/receivers.ts";
+import { httpUrl, type ReceiverConfig, receiver } from "../webhooks/receivers.ts";
 
 const LEVELS = ["silent", "fatal", "error", "warn", "info", "debug", "trace"] as const;
 
@@ -39,6 +39,10 @@ export interface ServerConfig {
   readonly ceilings?: Ceilings | undefined;
   /** Webhook receivers for failed runs, late schedules and other problems. */
   readonly notify?: readonly ReceiverConfig[] | undefined;
+  /** Requested about once a minute while the server is healthy, for an outside monitor. */
+  readonly heartbeatUrl?: string | undefined;
+  /** Where users open the dashboard. Without it, notifications have no link. */
+  readonly publicUrl?: string | undefined;
   /** How much is kept of what runs print. */
   readonly output?: Partial<OutputLimits> | undefined;
   readonly log?: (typeof LEVELS)[number] | undefined;
@@ -80,6 +84,16 @@ const outputLimits = v.strictObject({
 const seconds = v.pipe(v.number(), v.minValue(1), v.maxValue(86_400));
 const days = v.pipe(v.number(), v.minValue(0), v.maxValue(100_000));
 
+/** The length leaves room for the rest of a chat message. */
+const publicUrl = v.pipe(
+  httpUrl,
+  v.check((url) => !/[?#]/.test(url), "must have no query or fragment"),
+  v.check(
+    (url) => !URL.canParse(url) || new URL(url).href.length <= 200,
+    "must have at most 200 characters",
+  ),
+);
+
 const schema = v.strictObject({
   dataDir: v.optional(file),
   databaseUrl: v.optional(
@@ -111,6 +125,8 @@ const schema = v.strictObject({
     {},
   ),
   notify: v.optional(v.array(receiver, "must be a list of receivers"), []),
+  heartbeatUrl: v.optional(httpUrl),
+  publicUrl: v.optional(publicUrl),
   output: v.optional(outputLimits, {}),
   log: v.optional(v.picklist(LEVELS), "info"),
 });
@@ -178,7 +194,7 @@ function isLoopback(host: string): boolean {
 }
 
 const HAS_VARIABLE =
-  /^(dataDir|databaseUrl|host|port|(tls|keepDays)\.\w+|operatorToken|dev|\w+Seconds|log)$/;
+  /^(dataDir|\w+Url|host|port|(tls|keepDays)\.\w+|operatorToken|dev|\w+Seconds|log)$/;
 
 /** A setting's name in the file, and that of its variable if it has one. */
 function nameOf(path: string): string {

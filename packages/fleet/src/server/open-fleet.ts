@@ -82,6 +82,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     get polls() {
       return polls;
     },
+    testReceivers: (signal) => notifier.test(signal),
     async pass() {
       const leaseCheckAt = await leases.check();
       await notifier.noteOverdue();

@@ -20,6 +20,7 @@ const MATTERMOST_LENGTH = 4000;
 const TEAMS_OUTPUT_LENGTH = 3000;
 
 const SLACK_OPTIONS = { parse: "none", unfurl_links: false, unfurl_media: false };
+const LINK_TEXT = "Open in Mesh";
 const SUPPRESS_EMBEDS = 4;
 const DISCORD_OPTIONS = { allowed_mentions: { parse: [] }, flags: SUPPRESS_EMBEDS };
 
@@ -41,12 +42,17 @@ export function renderBody(format: Format, message: Message): object {
 
 /** Programs get the notice unchanged. Slack displays only `text`, and Discord only `content`. */
 function jsonBody(message: Message): object {
-  const length = DISCORD_LENGTH - codeBlock("").length;
+  const { url } = message.notice;
+  const link = (encode: Encode): string => (url === undefined ? "" : `\n<${encode(url)}>`);
+  const text = (encode: Encode): string => {
+    const length = DISCORD_LENGTH - codeBlock("").length - link(encode).length;
+    return literal(summary(message, length, encode)) + link(encode);
+  };
   return {
     ...message.notice,
     more: message.more,
-    text: literal(summary(message, length, escapeSlack)),
-    content: literal(summary(message, length)),
+    text: text(escapeSlack),
+    content: text(String),
     ...SLACK_OPTIONS,
     ...DISCORD_OPTIONS,
   };
@@ -58,7 +64,14 @@ function slackBody(message: Message): object {
   const blocks = sections
     .filter((section) => section !== "")
     .map((text) => ({ type: "section", text: { type: "plain_text", text, emoji: false } }));
-  return { text, blocks, mrkdwn: false, ...SLACK_OPTIONS };
+  const { url } = message.notice;
+  const link = url && {
+    type: "mrkdwn",
+    text: `<${escapeSlack(url)}|${LINK_TEXT}>`,
+    verbatim: true,
+  };
+  const links = link ? [{ type: "section", text: link }] : [];
+  return { text, blocks: [...blocks, ...links], mrkdwn: false, ...SLACK_OPTIONS };
 }
 
 /** Uses `TextRun`, because a `TextBlock` is always parsed as Markdown. */
@@ -70,7 +83,9 @@ function teamsBody(message: Message): object {
   const body = runs
     .filter(({ text }) => text !== "")
     .map((run) => ({ type: "RichTextBlock", inlines: [run] }));
-  const content = { type: "AdaptiveCard", version: "1.2", body };
+  const { url } = message.notice;
+  const actions = url && { actions: [{ type: "Action.OpenUrl", title: LINK_TEXT, url }] };
+  const content = { type: "AdaptiveCard", version: "1.2", body, ...actions };
   return {
     type: "message",
     attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", content }],
@@ -78,7 +93,9 @@ function teamsBody(message: Message): object {
 }
 
 function markdown(message: Message, length: number): string {
-  const head = literal(summary(message, SUMMARY_LENGTH));
+  const { url } = message.notice;
+  const link = url === undefined ? "" : `\n[${LINK_TEXT}](${url})`;
+  const head = literal(summary(message, SUMMARY_LENGTH)) + link;
   const withOutput = (output: string): string => `${head}\n${codeBlock(output)}`;
   const output = outputTail(message, length - withOutput("").length);
   return output === "" ? head : withOutput(output);

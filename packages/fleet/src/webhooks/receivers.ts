@@ -29,7 +29,7 @@ export function wants({ on, namespaces, schedules }: Wants, notice: Notice): boo
       return new RegExp(`^${parts.join(".*")}$`).test(name);
     }) ?? true;
   return (
-    (on?.includes(notice.type) ?? true) &&
+    (on?.some((kind) => kind === notice.type) ?? true) &&
     isAmong(namespaces, notice.namespace) &&
     isAmong(schedules, notice.schedule)
   );
@@ -49,19 +49,23 @@ const headerName = v.pipe(
   v.regex(/^[A-Za-z0-9-]+$/, "must be a valid header name"),
   v.check((name) => !TRANSPORT_HEADER.test(name), "is managed by the HTTP client: remove it"),
 );
+const SECRET_RULE = "must be whsec_ plus 24 to 64 bytes in base64 (openssl rand -base64 32)";
+export const signingSecret = v.custom<string>(isSigningSecret, SECRET_RULE);
 const secrets = v.custom<string | readonly string[]>((value) => {
   const list = [value].flat();
   return list.length > 0 && list.every(isSigningSecret);
-}, "must be whsec_ plus 24 to 64 bytes in base64 (openssl rand -base64 32), or a list of these");
+}, `${SECRET_RULE}, or a list of these`);
+
+export const httpUrl = v.pipe(
+  v.string(),
+  v.check(isHttpUrl, "must be an http or https URL without credentials"),
+);
 
 /** One entry of the `notify` setting. */
 export const receiver = v.pipe(
   v.strictObject(
     {
-      url: v.pipe(
-        v.string(),
-        v.check(isHttpUrl, "must be an http or https URL without credentials"),
-      ),
+      url: httpUrl,
       ...filters,
       headers: v.optional(stringMap(headerName, headerValue), {}),
       format: v.optional(v.picklist(FORMATS)),

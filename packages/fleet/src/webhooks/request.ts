@@ -17,12 +17,27 @@ export interface Failure {
   readonly retryAfter?: string | undefined;
 }
 
+const USER_AGENT = { "user-agent": `mesh/${serverVersion}` };
+
 /** Makes one attempt within the timeout. Returns nothing if the receiver accepted the message. */
-export async function post(
+export function post(
   receiver: Receiver,
   message: Message,
   sentAt: number,
+  limits: RequestLimits,
+): Promise<Failure | undefined> {
+  const body = JSON.stringify(renderBody(receiver.format ?? "json", message));
+  const headers = headersOf(receiver, { id: message.notice.id, sentAt, body });
+  const statusOf = receiver.format === "teams" ? teamsStatus : undefined;
+  return request(receiver.url, { method: "POST", headers, body }, limits, statusOf);
+}
+
+/** Makes one request within the timeout, and follows no redirect. Returns nothing on success. */
+export async function request(
+  url: string,
+  init: Pick<RequestInit, "method" | "headers" | "body">,
   { stopping, timeoutMs }: RequestLimits,
+  statusOf = async ({ status }: Response): Promise<number> => status,
 ): Promise<Failure | undefined> {
   // On Node 20, a timeout signal that only `AbortSignal.any` refers to can be garbage collected
   // before it fires. A timer holds this controller strongly.
@@ -32,15 +47,13 @@ export async function post(
   stopping.addEventListener("abort", abort);
   try {
     stopping.throwIfAborted();
-    const body = JSON.stringify(renderBody(receiver.format ?? "json", message));
-    const response = await fetch(receiver.url, {
-      method: "POST",
-      headers: headersOf(receiver, { id: message.notice.id, sentAt, body }),
-      body,
+    const response = await fetch(url, {
+      headers: USER_AGENT,
+      ...init,
       redirect: "manual",
       signal: controller.signal,
     });
-    const status = receiver.format === "teams" ? await teamsStatus(response) : response.status;
+    const status = await statusOf(response);
     if (status >= 200 && status < 300) return undefined;
     const retryAfter = response.headers.get("retry-after") ?? undefined;
     return { reason: `it returned HTTP ${status}`, status, retryAfter };
@@ -73,7 +86,7 @@ const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;[^,]*)?$/i;
 function headersOf(receiver: Receiver, attempt: Parameters<typeof signatureHeaders>[1]): Headers {
   const { secret } = receiver;
   const signed = secret === undefined ? {} : signatureHeaders([secret].flat(), attempt);
-  const headers = new Headers({ "user-agent": `mesh/${serverVersion}` });
+  const headers = new Headers(USER_AGENT);
   // The constructor would join the values of names that differ only in case.
   for (const [name, value] of Object.entries({ ...receiver.headers, ...signed })) {
     headers.set(name, value);

@@ -147,7 +147,8 @@ describe("a read-only token", () => {
 });
 
 describe("the actor of an event", () => {
-  const audited = writes.filter((route) => !route.includes("/agent/"));
+  // A test notification changes nothing.
+  const audited = writes.filter((route) => !/\/agent\/|\/test-notification$/.test(route));
   if (!process.env.MESH_TEST_POSTGRES_URL) audited.push("GET /v1/backup");
 
   it.each(audited)("is the caller of %s", async (route) => {

@@ -63,6 +63,7 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["GET", "/v1/namespaces/default/cronjobs/x/backfill", "operator"],
   ["POST", "/v1/namespaces/default/cronjobs/x/backfill", "operator"],
   ["POST", "/v1/namespaces/default/jobs/x/rerun", "operator"],
+  ["POST", "/v1/test-notification", "operator"],
   ["POST", "/v1/suspend-all", "operator"],
   ["POST", "/v1/resume-all", "operator"],
   ["GET", "/v1/runs", "operator"],

@@ -69,14 +69,14 @@ describe("which notifications are sent (S9)", () => {
     await runOnce(bench, 3);
     const [{ headers, id, ...notice } = {} as never, ...others] = bench.inbox.got;
     const message =
-      "CronJob default/report has failed: report-202610131201, because the retry limit was reached: exit code 3";
+      "CronJob default/report has failed: report-202610131201, with exit code 3: last line";
     expect(notice).toEqual({
       type: "failed",
       message,
       namespace: "default",
       schedule: "report",
       occurrence: "2026-10-13T12:01:00.000Z",
-      reason: "the retry limit was reached: exit code 3",
+      reason: "exit code 3: last line",
       run: "report-202610131201",
       output: "first\nlast line",
       more: 0,
@@ -90,6 +90,27 @@ describe("which notifications are sent (S9)", () => {
     });
     expect(headers).toMatchObject({ "x-key": "k", "content-type": "application/json" });
     expect(others).toEqual([]);
+  });
+
+  it("a failure has a link, and its error line even from far back, without values", async () => {
+    const jobTemplate = { image: IMAGE, backoffLimit: 1, environment: { KEY: "hunter2" } };
+    const settings = { publicUrl: "https://example.org/mesh" };
+    const bench = await watched({ settings }, { jobTemplate, concurrencyPolicy: "Forbid" });
+    await runOnce(bench, 1);
+    await skipWith(bench, bench.host, MINUTE);
+    const [{ taskId } = { taskId: "" }] = await bench.host.tasks();
+    const text = `tar: hunter2: Cannot open\n${"./a.jpg\n".repeat(900)}tar: previous errors\n`;
+    await bench.mesh.sendOutput({ node: "a", pieces: [{ of: taskId, number: 0, at: NOON, text }] });
+    await bench.host.report(taskId, { status: "stopped", exitCode: 2 }, text.slice(-100));
+    const reason = "the retry limit was reached: exit code 2: tar: [redacted]: Cannot open";
+    expect(bench.inbox.got).toMatchObject([
+      {
+        reason,
+        message: expect.stringContaining(`, because ${reason}`),
+        url: "https://example.org/mesh/#/jobs/default/report-202610131201",
+      },
+    ]);
+    expect((await bench.mesh.attention())[0]?.message).toMatch(/: Cannot open$/);
   });
 
   it("an attempt that is followed by another is not notified, nor is a success", async () => {

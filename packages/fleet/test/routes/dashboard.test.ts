@@ -63,7 +63,7 @@ describe("the dashboard API of a control plane", () => {
     expect(await ask(bench, "attention")).toMatchObject([{ kind: "node" }]);
   });
 
-  it("a failure shows its last line of output, and a retry limit only after retries", async () => {
+  it("a failure shows its error line, and a retry limit only after retries", async () => {
     const bench = await startBench();
     const host = hostOf(bench);
     await host.join();

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { FORMATS, type Format, renderBody } from "../../src/webhooks/formats.ts";
 
-function render(format: Format, message: string, output?: string, more = 0) {
+function render(format: Format, message: string, output?: string, more = 0, url?: string) {
   const notice = {
     id: "1",
     type: "failed",
@@ -10,6 +10,7 @@ function render(format: Format, message: string, output?: string, more = 0) {
     schedule: "s",
     message,
     output,
+    url,
   } as const;
   return JSON.parse(JSON.stringify(renderBody(format, { notice, more })));
 }
@@ -49,6 +50,25 @@ describe("webhook formats", () => {
       }
     });
     fc.assert(property, { numRuns: 40 });
+  });
+
+  const URL_ = "https://example.org/a&b/#/jobs/n/r";
+  const ESCAPED = URL_.replace("&", "&amp;");
+  it.each([
+    ["json", `\\n<${ESCAPED}>","content"`],
+    ["json", `\\n<${URL_}>"`],
+    ["slack", `{"type":"mrkdwn","text":"<${ESCAPED}|Open in Mesh>"`],
+    ["discord", `\`\`\`\\n[Open in Mesh](${URL_})\\n\`\`\``],
+    ["mattermost", `\`\`\`\\n[Open in Mesh](${URL_})\\n\`\`\``],
+    ["teams", `{"type":"Action.OpenUrl","title":"Open in Mesh","url":"${URL_}"}`],
+  ] as const)("%s has the link %s beside inert text of any length", (format, link) => {
+    const long = "[a](https://job.example) ".repeat(400);
+    const body = render(format, long, long, 0, URL_);
+    expect(JSON.stringify(body)).toContain(link);
+    for (const text of displayed(body)) {
+      expect(text.length).toBeLessThanOrEqual(LIMITS[format]);
+      expect(text).not.toContain("://job");
+    }
   });
 
   it.each(MARKUP)("a summary with %j becomes a code block", (markup) => {

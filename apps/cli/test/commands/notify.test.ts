@@ -1,0 +1,35 @@
+import type { ServerConfig } from "@mesh/fleet";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { openInbox } from "../../../../packages/fleet/test/support/receiver.ts";
+import { startTestServer } from "../support/server.ts";
+
+async function notifyTest(config: Partial<ServerConfig>, ...options: string[]) {
+  const server = await startTestServer(config);
+  onTestFinished(server.stop);
+  return server.mesh(["notify", "test", ...options]);
+}
+
+describe("mesh notify test", () => {
+  it("succeeds when every receiver accepts", async () => {
+    const { url, got } = await openInbox();
+    const out = expect.stringMatching(/^127\.0\.0\.1:\d+ \(json\) delivered\s*$/);
+    expect(await notifyTest({ notify: [{ url }] })).toMatchObject({ exitCode: 0, out });
+    expect(got).toMatchObject([{ type: "test" }]);
+  });
+
+  it.each(["text", "json"])("fails with each result as %s, without a URL's path", async (form) => {
+    const [good, bad] = [await openInbox(), await openInbox()];
+    bad.status = 403;
+    const notify = [{ url: bad.url }, { url: good.url }];
+    const { exitCode, out, err } = await notifyTest({ notify }, "-o", form);
+    expect(exitCode).toBe(1);
+    expect(out).toMatch(/it returned HTTP 403.*delivered/is);
+    expect(err).toMatch(/1 of 2 receivers.*MESH_NOTIFY_URL/s);
+    expect(out + err).not.toMatch(/hook|key=/);
+  });
+
+  it("fails and names the variable if there is no receiver", async () => {
+    const err = expect.stringContaining("help: set MESH_NOTIFY_URL");
+    expect(await notifyTest({})).toMatchObject({ exitCode: 1, err });
+  });
+});
