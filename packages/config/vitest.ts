@@ -91,6 +91,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "{commands,import}/*",
     "dev/session",
     "released-journal",
+    "cloned-node",
     "cron-main",
     "output/line-diff",
     "runtime/pipes",

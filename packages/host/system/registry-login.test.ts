@@ -108,6 +108,7 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
     settings: {
       node: "n1",
       host: `login-${process.pid}-${Object.keys(credentials).length}`,
+      agentId: "agent-1",
       labels: {},
       capacity: { cpuMillicores: 1000, memoryBytes: 1024 ** 3 },
       bound: defaultBound("n1"),

@@ -16,6 +16,9 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  */
 export const AGENT_PROTOCOL = 5;
 
+/** Since version 5, an agent sends a heartbeat at least this often, however long its lease is. */
+export const HEARTBEAT_MS = 7_500;
+
 const limit = v.union([count, v.literal("none")]);
 const toleranceSeconds = v.pipe(v.number(), v.minValue(0), v.maxValue(86_400));
 
@@ -36,9 +39,19 @@ const offersSchema = v.strictObject({
   users: v.optional(list(name, 1000)),
 });
 
-/** `POST /v1/agent/register`: adds the node or updates its data. It is safe to repeat. */
-export const registerRequestSchema = v.strictObject({
+/** Who sends a request. */
+const sender = {
   node: name,
+  /** The same after a restart of the agent, but not after a reboot or on a clone. Version 5. */
+  agentId: v.optional(name),
+};
+
+/**
+ * `POST /v1/agent/register`: adds the node or updates its data. It is safe to repeat, and is
+ * refused while another agent may be using the node.
+ */
+export const registerRequestSchema = v.strictObject({
+  ...sender,
   labels: stringMap(4096),
   capacity: v.strictObject({ cpuMillicores: count, memoryBytes: count }),
   engine: engineSchema,
@@ -50,6 +63,8 @@ export const registerRequestSchema = v.strictObject({
   offers: v.optional(offersSchema),
   /** The folder that holds the node's volume claims. Version 3. */
   volumesFolder: v.optional(text),
+  /** The tasks that the agent's journal records as started or ended. Version 5. */
+  startedTasks: v.optional(list(name, 10_000)),
 });
 
 /** How far the node has applied its declaration. A failed or skipped run does not change it. */
@@ -67,7 +82,7 @@ export const nodeStatusSchema = v.strictObject({
 
 /** `POST /v1/agent/heartbeat`: renews the node's lease and sends its status. */
 export const heartbeatRequestSchema = v.strictObject({
-  node: name,
+  ...sender,
   status: nodeStatusSchema,
   /** The results of the lease's `deleteClaims`. Version 3. */
   deletedClaims: v.optional(list(v.strictObject({ id: name, error: v.optional(text) }), 100)),
@@ -85,7 +100,7 @@ export const joinAnswerSchema = v.strictObject({ token: text });
  * gets a response at once, with everything that the node should have.
  */
 export const pollRequestSchema = v.strictObject({
-  node: name,
+  ...sender,
   /** The generation of the declaration that the node got last, whether or not it refused it. */
   generation: v.optional(count),
   /** The node has got every response since the last one that had everything. */
@@ -208,7 +223,7 @@ const pieceNumber = v.pipe(count, v.maxValue(2 ** 31 - 1));
 
 /** `POST /v1/agent/reports`: sends at most 500 reports. Send one again until it is acknowledged. */
 export const reportsRequestSchema = v.strictObject({
-  node: name,
+  ...sender,
   reports: list(reportSchema, 500),
   /** The last piece of each run whose end is reported ahead of its output. Version 4. */
   pendingOutput: v.optional(list(v.strictObject({ of: name, number: pieceNumber }), 500)),
@@ -220,7 +235,7 @@ export const reportsRequestSchema = v.strictObject({
  * again changes nothing. `cut` says how many characters were left out before `text`.
  */
 export const outputRequestSchema = v.strictObject({
-  node: name,
+  ...sender,
   pieces: list(
     v.strictObject({
       of: name,

@@ -20,6 +20,7 @@ export {
   AGENT_PROTOCOL,
   ENGINE_LABEL,
   engineSchema,
+  HEARTBEAT_MS,
   heartbeatRequestSchema,
   joinAnswerSchema,
   joinRequestSchema,

@@ -42,6 +42,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     unreachable: `is unreachable, last seen ${since}`,
     lost: `is lost, last seen ${since}`,
     unhealthy: `has been unable to run work since ${since}`,
+    duplicated: `has had two agents since ${since}`,
     node: "cannot apply a module",
     container: `failed ${span}`,
   };

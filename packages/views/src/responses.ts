@@ -99,7 +99,14 @@ export type Strips = Readonly<Record<string, readonly Mark[]>>;
 export interface Attention {
   readonly kind: "failed" | "missed" | "waiting" | "problem" | "node" | "container";
   /** Narrows `kind`, which gains no values because released clients depend on them. */
-  readonly condition?: "blocked" | "overdue" | "unreachable" | "lost" | "unhealthy" | undefined;
+  readonly condition?:
+    | "blocked"
+    | "overdue"
+    | "unreachable"
+    | "lost"
+    | "unhealthy"
+    | "duplicated"
+    | undefined;
   /** The node concerned, or the one that has the blocking run. */
   readonly node?: string | undefined;
   readonly namespace: string;

@@ -52,6 +52,11 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("output_sizes")} add column reported_at bigint`,
     `alter table ${of("output")} add column is_tail boolean`,
   ],
+  // A node belongs to one agent.
+  ({ of }) => [
+    `alter table ${of("nodes")} add column agent_id text`,
+    `alter table ${of("nodes")} add column second_agent text`,
+  ],
 ];
 
 /** Brings the fleet's tables up to date. */

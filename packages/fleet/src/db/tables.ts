@@ -48,6 +48,8 @@ export const NODE: Columns = [
   ["volumesFolder", "volumes_folder", "text"],
   ["unhealthy", "unhealthy", "text"],
   ["unhealthyAt", "unhealthy_at", "bigint"],
+  ["agentId", "agent_id", "text"],
+  ["secondAgent", "second_agent", "text"],
 ];
 
 export const EVENT: Columns = [
@@ -133,4 +135,7 @@ export interface NodeRecord {
   /** Why it cannot run work, as its last heartbeat said, and since when it has said so. */
   readonly unhealthy?: string | undefined;
   readonly unhealthyAt?: number | undefined;
+  /** The agent that it belongs to, and as JSON the one that was refused last. */
+  readonly agentId?: string | undefined;
+  readonly secondAgent?: string | undefined;
 }

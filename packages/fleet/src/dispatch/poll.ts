@@ -4,6 +4,7 @@ import * as v from "valibot";
 import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { requireOwnAgent } from "../nodes/agents.ts";
 import { refreshDeclaration } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks } from "../nodes/registry.ts";
 import { assignmentsOf } from "./assignments.ts";
@@ -38,7 +39,7 @@ export async function handlePoll(
 /** Returns the node, after raising its generation if the agent has seen a higher one. */
 export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<NodeRecord> {
   const { node: name, generation = 0 } = request;
-  const node = await requireNode(fleet, name);
+  const node = await requireOwnAgent(fleet, request);
   if (generation <= node.generation) return node;
   if (generation > HIGHEST_GENERATION) {
     const message = `unknown declaration generation ${generation}`;
@@ -92,7 +93,7 @@ async function waitForChanges(
       topic: "changes",
       seconds: POLL_SECONDS,
       async read() {
-        const now = known ?? (await requireNode(fleet, node.name));
+        const now = known ?? (await requireOwnAgent(fleet, request));
         known = undefined;
         // Placement uses the node's state at the start of the poll, so a change ends the poll.
         const isSame = takesTasks(now) === takesTasks(node) && now.offers === node.offers;

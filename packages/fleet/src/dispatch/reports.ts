@@ -22,7 +22,8 @@ import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
-import { nodeEvent, requireNode } from "../nodes/registry.ts";
+import { requireOwnAgent } from "../nodes/agents.ts";
+import { nodeEvent } from "../nodes/registry.ts";
 import { noteClaimData } from "../resources/claims.ts";
 
 type TaskReport = Extract<Report, { kind: "task" }>;
@@ -34,7 +35,7 @@ type ContainerReport = Exclude<Report, TaskReport>;
  */
 export async function acceptReports(fleet: Fleet, request: ReportsRequest): Promise<ReportsAnswer> {
   const { node, reports } = request;
-  await requireNode(fleet, node);
+  await requireOwnAgent(fleet, request);
   const tasks = reports.filter((report) => report.kind === "task");
   const containers = reports.filter((report) => report.kind !== "task");
   // A reader that sees a run's end must already see whether more output follows.

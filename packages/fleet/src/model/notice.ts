@@ -9,6 +9,7 @@ export const KINDS = [
   "node-unreachable",
   "node-lost",
   "node-unhealthy",
+  "node-duplicated",
   "module-failed",
   "container-failed",
   "container-blocked",

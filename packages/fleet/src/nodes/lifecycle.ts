@@ -8,15 +8,20 @@ import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
 import { exchangeDeletions } from "../resources/claims.ts";
+import { admitAgent, requireOwnAgent } from "./agents.ts";
 import { declarationFor } from "./modules.ts";
 import { abandonOrphanedRuns, reconcileOpenRuns } from "./open-runs.ts";
-import { findNode, nodeEvent, requireNode, updateNode } from "./registry.ts";
+import { findNode, nodeEvent, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
 // Registration, heartbeats and removal of nodes.
 
 /** Registers a new or returning node. It is idempotent. */
-export async function registerNode(fleet: Fleet, request: RegisterRequest): Promise<Lease> {
+export async function registerNode(
+  fleet: Fleet,
+  request: RegisterRequest,
+  address?: string,
+): Promise<Lease> {
   const { database, scheduler, feed, leases } = fleet;
   const { node: name, labels, capacity, engine, agentVersion, zoneData, protocol = 1 } = request;
   const seenAt = scheduler.now();
@@ -27,6 +32,7 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
     agentVersion,
     zoneData,
     protocol,
+    agentId: request.agentId,
     offers: request.offers && JSON.stringify(request.offers),
     volumesFolder: request.volumesFolder,
     ...renewal(fleet.settings, seenAt),
@@ -35,9 +41,15 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
   if (known === undefined) {
     const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
-    const text = `${insertRows(database, database.table("nodes"), NODE)} on conflict do nothing`;
-    await database.run(text, [{ columns: NODE, items: [node] }]);
-  } else await updateNode(fleet, name, described);
+    const text = `${insertRows(database, database.table("nodes"), NODE)}
+      on conflict do nothing returning name`;
+    const added = await database.run(text, [{ columns: NODE, items: [node] }]);
+    // Another agent has registered at the same moment.
+    if (added.length === 0) return registerNode(fleet, request, address);
+  } else {
+    await admitAgent(fleet, known, request, address);
+    await updateNode(fleet, name, described);
+  }
   // A poll of the node's previous agent must not get Jobs for what is no longer offered.
   if (known !== undefined && known.offers !== described.offers) await database.notify("changes");
   leases.seen(name, seenAt);
@@ -51,7 +63,7 @@ export async function registerNode(fleet: Fleet, request: RegisterRequest): Prom
 /** Renews the lease, stores what the node reports, and names the claims that it must delete. */
 export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): Promise<Lease> {
   const { node: name, status } = request;
-  const known = await requireNode(fleet, name);
+  const known = await requireOwnAgent(fleet, request);
   const seenAt = fleet.scheduler.now();
   const { unhealthy } = status;
   await updateNode(fleet, name, {

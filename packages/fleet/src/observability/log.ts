@@ -99,6 +99,7 @@ const WARNING = new RegExp(
     "not-notified",
     "clockAhead",
     "unused",
+    "agent-refused",
     "unknown",
   ].join("|")})$`,
 );

@@ -8,6 +8,7 @@ import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { readErrorLine } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { secondAgentOf } from "../nodes/agents.ts";
 import { listNodes } from "../nodes/registry.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
@@ -48,6 +49,7 @@ export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
   return [
     ...(await waitingProblems(fleet)),
     ...nodes.flatMap((node) => (node.isReady ? unhealthyNode(node) : [silentNode(node)])),
+    ...nodes.flatMap((node) => duplicatedNode(node, fleet.scheduler.now())),
     ...(await blockedSchedules(fleet)),
     ...(await overdueSchedules(fleet)),
     ...nodes.flatMap(moduleProblems),
@@ -85,6 +87,24 @@ function unhealthyNode(record: NodeRecord): readonly Problem[] {
       key: `unhealthy:${node}`,
       attention: { ...subject, condition: "unhealthy", message, ...since(unhealthyAt) },
       notice: { type: "node-unhealthy", message: `Node ${node} is unhealthy: ${message}` },
+    },
+  ];
+}
+
+function duplicatedNode(record: NodeRecord, now: number): readonly Problem[] {
+  const second = secondAgentOf(record, now);
+  if (second === undefined) return [];
+  const { name: node } = record;
+  const from = second.address === undefined ? "" : ` from ${second.address}`;
+  const message =
+    `a second agent${from} uses its name, and is refused; ` +
+    "give a cloned machine a node name, a token and a data folder of its own";
+  const subject = { kind: "node", namespace: "", work: node, node } as const;
+  return [
+    {
+      key: `duplicated:${node}`,
+      attention: { ...subject, condition: "duplicated", message, ...since(second.firstAt) },
+      notice: { type: "node-duplicated", message: `Node ${node} has two agents: ${message}` },
     },
   ];
 }

@@ -13,6 +13,7 @@ import { requireOwnNode } from "../http/auth.ts";
 import { type Routes, signalOf } from "../http/context.ts";
 import { noQuery, parseInput } from "../http/schemas.ts";
 import { storeOutput } from "../jobs/logs.ts";
+import { requireOwnAgent } from "../nodes/agents.ts";
 import { acceptHeartbeat, registerNode } from "../nodes/lifecycle.ts";
 
 /** Agents send less than this at a time. */
@@ -25,7 +26,7 @@ export const agentRoutes: Routes = (app, { fleet }) => {
     const body = parseInput(registerRequestSchema, request.body);
     requireOwnNode(request, body.node);
     checkLabelName(body.node, "a node's name");
-    return registerNode(fleet, body);
+    return registerNode(fleet, body, request.ip);
   });
 
   app.post("/v1/agent/heartbeat", async (request) => {
@@ -60,6 +61,7 @@ export const agentRoutes: Routes = (app, { fleet }) => {
   app.post("/v1/agent/output", { bodyLimit: REPORTS_BYTES }, async (request) => {
     const body = parseInput(outputRequestSchema, request.body);
     requireOwnNode(request, body.node);
+    await requireOwnAgent(fleet, body);
     await storeOutput(fleet, body);
     return {};
   });

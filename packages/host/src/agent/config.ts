@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, mkdirSync, realpathSync } from "node:fs";
-import { cpus, totalmem } from "node:os";
+import { accessSync, constants, existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
+import { cpus, hostname, totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { engineZones } from "@mesh/cron";
 import type { HostBound } from "@mesh/declaration";
@@ -8,7 +8,7 @@ import { isLabel } from "@mesh/input";
 import packageFile from "../../package.json" with { type: "json" };
 import type { RegistryCredentials } from "../engine/docker/image-pull.ts";
 import type { ImagesWithoutInit } from "../engine/docker/podman-init.ts";
-import type { Clock } from "../runtime/clock.ts";
+import { type Clock, readBootId } from "../runtime/clock.ts";
 import type { HostSettings } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
 import { type OffersConfig, readOffers } from "./offers.ts";
@@ -118,6 +118,7 @@ export function settingsOf(config: AgentConfig): HostSettings {
   return {
     node,
     host,
+    agentId: agentIdOf(dataDir),
     labels: config.labels ?? {},
     capacity: config.capacity ?? {
       cpuMillicores: cpus().length * 1000,
@@ -143,6 +144,16 @@ export function settingsOf(config: AgentConfig): HostSettings {
     agentVersion: packageFile.version,
     zoneData: process.versions.tz ?? engineZones().version,
   };
+}
+
+/**
+ * Nothing on disk can identify an agent, because a clone copies it. Only one agent at a time can
+ * lock the journal of this folder during this boot, so two with one id never run at once.
+ */
+function agentIdOf(dataDir: string): string {
+  const { dev, ino } = statSync(dataDir, { bigint: true });
+  const place = `${readBootId() ?? hostname()}\n${dev}\n${ino}`;
+  return createHash("sha256").update(place).digest("hex").slice(0, 32);
 }
 
 type Present<T> = { [K in keyof T]: NonNullable<T[K]> };

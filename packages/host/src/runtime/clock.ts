@@ -16,7 +16,7 @@ export interface Clock {
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 export function systemClock(): Clock {
-  const boot = readText("/proc/sys/kernel/random/boot_id");
+  const boot = readBootId();
   const countsSleep = boot !== undefined && uptimeMs() !== undefined;
   return {
     now: () => Date.now(),
@@ -24,6 +24,11 @@ export function systemClock(): Clock {
     epoch: countsSleep ? boot : `process-${process.pid}-${performance.timeOrigin}`,
     after: longTimer,
   };
+}
+
+/** A random id of this boot of the machine; only Linux provides it. */
+export function readBootId(): string | undefined {
+  return readText("/proc/sys/kernel/random/boot_id");
 }
 
 function longTimer(delayMs: number, run: () => void): () => void {

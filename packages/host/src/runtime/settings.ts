@@ -6,6 +6,8 @@ export interface HostSettings {
   readonly node: string;
   /** Names this host on its engine, apart from other hosts and other data folders. */
   readonly host: string;
+  /** Tells the server this agent apart from a copy of it. */
+  readonly agentId: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly capacity: { readonly cpuMillicores: number; readonly memoryBytes: number };
   readonly bound: HostBound;

@@ -1,4 +1,10 @@
-import { type HeartbeatRequest, isApiError, isLinkError, type Lease } from "@mesh/protocol";
+import {
+  HEARTBEAT_MS,
+  type HeartbeatRequest,
+  isApiError,
+  isLinkError,
+  type Lease,
+} from "@mesh/protocol";
 import { messageOf } from "../engine/errors.ts";
 import type { Grant } from "../journal/journal.ts";
 import { backoffMs, pause } from "../runtime/clock.ts";
@@ -27,6 +33,8 @@ const MOST_LEASE_SECONDS = 86_400;
 const WHOLE_EVERY_MS = 60_000;
 /** The protocol allows no more in one poll; the server names the others again. */
 const MOST_STOPPING = 1000;
+/** The protocol allows no more in a registration. */
+const MOST_STARTED = 10_000;
 /** The pause before the server is asked again for what could not be accepted. */
 const NOT_TAKEN_MS = 1000;
 /** A poll normally waits for a change. If many in a row return at once, polling slows down. */
@@ -36,7 +44,7 @@ const SLOW_DOWN_MS = 100;
 
 export function createLink(context: LinkContext): Link {
   const { client, registration, heartbeats } = context;
-  const { node } = registration;
+  const { node, agentId } = registration;
   const session: Session = { wholeAt: undefined, registered: false, quickPolls: 0 };
   const [outbox, outputBox] = [createOutbox(context), createOutputBox(context)];
   const empty = async (box: Outbox): Promise<void> => {
@@ -49,7 +57,7 @@ export function createLink(context: LinkContext): Link {
       };
       await sendOutput().catch(() => undefined);
       await outbox.send();
-      await client.heartbeat({ node, status: context.status() });
+      await client.heartbeat({ node, agentId, status: context.status() });
     },
     run: async (begun) => {
       // Nothing else is asked of the server before it knows the node.
@@ -81,9 +89,11 @@ interface Session {
 }
 
 async function register(context: LinkContext, session: Session): Promise<void> {
-  const { client, registration, clock, onLease, log } = context;
+  const { client, registration, journal, clock, onLease, log } = context;
   const sentAt = clock.elapsed();
-  const grant = grantOf(await client.register(registration), sentAt);
+  const started = journal.tasks().filter(({ phase }) => phase !== "starting");
+  const startedTasks = started.slice(0, MOST_STARTED).map(({ taskId }) => taskId);
+  const grant = grantOf(await client.register({ ...registration, startedTasks }), sentAt);
   session.registered = true;
   log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
   onLease(grant);
@@ -95,12 +105,13 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   const deletedClaims = context.deletions.results();
   const request: HeartbeatRequest = {
     node: registration.node,
+    agentId: registration.agentId,
     status: context.status(),
     ...(deletedClaims === undefined ? {} : { deletedClaims }),
   };
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
-    // A server that does not know the node any more needs a new registration.
+    // A server that does not know the node or this agent any more needs a new registration.
     if (isApiError(error) && error.status === 404) session.registered = false;
     throw error;
   });
@@ -108,7 +119,8 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
   context.onOpenRuns(response.openRuns ?? []);
-  await wake.wait(signal, { clock, withinMs: (grant.leaseSeconds * 1000) / 4 });
+  const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS);
+  await wake.wait(signal, { clock, withinMs });
 }
 
 async function poll(context: LinkContext, session: Session): Promise<void> {
@@ -121,6 +133,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
   const response = await client.poll(
     {
       node: registration.node,
+      agentId: registration.agentId,
       generation: generation(),
       ...(isCurrent ? { isCurrent } : {}),
       stopping: stopping().slice(0, MOST_STOPPING),

@@ -81,7 +81,7 @@ export function createOutbox(context: LinkContext): Outbox {
 
 /** Names the output that these reports overtake, so that its readers wait for it. */
 function requestOf(
-  { registration: { node }, journal }: LinkContext,
+  { registration: { node, agentId }, journal }: LinkContext,
   reports: readonly Report[],
 ): ReportsRequest {
   const pendingOutput = reports
@@ -90,17 +90,22 @@ function requestOf(
       const number = journal.lastPieceNumber(of);
       return number === undefined ? [] : { of, number };
     });
-  return { node, reports: [...reports], ...(pendingOutput.length > 0 && { pendingOutput }) };
+  return {
+    node,
+    agentId,
+    reports: [...reports],
+    ...(pendingOutput.length > 0 && { pendingOutput }),
+  };
 }
 
 /** The output of containers. What the server cannot read is given up. */
 export function createOutputBox(context: LinkContext): Outbox {
   const { client, registration, journal, log, signal } = context;
-  const { node } = registration;
+  const { node, agentId } = registration;
   const batches = batchSizer(context.clock);
   type Piece = ReturnType<typeof journal.pieces>[number];
   const deliver = async (found: readonly Piece[]): Promise<void> => {
-    await client.sendOutput({ node, pieces: found.map(({ piece }) => piece) });
+    await client.sendOutput({ node, agentId, pieces: found.map(({ piece }) => piece) });
     remove(found);
   };
   const remove = (found: readonly Piece[]): void => {

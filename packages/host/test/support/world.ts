@@ -87,6 +87,7 @@ const NO_SECRETS: Secrets = {
 const SETTINGS: HostSettings = {
   node: "n1",
   host: "host-n1",
+  agentId: "agent-1",
   labels: {},
   capacity: { cpuMillicores: 4000, memoryBytes: 8 * 1024 ** 3 },
   bound: { ...defaultBound("n1"), registries: ["ghcr.io"] },

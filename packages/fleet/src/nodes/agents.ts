@@ -1,0 +1,137 @@
+import { HEARTBEAT_MS, type RegisterRequest } from "@mesh/protocol";
+import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
+import { refusal } from "../errors/api-error.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { nodeEvent, requireNode, updateNode } from "./registry.ts";
+
+// A node belongs to one agent at a time. An agent keeps its id when it restarts, and gets another
+// when its machine is rebooted or cloned. After a reboot the previous id stays silent.
+
+/** An agent that was refused because the node has another. */
+export interface SecondAgent {
+  readonly id?: string | undefined;
+  readonly address?: string | undefined;
+  /** Its first and its latest refusal. */
+  readonly firstAt: number;
+  readonly lastAt: number;
+}
+
+/** A refused agent tries again every two seconds, so after this it has been stopped. */
+const STOPPED_AFTER_MS = 15_000;
+
+/** Whether the node belongs to this agent. Agents before protocol 5 have no id. */
+export function belongsTo(node: NodeRecord, agentId: string | undefined): boolean {
+  // An older server registers an older agent without clearing the id.
+  return agentId === (node.protocol >= 5 ? node.agentId : undefined);
+}
+
+/** Returns the node if it belongs to the sender. Like an unknown node, another must register. */
+export async function requireOwnAgent(
+  fleet: Fleet,
+  request: { readonly node: string; readonly agentId?: string | undefined },
+): Promise<NodeRecord> {
+  const node = await requireNode(fleet, request.node);
+  if (belongsTo(node, request.agentId)) return node;
+  const message = `this agent is not registered as node ${node.name}`;
+  throw refusal(404, "node.other-agent", message, "run only one agent with this node's name");
+}
+
+/** Gives the node to the agent that registers, or throws if another agent may still use it. */
+export async function admitAgent(
+  fleet: Fleet,
+  node: NodeRecord,
+  request: RegisterRequest,
+  address: string | undefined,
+): Promise<void> {
+  if (belongsTo(node, request.agentId)) return;
+  if ((await canTakeOver(fleet, node, request)) && (await takeOver(fleet, node, request))) return;
+  await recordRefusal(fleet, node, { id: request.agentId, address });
+  const help =
+    "if this machine is a clone, give it a node name, a token and a data folder of its own; " +
+    "after a reboot or a move, wait until the previous agent's lease and runs have ended";
+  throw refusal(409, "node.in-use", `node ${node.name} is in use by another agent`, help);
+}
+
+/** The second agent, while it keeps trying and cannot be explained by a reboot. */
+export function secondAgentOf(node: NodeRecord, now: number): SecondAgent | undefined {
+  const second = storedSecondAgent(node);
+  const isTrying = second !== undefined && now - second.lastAt < STOPPED_AFTER_MS;
+  if (!isTrying) return undefined;
+  const hasWaitedLong = second.lastAt - second.firstAt > 4 * HEARTBEAT_MS;
+  return ranAtOnce(node, second) || hasWaitedLong ? second : undefined;
+}
+
+async function canTakeOver(
+  fleet: Fleet,
+  node: NodeRecord,
+  { agentId, startedTasks }: RegisterRequest,
+): Promise<boolean> {
+  const { scheduler } = fleet;
+  const second = storedSecondAgent(node);
+  if (second !== undefined && second.id === agentId && ranAtOnce(node, second)) {
+    return !node.isReady && (await scheduler.assignments.list(node.name)).length === 0;
+  }
+  // Two heartbeats are missing, and the tasks that the agent wants to adopt are not stopped yet.
+  const silenceMs = Math.min((node.leaseMs ?? Infinity) / 2, 2 * HEARTBEAT_MS);
+  const isSilent = !node.isReady || scheduler.now() - node.seenAt >= silenceMs;
+  const isUpgrade = belongsTo(node, undefined);
+  if (!isSilent && !isUpgrade) return false;
+  if (startedTasks === undefined) return true;
+  const known = new Set(startedTasks);
+  return (await startedTaskIds(fleet, node)).every((taskId) => known.has(taskId));
+}
+
+async function startedTaskIds({ scheduler }: Fleet, node: NodeRecord): Promise<readonly string[]> {
+  const jobs = await scheduler.assignments.list(node.name);
+  return (await scheduler.assignments.readStates(jobs)).flatMap(({ record, state }) => {
+    const task = state.tasks.at(-1);
+    return task?.startedAt === undefined ? [] : [taskIdOf(record, jobIdOf(record), task.id)];
+  });
+}
+
+/** Returns false if a heartbeat, or a third agent, came first. */
+async function takeOver(
+  { database, scheduler }: Fleet,
+  node: NodeRecord,
+  { agentId, protocol = 1 }: RegisterRequest,
+): Promise<boolean> {
+  const changed = await database.run(
+    `update ${database.table("nodes")}
+      set agent_id = $4, protocol = $5, seen_at = $6, second_agent = null
+      where name = $1 and seen_at = $2 and coalesce(agent_id, '') = $3 returning name`,
+    [node.name, node.seenAt, node.agentId ?? "", agentId ?? null, protocol, scheduler.now()],
+  );
+  if (changed.length === 0) return false;
+  // A poll of the previous agent may still be waiting.
+  await database.notify("changes");
+  return true;
+}
+
+async function recordRefusal(
+  fleet: Fleet,
+  node: NodeRecord,
+  agent: Pick<SecondAgent, "id" | "address">,
+): Promise<void> {
+  const now = fleet.scheduler.now();
+  const stored = storedSecondAgent(node);
+  const isSame = stored !== undefined && stored.id === agent.id;
+  // One is enough to report, and a third must not erase what is known about it.
+  if (stored !== undefined && !isSame && now - stored.lastAt < STOPPED_AFTER_MS) return;
+  const second: SecondAgent = { ...agent, firstAt: isSame ? stored.firstAt : now, lastAt: now };
+  await updateNode(fleet, node.name, { secondAgent: JSON.stringify(second) });
+  if (isSame) return;
+  const from = agent.address === undefined ? "" : ` from ${agent.address}`;
+  const text = `is in use, so another agent${from} is refused`;
+  fleet.feed.emit(nodeEvent(node.name, "node.agent-refused", text));
+}
+
+/** Whether the node's agent has sent a heartbeat since the second one appeared. */
+function ranAtOnce(node: NodeRecord, second: SecondAgent): boolean {
+  return node.seenAt > second.firstAt;
+}
+
+function storedSecondAgent({ secondAgent }: NodeRecord): SecondAgent | undefined {
+  return readStored<SecondAgent | undefined>(secondAgent, undefined);
+}
