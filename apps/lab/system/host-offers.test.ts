@@ -71,6 +71,24 @@ onEngine("what a host offers", () => {
     expect((await run(`--user ${user}`, line)).stdout).toContain(expected);
   });
 
+  it("a Job has the node's name as its host name, unless a service on its network has", async () => {
+    for (const flags of ["--user backup", "--network front --network back"]) {
+      expect((await run(flags, "hostname")).stdout).toBe("ber\n");
+    }
+    const service = await world.docker.createContainer({
+      Image: world.image,
+      Cmd: ["sh", "-c", "while :; do echo dump | nc -l -p 5432; done"],
+      HostConfig: { NetworkMode: networks.back },
+      NetworkingConfig: { EndpointsConfig: { [networks.back]: { Aliases: ["ber"] } } },
+    });
+    onTestFinished(() => service.remove({ force: true }));
+    expect((await run("--network back", "hostname")).stdout).toBe("mesh-ber\n");
+    await service.start();
+    const line = "hostname; for i in 1 2 3 4 5; do nc ber 5432 && break; sleep 1; done";
+    expect((await run("--network front --network back", line)).stdout).toBe("mesh-ber\ndump\n");
+    expect((await run("--network front", "hostname")).stdout).toBe("ber\n");
+  });
+
   it("a Job reaches a container on its second network by name", async () => {
     const database = await world.docker.createContainer({
       name: `database-${process.pid}`,

@@ -37,7 +37,7 @@ const jobTemplate: MapWords = {
     description: "The cpu and memory to reserve, by default 100m and 128Mi, and their limits.",
   },
   secrets: {
-    description: "Secrets that the container can read as files in /run/secrets.",
+    description: "Secrets that the container can read as files in /run/secrets, or as variables.",
     examples: [[{ name: "db", key: "password", file: "db-password" }]],
   },
   placement: {
@@ -238,8 +238,12 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     name: { description: "The name of the secret.", examples: ["token"] },
     key: { description: "The key in the secret.", examples: ["password"], default: "value" },
     file: {
-      description: "The name of the file in /run/secrets. The default is the secret's name.",
+      description: "The name of the file in /run/secrets. Without env, it defaults to name.",
       examples: ["db-password"],
+    },
+    env: {
+      description: "The name of an environment variable that gets the value.",
+      examples: ["PGPASSWORD"],
     },
   },
   placement: {

@@ -71,6 +71,39 @@ describe("neighbours of known mistakes (R4, R7)", () => {
     expect(problems(job({ ...user, file: "../x" }))).toEqual(["name.invalid /secrets/0/file"]);
   });
 
+  describe("a secret as a variable", () => {
+    const [user, password] = [
+      { name: "db", key: "user", env: "PGUSER" },
+      { name: "db", key: "password", env: "PGPASSWORD" },
+    ];
+    const job = (...secrets: readonly object[]) => ({ name: "a", image: IMAGE, secrets });
+
+    it("has a file only if it names one", () => {
+      expect(problems(job(user, password, { name: "db" }))).toEqual([]);
+      const hostFolders = [{ name: "keys", target: "/run/secrets" }];
+      expect(problems({ ...job(user), hostFolders })).toEqual([]);
+      expect(problems(job({ ...user, file: "db" }, { name: "db" }))).toEqual([
+        "name.duplicate /secrets/1/name",
+      ]);
+    });
+
+    it.each([
+      ["A=B", "env.name"],
+      ["1A", "env.name"],
+      ["__proto__", "env.name"],
+      ["MESH_SECRETS", "env.reserved"],
+      ["PGUSER", "name.duplicate"],
+    ])("cannot be %s: %s", (env, code) => {
+      expect(problems(job(user, { ...password, env }))).toEqual([`${code} /secrets/1/env`]);
+    });
+
+    it("cannot also be in environment", () => {
+      const both = { ...job(user), environment: { PGUSER: "app" } };
+      expect(problems(both)).toEqual(["name.duplicate /secrets/0/env"]);
+      expect(helpOf(both)).toBe("remove PGUSER from environment");
+    });
+  });
+
   it("an empty list is no map, wherever a map may be empty (R6)", () => {
     const lists = { image: IMAGE, environment: [], resources: [] };
     const cronJob = { name: "a", schedule: "0 3 * * *", jobTemplate: lists };

@@ -54,7 +54,7 @@ it.each([
   ["command: echo hello", 'write a list of arguments, such as ["sh", "-c", "echo hello"]'],
   ["environment: [PORT=8080]", 'write a map, such as {PORT: "8080"}'],
   ["backoff: 30s", "write {kind: Constant, delaySeconds: 10}"],
-  ["secrets: token", "write a list of {name, key, file}; key and file are optional"],
+  ["secrets: token", "write a list of {name, key, file, env}; only name is required"],
 ])("%s: the help shows how the field is written (R4)", (line, help) => {
   expect(errors(job(line))).toEqual([`/${line.split(":")[0]}: ${help}`]);
 });

@@ -54,6 +54,7 @@ async function start({ isService, ...more }: Options) {
     labels: writeLabels(HOST, owner),
     image: IMAGE,
     environment: {},
+    hostname: "ams",
     uid: 1000,
     gid: 1000,
     mounts: [],
@@ -98,6 +99,14 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
   it.each([0, 3])("a program that finishes keeps its exit code %i", async (code) => {
     const id = await run(`echo ready; exit ${code}`);
     expect(await endOf(id)).toEqual({ code, isInterrupted: false, output: ["ready"] });
+  });
+
+  it("a container gets its host name, and its secret variables unchanged", async () => {
+    const TOKEN = ` a="b" '$HOME'\n\\n=é `;
+    const script = 'printf "%s:%s." "$(hostname)" "$TOKEN"';
+    const id = await start({ command: ["/bin/sh", "-c", script], secretEnvironment: { TOKEN } });
+    await connect().wait(id, forever);
+    expect(await connect().outputTail(id, 1000)).toBe(`ams:${TOKEN}.`);
   });
 
   it.each(["file", "API"])("a growing log is read whole from the %s", async (source) => {
@@ -357,6 +366,7 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s with other defaults", (pro
   it.each([
     'init = true\ninit_path = "/usr/bin/tini-static"',
     'pidns = "host"',
+    'utsns = "host"',
     "read_only = true",
   ])("tells a stopped Job from a finished one with %j", async (defaults) => {
     service = await startPodman(program, defaults);

@@ -291,6 +291,8 @@ export const taskAssignmentSchema = v.strictObject({
     /** If absent, the limits equal the requests above. */
     limits: v.optional(v.strictObject({ cpuMillicores: limit, memoryBytes: limit })),
     secrets: v.optional(v.array(v.strictObject({ name, value: v.string() }))),
+    /** The variables whose values are secrets. Version 5. */
+    secretEnvironment: v.optional(stringMap(Number.POSITIVE_INFINITY)),
     volumeClaims: v.optional(
       v.array(v.strictObject({ claim: name, target: text, readOnly: v.optional(v.boolean()) })),
     ),

@@ -139,6 +139,7 @@ const jobTemplate = {
         name: nonEmpty,
         key: v.optional(nonEmpty),
         file: v.optional(nonEmpty),
+        env: v.optional(nonEmpty),
       }),
     ),
   ),

@@ -56,7 +56,7 @@ const FORMS: Readonly<Record<string, string>> = {
   networks: "write a list of names, such as [database]",
   onExitCodes: "write {in: [1]}",
   placement: "write a list of {key, operator, value}",
-  secrets: "write a list of {name, key, file}; key and file are optional",
+  secrets: "write a list of {name, key, file, env}; only name is required",
   user: "write a name that the host's policy offers, such as backup; a Job cannot name a uid",
   volumeClaims: "write a list of {claim, target}",
   volumes: "write a list of {source, target}",

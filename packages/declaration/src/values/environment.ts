@@ -22,17 +22,24 @@ export function variableTypeProblem(name: string, value: unknown): Problem {
   };
 }
 
-function checkVariable(name: string, value: unknown): Problem | undefined {
+/** Checks that a name is valid for a variable, and is not one of the host's. */
+export function checkVariableName(name: string): Problem | undefined {
   if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || name === "__proto__") {
     const message = "this is not a valid name for a variable";
     const help = "use letters, digits and underscores, and do not begin with a digit";
-    return { code: "env.name", anchor: "key", message, found: quote(name), help };
+    return { code: "env.name", message, found: quote(name), help };
   }
   if (name.startsWith("MESH_")) {
     const message = "names that begin with MESH_ are set by the host";
     const help = "use another name";
-    return { code: "env.reserved", anchor: "key", message, found: quote(name), help };
+    return { code: "env.reserved", message, found: quote(name), help };
   }
+  return undefined;
+}
+
+function checkVariable(name: string, value: unknown): Problem | undefined {
+  const invalid = checkVariableName(name);
+  if (invalid !== undefined) return { ...invalid, anchor: "key" };
   // The schema does not check variables that are named like a property of every object, such as
   // `constructor`.
   if (typeof value !== "string") return variableTypeProblem(name, value);

@@ -50,12 +50,13 @@ export async function assignmentsOf(
       await fleet.scheduler.assignments.release([record]);
       continue;
     }
-    const secrets = "missing" in found ? [] : found.values;
+    const { files: secrets, variables } = "missing" in found ? { files: [], variables: {} } : found;
     const assignment = assignmentOf(record, state, { spec, secrets });
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
     const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
     const isLate = isPastStartDeadline(state, fleet.scheduler.now());
-    assignments.push(protocol >= 4 ? withVersion4(third, spec, isLate) : third);
+    const fourth = protocol >= 4 ? withVersion4(third, spec, isLate) : third;
+    assignments.push(protocol >= 5 ? withVersion5(fourth, variables) : fourth);
   }
   return assignments;
 }
@@ -146,4 +147,12 @@ function withVersion4(
     ...(isLate && { isLate }),
     work: { ...assignment.work, ...(user && { user }) },
   };
+}
+
+function withVersion5(
+  assignment: TaskAssignment,
+  secretEnvironment: Readonly<Record<string, string>>,
+): TaskAssignment {
+  if (Object.keys(secretEnvironment).length === 0) return assignment;
+  return { ...assignment, work: { ...assignment.work, secretEnvironment } };
 }

@@ -24,7 +24,16 @@ type Features =
   | "resources"
   | "hostFolders"
   | "networks"
-  | "user";
+  | "user"
+  | "secrets";
+
+/** The first protocol version in which a secret can be a variable. */
+export const SECRET_VARIABLES_SINCE = 5;
+
+/** Whether a Job has a variable whose value is a secret. */
+export function hasSecretVariables({ secrets = [] }: Pick<JobSpec, "secrets">): boolean {
+  return secrets.some(({ env }) => env !== undefined);
+}
 
 /** The fields of a Job that an agent of this protocol version would not honour. */
 export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: number): string[] {
@@ -36,6 +45,7 @@ export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: numbe
     ["hostFolders", 3, hostFolders.length > 0],
     ["networks", 3, networks.length > 0],
     ["user", 4, spec.user !== undefined],
+    ["secrets with env", SECRET_VARIABLES_SINCE, hasSecretVariables(spec)],
   ];
   return fields.filter(([, since, isUsed]) => isUsed && since > protocol).map(([name]) => name);
 }

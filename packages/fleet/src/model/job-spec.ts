@@ -13,7 +13,7 @@ export interface Demand {
   readonly placement: readonly PlacementConstraint[];
   /** Names of volume claims, in order. */
   readonly claims: readonly string[];
-  /** The host folders, networks and user that the node must offer. */
+  /** The host folders, networks, user and features that the node must offer. */
   readonly needs: readonly string[];
 }
 
@@ -103,7 +103,7 @@ const LONGEST_KIND = 500;
 function kindOf(namespace: string, work: ContainerWork): string {
   const { resources, placement = [], volumeClaims = [] } = work;
   const { cpuMillicores, memoryBytes } = requestOf(resources);
-  const { hostFolders: _, networks: __, user: ___, ...others } = work;
+  const { hostFolders: _, networks: __, user: ___, secrets: ____, ...others } = work;
   const agent = unsupportedFields(others, 1).length > 0 ? [CURRENT_AGENT] : [];
   const needs = needsOf(work).map((value) => ({ key: NEED_KEY, operator: "equals", value }));
   const constraints = [...placement, ...agent, ...needs].map(

@@ -1,21 +1,25 @@
 import type { JobSpec } from "@mesh/jobs";
 import type { NodeView } from "@mesh/protocol";
+import { hasSecretVariables, SECRET_VARIABLES_SINCE } from "./agent-features.ts";
 
-// Matches the folders, networks and user that a Job asks for with those that a node offers.
+// Matches what a Job asks for, such as folders and networks, with what a node offers.
 
-type Asked = Pick<JobSpec, "hostFolders" | "networks" | "user">;
+type Asked = Pick<JobSpec, "hostFolders" | "networks" | "user" | "secrets">;
 
 const WRITE_ACCESS = "write access to ";
+const SECRET_VARIABLES = "secrets as variables (upgrade the agent)";
 
 const folderOffer = (name: string, isWritable: boolean): string =>
   `${isWritable ? WRITE_ACCESS : ""}folder ${name}`;
 
 /** What a node must offer to run the Job, in the words that explain a wait. */
-export function needsOf({ hostFolders = [], networks = [], user }: Asked): string[] {
+export function needsOf(asked: Asked): string[] {
+  const { hostFolders = [], networks = [], user } = asked;
   const needs = [
     ...hostFolders.map(({ name, readOnly }) => folderOffer(name, !readOnly)),
     ...networks.map((name) => `network ${name}`),
     ...(user === undefined ? [] : [`user ${user}`]),
+    ...(hasSecretVariables(asked) ? [SECRET_VARIABLES] : []),
   ];
   return [...new Set(needs)].sort();
 }
@@ -25,11 +29,15 @@ export function withImpliedNeeds(needs: readonly string[]): readonly string[] {
   return [...new Set([...needs.map((need) => need.replace(WRITE_ACCESS, "")), ...needs])];
 }
 
-/** The needs that a node with these offers meets. */
-export function needsMetBy(offers: NodeView["offers"]): readonly string[] {
+/** The needs that a node with these offers and this protocol version meets. */
+export function needsMetBy(offers: NodeView["offers"], protocol: number): readonly string[] {
   const { folders = [], networks = [], users = [] } = offers ?? {};
   const hostFolders = folders.flatMap(({ name, writable }) =>
     [true, !writable].map((readOnly) => ({ name, target: "", readOnly })),
   );
-  return [...needsOf({ hostFolders, networks }), ...users.flatMap((user) => needsOf({ user }))];
+  return [
+    ...needsOf({ hostFolders, networks }),
+    ...users.flatMap((user) => needsOf({ user })),
+    ...(protocol >= SECRET_VARIABLES_SINCE ? [SECRET_VARIABLES] : []),
+  ];
 }

@@ -18,6 +18,12 @@ interface SecretValue {
   readonly value: string;
 }
 
+/** The values of a Job's secrets, by how its process gets them. */
+interface SecretValues {
+  readonly files: readonly SecretValue[];
+  readonly variables: Readonly<Record<string, string>>;
+}
+
 /** What a Job lacks, and the command that sets it. */
 interface MissingSecret {
   readonly missing: string;
@@ -37,12 +43,7 @@ const SECRET: Columns = [
 export async function readSecrets(
   { database }: Fleet,
   secrets: readonly { readonly namespace: string; readonly name: string }[],
-): Promise<
-  (
-    namespace: string,
-    references: References,
-  ) => { readonly values: readonly SecretValue[] } | MissingSecret
-> {
+): Promise<(namespace: string, references: References) => SecretValues | MissingSecret> {
   const items = [...new Map(secrets.map((one) => [`${one.namespace}/${one.name}`, one])).values()];
   const text = `select s.namespace, s.name, s.key, s.value from ${database.rows(SECRET)} i
     join ${database.table("secrets")} s on s.namespace = i."namespace" and s.name = i."name"`;
@@ -51,14 +52,24 @@ export async function readSecrets(
     rows.map(({ namespace, name, key, value }) => [`${namespace}/${name}/${key}`, value as string]),
   );
   return (namespace, references) => {
-    const values: SecretValue[] = [];
+    const files: SecretValue[] = [];
+    const variables: Record<string, string> = {};
     const missing = new Map<string, string[]>();
-    for (const { name, key = DEFAULT_KEY, file = name } of references) {
+    for (const {
+      name,
+      key = DEFAULT_KEY,
+      env,
+      file = env === undefined ? name : undefined,
+    } of references) {
       const value = known.get(`${namespace}/${name}/${key}`);
-      if (value !== undefined) values.push({ name: file, value });
-      else missing.set(name, [...(missing.get(name) ?? []), key]);
+      if (value === undefined) {
+        missing.set(name, [...new Set([...(missing.get(name) ?? []), key])]);
+        continue;
+      }
+      if (file !== undefined) files.push({ name: file, value });
+      if (env !== undefined) variables[env] = value;
     }
-    return missing.size === 0 ? { values } : describeMissing(namespace, [...missing]);
+    return missing.size === 0 ? { files, variables } : describeMissing(namespace, [...missing]);
   };
 }
 

@@ -50,6 +50,25 @@ describe("an older agent", () => {
     expect(await host.tasks()).toMatchObject([{ work }]);
   });
 
+  it("gets a Job with a secret as a variable only after its upgrade", async () => {
+    const { create, host, register, fleet, mesh } = await withAgent(4);
+    const values = { user: "app", password: "a=$b\n" };
+    await mesh.setSecret("default", "db", values);
+    const secrets = [
+      { name: "db", key: "user", env: "PGUSER" },
+      { name: "db", key: "password", env: "PGPASSWORD", file: "pgpass" },
+    ];
+    await create({ secrets });
+    expect(await host.tasks()).toEqual([]);
+    const works = (await fleet.scheduler.assignments.backlog()).map(({ work }) => work);
+    const [wait] = (await whyWaiting(fleet, works)).values();
+    expect(wait?.why).toContain("does not offer secrets as variables (upgrade the agent)");
+    await register(5);
+    const [task] = await host.tasks();
+    expect(task?.work.secrets).toEqual([{ name: "pgpass", value: values.password }]);
+    expect(task?.work.secretEnvironment).toEqual({ PGUSER: "app", PGPASSWORD: values.password });
+  });
+
   it("gets a Job whose options say what it does anyway, without new fields", async () => {
     const { create, host } = await withAgent(1);
     await create({ imagePullPolicy: "IfNotPresent", resources: { limits: { cpu: "0.1" } } });

@@ -98,6 +98,10 @@ export interface ContainerSpec {
   readonly entrypoint?: readonly string[] | undefined;
   readonly command?: readonly string[] | undefined;
   readonly environment: Readonly<Record<string, string>>;
+  /** More variables, whose values an adapter must not write to a file or pass as arguments. */
+  readonly secretEnvironment?: Readonly<Record<string, string>> | undefined;
+  /** If absent, the engine chooses one. A plain process has the machine's. */
+  readonly hostname?: string | undefined;
   readonly uid: number;
   readonly gid: number;
   readonly mounts: readonly Mount[];

@@ -78,6 +78,11 @@ export function isService(labels: Labels): boolean {
   return labels[`${PREFIX}kind`] === "service";
 }
 
+/** Whether an agent has created the container, for any host. */
+export function isOfMesh(labels: Labels): boolean {
+  return Object.hasOwn(labels, `${PREFIX}host`);
+}
+
 /** Labels that every container of this host carries. */
 export function hostLabels(host: string): Labels {
   return { [`${PREFIX}v`]: VERSION, [`${PREFIX}host`]: host };

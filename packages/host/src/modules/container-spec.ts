@@ -33,10 +33,13 @@ export function createContainerSpecs(
   files: ModuleFiles,
   accounts: Accounts,
 ): ContainerSpecs {
-  const { host, defaults } = settings;
+  const { host, node, defaults } = settings;
   const identity = (owner: Owner) => ({
     name: containerName(host, owner),
     labels: writeLabels(host, owner),
+    // Tools such as restic and borg recognize their earlier runs by it. A node's name is a DNS
+    // label, so it is never too long.
+    hostname: node,
   });
   return {
     limits: defaults,

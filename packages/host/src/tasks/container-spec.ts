@@ -56,6 +56,7 @@ export async function taskSpec(
       ...runEnvironment(facts),
       ...(secrets.length === 0 ? {} : { [SECRETS_VARIABLE]: SECRETS_TARGET }),
     },
+    ...(work.secretEnvironment && { secretEnvironment: work.secretEnvironment }),
     ...user,
     mounts: [...claimMounts(settings, assignment, account), ...granted.mounts, ...secrets],
     ...(granted.networks.length === 0 ? {} : { networks: granted.networks }),
@@ -94,10 +95,11 @@ function checkWork({ namespace, jobName, work }: TaskAssignment, bound: HostBoun
     refuse(`this host allows ${maximum.cpu} millicores at most`);
   // The same rules as where the Job was written: names, targets, what no process can be given.
   const { hostFolders, networks } = work;
+  const variables = Object.keys(work.secretEnvironment ?? {}).map((env) => ({ name: "any", env }));
   const mounts = {
     volumeClaims,
     hostFolders,
-    secrets: secrets.length > 0 ? [{ name: "any" }] : [],
+    secrets: [...(secrets.length > 0 ? [{ name: "any" }] : []), ...variables],
   };
   const fields = { entrypoint, command, environment, networks, ...mounts };
   const validated = safeParseManifest({ kind: "Job", name: jobName, image, ...present(fields) });

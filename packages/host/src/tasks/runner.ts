@@ -14,6 +14,7 @@ import { retry } from "../engine/retry.ts";
 import type { Journal, StopReason, TaskRecord } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
+import { withoutSecrets } from "./secrets.ts";
 
 /** The tasks that the server has given to this node. */
 export interface Tasks {
@@ -56,6 +57,8 @@ export interface TasksContext extends TaskSpecContext, SupervisorContext {
   readonly onFatal: (error: unknown) => void;
 }
 
+type Variables = Readonly<Record<string, string>>;
+
 export function createTasks(context: TasksContext): Tasks {
   const { journal } = context;
   const active = createActiveTasks(context);
@@ -78,10 +81,11 @@ export function createTasks(context: TasksContext): Tasks {
       return true;
     }
     journal.putTask({ taskId, phase: "starting", disconnectToleranceSeconds });
-    active.track(taskId, (signal) => {
+    const specOf: Work["container"] = (signal) => {
       context.log.info({ taskId, job: assignment.jobName }, "task");
       return taskSpec(context, assignment, signal);
-    });
+    };
+    active.track(taskId, specOf, assignment.work.secretEnvironment);
     return true;
   };
   const remove = (taskId: string): void => {
@@ -151,7 +155,7 @@ function createActiveTasks(context: TasksContext) {
   return {
     has: (taskId: string) => active.has(taskId),
     ids: () => active.keys(),
-    track: (taskId: string, container: Work["container"]): void => {
+    track: (taskId: string, container: Work["container"], secrets: Variables = {}): void => {
       const supervised = supervise(context, {
         id: taskId,
         container,
@@ -180,7 +184,7 @@ function createActiveTasks(context: TasksContext) {
             signal.throwIfAborted();
           }
           const stored = context.journal.task(taskId) ?? { taskId, phase: "starting" };
-          recordEnd(context, stored, reportOf(end), end.output);
+          recordEnd(context, stored, reportOf(end, secrets), end.output);
         })
         .catch((error: unknown) => {
           if (!signal.aborted) context.onFatal(error);
@@ -212,8 +216,12 @@ function createActiveTasks(context: TasksContext) {
 }
 
 /** A container that was stopped is reported as that, whatever code its end left behind. */
-function reportOf({ end, stopReason }: ContainerResult): TaskReport {
-  if (stopReason === undefined) return taskReportOf(end);
+function reportOf({ end, stopReason }: ContainerResult, secrets: Variables): TaskReport {
+  if (stopReason === undefined) {
+    // An engine can quote the environment of a container that it cannot start.
+    const message = end.message && withoutSecrets(end.message, secrets);
+    return taskReportOf(message ? { ...end, message } : end);
+  }
   if (stopReason === "removed") return { status: "removed" };
   const reason = stopReason === "nodeLost" ? "nodeLost" : "unknown";
   return taskReportOf(failure(reason, STOP_TEXTS[stopReason]));

@@ -54,3 +54,30 @@ it("a container gets its entrypoint, pull policy and missed occurrences", async 
     environment: { MESH_MISSED_SINCE: "2026-10-13T08:00:00Z", MESH_MISSED_COUNT: "4" },
   });
 });
+
+it("a container has the node's name as its host name", async () => {
+  expect((await run(assignment())).spec?.hostname).toBe("n1");
+});
+
+it.each([{ MESH_NAME: "made-up" }, { "A=B": "made-up" }, { TZ: "made-up" }])(
+  "a host refuses the secret variables %j",
+  async (secretEnvironment) => {
+    const work = { secretEnvironment, environment: { TZ: "UTC" } };
+    const { spec, report } = await run(assignment({}, work));
+    expect([spec, report]).toMatchObject([undefined, { reason: "neverStarted" }]);
+    expect(JSON.stringify(report)).not.toContain("made-up");
+  },
+);
+
+it.each([
+  ["42", "bad value 42 in line 142", "bad value $PIN in line 142"],
+  ["a.*(", 'bad "xa.*(y", not abc(', 'bad "x$PINy", not abc('],
+  ['first"\nsecond', 'bad "first\\"\\nsecond" at second', 'bad "$PIN" at $PIN'],
+  ["", "bad value", "bad value"],
+])("the secret %j is removed from the engine's error", async (PIN, refused, message) => {
+  const world = createWorld({ now: "09:00:00", behave: () => ({ refused }) });
+  await world.start();
+  world.server.setTasks([assignment({}, { secretEnvironment: { PIN } })]);
+  await world.until("09:00:10");
+  expect(reportsOf(world)).toMatchObject([{ message }]);
+});

@@ -87,13 +87,15 @@ export interface ResourceLimits {
 /** When a node pulls an image: before every attempt, only if it has no copy, or never. */
 export type ImagePullPolicy = "Always" | "IfNotPresent" | "Never";
 
-/** One key of a secret, which the container reads as a file. */
+/** One key of a secret, which the container reads as a file, as a variable, or as both. */
 export interface SecretReference {
   readonly name: string;
   /** Defaults to `value`. */
   readonly key?: string | undefined;
-  /** The name of the file. Defaults to the name of the secret. */
+  /** The name of the file. Defaults to the name of the secret, or with `env` to no file. */
   readonly file?: string | undefined;
+  /** The name of an environment variable that gets the value. */
+  readonly env?: string | undefined;
 }
 
 /** A condition on a node: its label must have this value, or must not have it. */

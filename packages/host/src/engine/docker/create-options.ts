@@ -40,8 +40,10 @@ export function createRequest(setup: EngineSetup, spec: DockerSpec): object {
 }
 
 /** The environment as `NAME=value` entries. */
-export function environmentOf({ environment }: ContainerSpec): string[] {
-  return Object.entries(environment).map(([key, value]) => `${key}=${value}`);
+export function environmentOf({ environment, secretEnvironment }: ContainerSpec): string[] {
+  return Object.entries({ ...environment, ...secretEnvironment }).map(
+    ([key, value]) => `${key}=${value}`,
+  );
 }
 
 /** An engine's error message with `$NAME` in place of each environment value that it quotes. */
@@ -81,6 +83,7 @@ function createOptions(setup: EngineSetup, spec: DockerSpec): Dockerode.Containe
     ...(entrypoint && { Entrypoint: entrypoint.length === 0 ? [""] : [...entrypoint] }),
     ...(spec.command === undefined ? {} : { Cmd: [...spec.command] }),
     Env: environmentOf(spec),
+    ...(spec.hostname === undefined ? {} : { Hostname: spec.hostname }),
     Labels: { ...spec.labels },
     User: `${spec.uid}:${spec.gid}`,
     // This is Docker's default. Without it, `podman stop` of version 4.3 kills at once.
@@ -127,6 +130,8 @@ function podmanOptions({ keepsId }: DockerSpec, isService: boolean): Dockerode.H
   return {
     // Podman can default to the host's PID namespace, where the init would not be process 1.
     PidMode: "private",
+    // The same holds for the UTS namespace, where it would refuse a host name.
+    UTSMode: "private",
     ...(keepsId && { UsernsMode: "keep-id" }),
     // The usual default, journald, drops lines above its rate limit. The agent does not read the
     // output of a service, so that stays where the host's owner wants it.

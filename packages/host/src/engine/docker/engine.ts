@@ -20,6 +20,7 @@ import {
   environmentOf,
   withoutValues,
 } from "./create-options.ts";
+import { withFreeHostname } from "./hostname.ts";
 import { createImagePuller, type RegistryCredentials } from "./image-pull.ts";
 import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
@@ -73,7 +74,7 @@ export function dockerEngine(options: {
   let accountUid: number | undefined;
   const createForWork = async (spec: ContainerSpec): Promise<string> => {
     if (options.isAccount?.(spec.uid)) accountUid = spec.uid;
-    return createForUser(await mapRootless(spec));
+    return createForUser(await mapRootless(await withFreeHostname(connection, spec)));
   };
   const start = (id: string): Promise<void> => startContainer(connection, kind, id);
   const inspect = async (id: string) => containerStateOf(await inspectContainer(connection, id));

@@ -34,6 +34,8 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
   const children = new Map<string, ChildProcess>();
   /** The containers that this agent has started. */
   const started = new Set<string>();
+  /** Kept out of `spec.json`. After a restart, the agent creates an unstarted task again. */
+  const secrets = new Map<string, ContainerSpec["secretEnvironment"]>();
   const location = (id: string): ContainerFolder => ({ folder: join(options.directory, id) });
   /** The members of each run when they were last listed. */
   const seen = new Map<string, readonly LiveProcess[]>();
@@ -99,11 +101,15 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
     isolates: false,
     hasImage: () => Promise.resolve(false),
     ensureImage: () => Promise.resolve(),
-    create: async (spec) => createFolder(options.directory, spec),
+    create: async ({ secretEnvironment, ...spec }) => {
+      const id = createFolder(options.directory, spec);
+      secrets.set(id, secretEnvironment);
+      return id;
+    },
     start: async (id) => {
       if (isRunning(id)) return;
       trimOutput(location(id));
-      const child = await startProcess(location(id), id, options.clock);
+      const child = await startProcess(location(id), id, options.clock, secrets.get(id));
       children.set(id, child);
       child.once("exit", () => children.delete(id));
       started.add(id);
@@ -134,6 +140,7 @@ export function rawExecEngine(options: { directory: string; clock: Clock }): Eng
       if (isRunning(id)) await forceEnd(id);
       releaseRun(location(id));
       started.delete(id);
+      secrets.delete(id);
       removeFolder(location(id));
     },
     list: async (labels) => listFolders(options.directory, labels),

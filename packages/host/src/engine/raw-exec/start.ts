@@ -37,6 +37,7 @@ export async function startProcess(
   location: ContainerFolder,
   id: string,
   clock: Clock,
+  secretEnvironment?: ContainerSpec["secretEnvironment"],
 ): Promise<ChildProcess> {
   const spec = readSpec(location);
   if (spec === undefined) throw new EngineError("neverStarted", `there is no container ${id}`);
@@ -67,7 +68,7 @@ export async function startProcess(
     const [output, pid, exit] = files as [number, number, number];
     const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", cgroup ?? "", ...command], {
       cwd: work,
-      env: environment,
+      env: { ...environment, ...secretEnvironment },
       detached: true,
       stdio: ["pipe", output, output, pid, exit],
       ...owner,
