@@ -68,13 +68,8 @@ it.each(["before", "during"])(
     if (when === "before") copy();
     await run();
     if (when === "during") copy();
-    const copiedLease = (await mesh.node("web")).leaseExpiresAt;
     await start("clone");
     await expect.poll(() => mesh.attention(), SOON).toMatchObject([{ condition: "duplicated" }]);
-    // The lease in the copied journal has ended by then.
-    await expect
-      .poll(async () => (await mesh.node("web")).leaseExpiresAt, SOON)
-      .toBeGreaterThan(copiedLease + 9_000);
     await expectOneSuccessfulProcess();
   },
 );

@@ -174,7 +174,6 @@ function wire(parts: HostParts, end: End) {
   });
   const tasks = createTasks({ ...common, health, holdsLease: guard.holds });
   const intake = createIntake({ ...parts, reconciler, services, tasks, health, onChange });
-  const leases = createWakeSignal();
   const link = createLink({
     ...parts,
     registration: registrationOf(settings, parts.engine),
@@ -186,18 +185,13 @@ function wire(parts: HostParts, end: End) {
     generation: intake.generation,
     stopping: tasks.stopping,
     deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
-    onLease: (grant) => {
-      guard.granted(grant);
-      leases.notify();
-    },
+    onLease: guard.granted,
     onOpenRuns: openRunsReporter(common),
     onPoll: intake.take,
     onAcknowledged: tasks.afterAcknowledgement,
   });
   const begin = async (): Promise<void> => {
     health.watch().catch(onFatal);
-    while (isCopy(parts) && !accepting.aborted) await leases.wait(accepting);
-    if (isCopy(parts)) return;
     await recover({ ...parts, signal, runs, tasks });
     if (accepting.aborted) return;
     tasks.afterAcknowledgement();
@@ -206,15 +200,6 @@ function wire(parts: HostParts, end: End) {
     reconciler.resume();
   };
   return { runs, tasks, services, link, intake, health, begin };
-}
-
-/**
- * Whether the journal's lease belongs to another agent on this machine, as after `cp -r` of the
- * data folder. The work in it may be that agent's, so it is left alone until the server decides.
- */
-function isCopy({ journal, clock, settings }: HostParts): boolean {
-  const { epoch, agentId = settings.agentId } = journal.lease() ?? {};
-  return epoch === clock.epoch && agentId !== settings.agentId;
 }
 
 async function stopEverything(

@@ -76,8 +76,6 @@ export interface LeaseDeadline {
   readonly elapsedMs: number;
   /** Absent in the journal of an agent that knew no disconnect tolerance. */
   readonly grant?: Grant;
-  /** The agent that it was granted to. Absent before protocol 5. */
-  readonly agentId?: string;
 }
 
 /** What the server granted in response to a heartbeat that was sent at `sentAt` of elapsed time. */

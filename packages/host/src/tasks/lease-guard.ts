@@ -59,7 +59,7 @@ export function createLeaseGuard(context: {
     granted: (grant) => {
       if (grant.sentAt < (lease?.grant?.sentAt ?? grant.sentAt)) return;
       const elapsedMs = grant.sentAt + (grant.leaseSeconds - graceOf(grant)) * 1000;
-      lease = { epoch: clock.epoch, elapsedMs, grant, agentId: settings.agentId };
+      lease = { epoch: clock.epoch, elapsedMs, grant };
       journal.setLease(lease);
       checkAt(elapsedMs);
     },

@@ -5,7 +5,7 @@ import {
   type RegisterRequest,
   type Report,
 } from "@mesh/protocol";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { NewReport } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import { type Log, silentLog } from "../../src/runtime/log.ts";
@@ -103,6 +103,28 @@ describe("the agent's side of the link", () => {
     await world.clock.advance(60_000);
     expect(world.times("register")).toEqual([0, 1000, 3000, 5000, 7000]);
     expect(world.times("poll")).toEqual([7000]);
+    world.stop();
+  });
+
+  it("heartbeats as often under a long lease, so that the server can tell a reboot from a clone", async () => {
+    const lease = { ...LEASE, leaseSeconds: 600 };
+    const world = linked({ register: async () => lease, heartbeat: async () => lease });
+    await world.clock.advance(16_000);
+    expect(world.times("heartbeat")).toEqual([0, 7500, 15_000]);
+    world.stop();
+  });
+
+  it("registers with the tasks that it has started", async () => {
+    const register = vi.fn(() => Promise.reject(new Error("in use")));
+    const world = linked({ register });
+    for (const phase of ["starting", "running", "ended"] as const) {
+      world.journal.putTask({ taskId: phase, phase });
+    }
+    await world.clock.advance(2000);
+    expect(register.mock.lastCall).toMatchObject([
+      { startedTasks: ["ended", "running"] },
+      undefined,
+    ]);
     world.stop();
   });
 
