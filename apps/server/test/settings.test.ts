@@ -37,6 +37,12 @@ describe("settings", () => {
     });
   });
 
+  it("include a receiver from MESH_NOTIFY_URL", () => {
+    const url = "https://example.org/hook";
+    const notify = [{ url, format: "json" }];
+    expect(readSettings(undefined, { MESH_NOTIFY_URL: url })).toEqual({ notify });
+  });
+
   it("do not include variables that are empty, as the delivered file has them", () => {
     const file = join(folder, "server.json");
     writeFileSync(file, JSON.stringify({ dataDir: "/from/file" }));

@@ -3,6 +3,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { createClient } from "@mesh/protocol";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { openInbox } from "../../../../packages/fleet/test/support/receiver.ts";
 import { type DevProcess, processesIn, spawnDev } from "../support/dev-process.ts";
 import { mesh, temporaryFolder } from "../support/mesh.ts";
 import { unpackServer } from "../support/released-data.ts";
@@ -141,6 +142,20 @@ describe("mesh dev", { timeout: 60_000 }, () => {
     expect(err).toContain(url);
     expect(second.lines).toEqual([]);
     expect((await mesh(["get", "nodes", "--server", url])).exitCode).toBe(0);
+  });
+
+  it("notifies the receiver in MESH_NOTIFY_URL", async () => {
+    const { url, got } = await openInbox();
+    const folder = join(root, "notify");
+    mkdirSync(folder);
+    const one = spawnDev(folder, ["--engine", "raw-exec", "--port", "0"], { MESH_NOTIFY_URL: url });
+    started.push(one);
+    const env = { MESH_SERVER: await urlOf(one) };
+    expect(await mesh(["notify", "test"], { env })).toMatchObject({ exitCode: 0 });
+    expect(got).toMatchObject([{ type: "test" }]);
+    await one.line(/^That was a Job/);
+    one.kill("SIGINT");
+    await one.ended;
   });
 
   it("a port in use: one clear line, one that helps, exit code 1", async () => {

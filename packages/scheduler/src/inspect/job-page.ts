@@ -214,8 +214,9 @@ function whyItEnded(state: WorkState): readonly string[] {
   const { reason, status, spec } = state.job;
   if (reason === undefined) return [];
   const limit = spec.backoffLimit ?? 0;
-  const attempts = limit === 0 ? "one attempt" : `${limit + 1} attempts`;
-  const allowed = reason === "backoffLimit" ? `; backoffLimit ${limit} allows ${attempts}` : "";
+  const isLimit = reason === "backoffLimit";
+  if (isLimit && limit === 0) return ["It failed and was not retried, because backoffLimit is 0."];
+  const allowed = isLimit ? `; backoffLimit ${limit} allows ${limit + 1} attempts` : "";
   return [`It ${status}, because ${explainCause(reason, state)}${allowed}.`];
 }
 
