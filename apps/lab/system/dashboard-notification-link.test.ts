@@ -81,7 +81,7 @@ inChromium("the link in a notification", () => {
     await page.getByLabel(/^Access token/).fill(OPERATOR);
     await page.keyboard.press("Enter");
     await waitForText(page, "reading the photos");
-    expect(await page.locator("main").innerText()).toContain(run);
+    expect(await page.locator("main").textContent()).toContain(run);
     await waitForText(page, "It failed and was not retried");
   });
 });
