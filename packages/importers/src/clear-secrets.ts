@@ -51,25 +51,37 @@ export function hideSecrets(
   return { text: shown, names: [...names] };
 }
 
+/** Whether a variable's name or value suggests a secret. A switch such as `USE_TOKEN=1` is none. */
+export function isSecretVariable(name: string, value: string): boolean {
+  if (/^(?:[01]|true|false|yes|no|on|off)$/i.test(value)) return false;
+  return (SECRET_NAME.test(name) && !isElsewhere(value)) || hideSecrets(value).names.length > 0;
+}
+
+/** A quoted source without these values, and without what else looks like a secret. */
+export function hideValues(text: string, values: readonly string[]): string {
+  const long = values.filter(({ length }) => length >= 4);
+  return hideSecrets(long.reduce((rest, value) => rest.replaceAll(value, "***"), text)).text;
+}
+
 /** The entry with no secret in its comments, but with a note about those that its work has. */
 export function withoutSecrets(entry: Entry): Entry {
   const found = entry.manifests.slice(0, 1).flatMap(secretsOf);
-  const values = found.flatMap(({ value = "" }) => (value.length < 4 ? [] : [value]));
-  const hidden = (text: string): string =>
-    hideSecrets(values.reduce((rest, value) => rest.replaceAll(value, "***"), text)).text;
+  const values = found.flatMap(({ value }) => value ?? []);
+  const original = entry.original.map((text) => hideValues(text, values));
   const secrets = [...new Set(found.map(({ name }) => name))];
   // Notes name variables but never quote their values, so masking could only garble advice.
   const notes = [...entry.notes];
   if (secrets.length > 0) notes.push(`it has ${secretAdvice(secrets)}`);
-  return { ...entry, original: entry.original.map(hidden), notes, secrets };
+  return { ...entry, original, notes, secrets };
 }
 
 /** Names what was found and says what to do with it, in several lines. */
 export function secretAdvice(names: readonly string[]): string {
   const secret = plainName(names[0] ?? "");
+  const env = (names[0] ?? "").toUpperCase().replaceAll("-", "_");
   return [
     `what looks like a secret (${names.join(", ")}): keep it out of the file`,
-    `with mesh secret set ${secret}, and read it from "$MESH_SECRETS/${secret}":`,
+    `with mesh secret set ${secret}, and secrets: [{name: ${secret}, env: ${env}}]:`,
     "see docs/fleet/containers.md#secrets",
   ].join("\n");
 }
@@ -78,10 +90,7 @@ function secretsOf(manifest: Manifest): readonly { name: string; value?: string 
   if (manifest.kind === "Module") return [];
   const { command = [], environment = {} } =
     manifest.kind === "CronJob" ? manifest.jobTemplate : manifest;
-  const set = Object.entries(environment).filter(
-    ([name, value]) =>
-      (SECRET_NAME.test(name) && !isElsewhere(value)) || hideSecrets(value).names.length > 0,
-  );
+  const set = Object.entries(environment).filter(([name, value]) => isSecretVariable(name, value));
   return [
     ...set.map(([name, value]) => ({ name, value })),
     ...hideSecrets(command.join(" ")).names.map((name) => ({ name })),

@@ -29,6 +29,7 @@ import {
 } from "./ofelia-setup.ts";
 import { type Refusal, type WorkContext, workOf } from "./ofelia-work.ts";
 import { withOffers } from "./offers.ts";
+import { withSecretVariables } from "./secret-variables.ts";
 
 interface ComposeOptions extends ImportOptions {
   /** The time zone that was asked for, instead of Ofelia's own. */
@@ -104,7 +105,8 @@ function importJobs(
     project: { file: compose, directory: options.directory?.replaceAll("$", () => "$$") },
     claimFor: createClaimNames(),
   };
-  const entries = [...withOffers(jobs.map((job) => entryOf(job, context))), ...others];
+  const converted = withOffers(jobs.map((job) => entryOf(job, context)));
+  const entries = [...withSecretVariables(converted), ...others];
   return { entries, timeZone: admitTimeZone(zone.timeZone).ok ? zone.timeZone : "UTC" };
 }
 
@@ -189,7 +191,8 @@ function convert(job: OfeliaJob, context: Context): Converted | Refusal {
   if (zone.doubt !== undefined && schedule.timeZone === undefined) {
     warnings.push(`${zone.doubt}, so ${timeZone} is assumed: give the time zone with --tz`);
   }
-  const notes = [...schedule.notes, USER_NOTE, ...globalNotes(context)];
+  const userNotes = jobTemplate.user === undefined ? [USER_NOTE] : [];
+  const notes = [...schedule.notes, ...userNotes, ...globalNotes(context)];
   return { manifests, notes, warnings: [...warnings, ...work.notes], needs, startsThere };
 }
 

@@ -13,6 +13,7 @@ import { type Exclusion, exclusionsOf } from "./flock.ts";
 import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
 import { withOffers } from "./offers.ts";
+import { withSecretVariables } from "./secret-variables.ts";
 import { doubtfulUser, hasUserColumn, isUserName } from "./user-column.ts";
 
 interface CrontabOptions extends Destination {
@@ -51,7 +52,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
       entries.push(entryOf(line, at, exclusionOf(line)));
     }
   }
-  return withOffers(entries);
+  return withSecretVariables(withOffers(entries));
 }
 
 interface Place extends CrontabOptions {

@@ -3,6 +3,7 @@ import { combine, resourcesOf, takeService, takeVariables } from "./compose-serv
 import { flagOf, jsonOr, type Service, wordsOf } from "./compose-values.ts";
 import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
 import type { Taken } from "./entry.ts";
+import { plainName } from "./names.ts";
 import type { OfeliaJob, Services } from "./ofelia-setup.ts";
 
 /** Why a job cannot be imported. */
@@ -29,14 +30,32 @@ const HANDLED = ["schedule", "no-overlap", "delete", "tty"];
 /** What a job runs, in a container of its own. Every label that is not used is reported. */
 export function workOf(job: OfeliaJob, context: WorkContext): Taken | Refusal {
   const used = new Set(HANDLED);
-  const work = convert(job, context, (label) => {
+  const take: TakeLabel = (label) => {
     used.add(label);
     return job.labels.get(label);
-  });
+  };
+  const container = convert(job, context, take);
+  const work = "message" in container ? container : withUser(container, job, take);
   const others = [...job.labels.keys()].filter((label) => !used.has(label)).join(", ");
   if ("message" in work || others === "") return work;
   const what = job.section === undefined ? "labels" : "settings";
   return { ...work, notes: [...work.notes, `these ${what} are not supported: ${others}`] };
+}
+
+/** A Job with a `user` cannot open volume claims, so there the label is reported instead. */
+function withUser(work: Taken, { type, labels }: OfeliaJob, take: TakeLabel): Taken {
+  const given = labels.get("user") ?? "";
+  const isUsable = type !== "job-local" && !work.template.volumeClaims?.length;
+  if (!isUsable || !/^[a-z0-9][\w.-]{0,24}(?::[\w.-]{1,25})?$/i.test(given)) return work;
+  take("user");
+  const user = plainName(/^\d/.test(given) ? `uid-${given}` : given);
+  const [uid = "UID", gid = "GID"] = given
+    .split(":")
+    .map((id) => (id === "root" ? "0" : /^\d+$/.exec(id)?.[0]));
+  const note =
+    `it ran as ${given}, and waits for a node that offers this user, with the image's ids:\n` +
+    `offers: {users: {${user}: {uid: ${uid}, gid: ${given === "root" ? 0 : gid}}}}`;
+  return combine([work, { template: { user }, notes: [note] }]);
 }
 
 function convert(job: OfeliaJob, context: WorkContext, take: TakeLabel): Taken | Refusal {

@@ -1,8 +1,8 @@
 import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
 import { expandVariables } from "./expansion.ts";
 import type { FieldReader } from "./field-reader.ts";
-import { type FindConfigMap, variablesOf } from "./from-environment.ts";
-import { storageOf, withOwnFiles } from "./from-storage.ts";
+import { type FindConfigMap, variablesOf, warnOfSecretsIn } from "./from-environment.ts";
+import { storageOf, withOwnFiles, withVariables } from "./from-storage.ts";
 import { isLatest } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 
@@ -30,11 +30,11 @@ export function containerOf(
   const isDefault = imagePullPolicy === "IfNotPresent" && !isLatest(image);
   const { environment } = variables;
   const storage = storageOf(reporter, pod, container);
-  const secrets = withOwnFiles([...storage.secrets, ...variables.secrets]);
+  const secrets = withVariables(withOwnFiles(storage.secrets), variables.secrets);
   return {
     image,
     ...(imagePullPolicy === undefined || isDefault ? {} : { imagePullPolicy }),
-    ...commandOf(container, environment),
+    ...commandOf(reporter, container, variables),
     ...(Object.keys(environment).length === 0 ? {} : { environment }),
     ...resourcesOf(container),
     ...(secrets.length === 0 ? {} : { secrets }),
@@ -54,12 +54,15 @@ function skipHarmless(security: FieldReader): void {
 
 /** The `command` of Kubernetes is the entrypoint here, and `args` is the command. */
 function commandOf(
+  reporter: Reporter,
   container: FieldReader,
-  environment: Readonly<Record<string, string>>,
+  { environment, secrets }: ReturnType<typeof variablesOf>,
 ): Pick<JobTemplate, "entrypoint" | "command"> {
-  const [entrypoint = [], command = []] = ["command", "args"].map((field) =>
-    container.strings(field)?.map((word) => expandVariables(word, environment)),
-  );
+  const [entrypoint = [], command = []] = ["command", "args"].map((field) => {
+    const words = container.strings(field) ?? [];
+    warnOfSecretsIn(reporter, [...container.path, field], words, secrets);
+    return words.map((word) => expandVariables(word, environment));
+  });
   return {
     ...(entrypoint.length === 0 ? {} : { entrypoint }),
     ...(command.length === 0 ? {} : { command }),

@@ -14,18 +14,20 @@ interface Variables {
   readonly secrets: readonly Secret[];
 }
 
-/** The variables whose values are known, and the secrets that others were read from. */
+/** The variables whose values are known, and those from secrets. */
 export function variablesOf(
   reporter: Reporter,
   container: FieldReader,
   find: FindConfigMap,
 ): Variables {
   const values = new Map(container.maps("envFrom").flatMap((one) => readAll(reporter, one, find)));
-  const secrets: Secret[] = [];
+  const secrets = new Map<string, Secret>();
   for (const variable of container.maps("env")) {
     const name = variable.text("name") ?? "";
     const literal = variable.text("value") ?? "";
     const source = variable.map("valueFrom");
+    warnOfSecretsIn(reporter, variable.path, [literal], [...secrets.values()]);
+    secrets.delete(name);
     const value = source.isEmpty()
       ? expandVariables(literal, Object.fromEntries(values))
       : readKey(source.map("configMapKeyRef"), find);
@@ -39,12 +41,12 @@ export function variablesOf(
     source.skip("fieldRef", "resourceFieldRef", "fileKeyRef");
     if (secret !== undefined) {
       const key = reference.text("key") ?? "value";
-      const file = key === "value" ? secret : `${secret}-${key}`;
       reference.skipIf("optional", false);
-      secrets.push(secretOf(secret, key, file));
+      if (!isAllowed(reporter, container, name)) continue;
+      secrets.set(name, { ...secretOf(secret, key), env: name });
       reporter.warn("kubernetes.secret", variable.path, {
-        message: `the variable ${name} is the file "$MESH_SECRETS/${file}" here`,
-        help: `read the file instead, and set the secret: mesh secret set ${secret} ${key}`,
+        message: `the variable ${name} needs the secret ${secret} here too`,
+        help: `before the Job starts: mesh secret set ${secret} ${key}`,
       });
     } else if (!EXPORTED.test(name)) {
       reporter.warn("kubernetes.environment", variable.path, {
@@ -54,7 +56,25 @@ export function variablesOf(
     }
   }
   const allowed = [...values].filter(([name]) => isAllowed(reporter, container, name));
-  return { environment: Object.fromEntries(allowed), secrets };
+  return { environment: Object.fromEntries(allowed), secrets: [...secrets.values()] };
+}
+
+/** Warns of each `$(NAME)` that Kubernetes replaces with a secret, whose value is unknown here. */
+export function warnOfSecretsIn(
+  reporter: Reporter,
+  path: FieldReader["path"],
+  texts: readonly string[],
+  secrets: readonly Secret[],
+): void {
+  for (const { env = "" } of secrets) {
+    const isUsed = (text: string) =>
+      expandVariables(text, { [env]: "" }) !== expandVariables(text, {});
+    if (!texts.some(isUsed)) continue;
+    reporter.warn("kubernetes.secret", path, {
+      message: `$(${env}) is not replaced here, because its value is a secret`,
+      help: `write "$${env}" in a command for sh -c, or make the whole value a secret`,
+    });
+  }
 }
 
 /** What the export adds in place of the variables that a Mesh host sets. */
@@ -96,7 +116,8 @@ function readAll(
     help:
       secret === undefined
         ? "add the ConfigMap to the imported file, or write its values under environment"
-        : `list its keys under secrets, read them as files, and run mesh secret set ${secret} KEY`,
+        : `add {name: ${secret}, key: KEY, env: ${prefix}KEY} to secrets for each of its keys, ` +
+          `and run mesh secret set ${secret} KEY`,
   });
   return [];
 }

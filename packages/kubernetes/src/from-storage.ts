@@ -30,6 +30,21 @@ export function withOwnFiles(secrets: readonly Secret[]): readonly Secret[] {
   return [...files.values()];
 }
 
+/** The files and then the variables, with one item for a key that is both. */
+export function withVariables(
+  files: readonly Secret[],
+  variables: readonly Secret[],
+): readonly Secret[] {
+  const all = [...files];
+  for (const variable of variables) {
+    const { name, key } = variable;
+    const at = all.findIndex((one) => one.name === name && one.key === key && !one.env);
+    if (at === -1) all.push(variable);
+    else all[at] = { ...variable, file: all[at]?.file ?? name };
+  }
+  return all;
+}
+
 /** The secrets and volume claims that a container mounts. Other volumes have no equal here. */
 export function storageOf(
   reporter: Reporter,

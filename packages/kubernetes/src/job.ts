@@ -88,10 +88,9 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       help: `remove ${field}, and add ${instead} to the exported Job`,
     });
   }
-  const storage = [
-    secretVolume(reporter, path, template),
-    ...claimVolumes(reporter, path, template),
-  ];
+  checkSecrets(reporter, path, template);
+  const secretFiles = secretVolume(template);
+  const storage = [secretFiles, ...claimVolumes(reporter, path, template)];
   const present = storage.filter((one) => one !== undefined);
   checkMounts(reporter, [...path, "volumeClaims"], present);
   return {
@@ -103,11 +102,14 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
     command,
     environment: [
       ...Object.entries(environment).map(([key, value]) => variable(key, value)),
+      ...secrets.flatMap(({ name, key = "value", env }) =>
+        env === undefined ? [] : { name: env, valueFrom: { secretKeyRef: { name, key } } },
+      ),
       fieldVariable("MESH_RUN_ID", "metadata.labels['batch.kubernetes.io/job-name']"),
       fieldVariable("MESH_TASK_ID", "metadata.name"),
       fieldVariable("MESH_NAMESPACE", "metadata.namespace"),
       variable("MESH_NAME", name),
-      ...(secrets.length === 0 ? [] : [variable("MESH_SECRETS", "/run/secrets")]),
+      ...(secretFiles === undefined ? [] : [variable("MESH_SECRETS", "/run/secrets")]),
     ],
     disconnectToleranceSeconds: template.disconnectToleranceSeconds,
     resources: {
@@ -126,22 +128,25 @@ interface Storage {
   readonly mount: { readonly name: string; readonly mountPath: string; readonly readOnly: boolean };
 }
 
-/** The volume for the secrets of a Job. Each secret is a file in `/run/secrets`. */
-function secretVolume(
-  reporter: Reporter,
-  path: Path,
-  { secrets = [] }: JobTemplate,
-): Storage | undefined {
-  if (secrets.length === 0) return undefined;
-  const sources = secrets.map(({ name, key = "value", file = name }, index) => {
+function checkSecrets(reporter: Reporter, path: Path, { secrets = [] }: JobTemplate): void {
+  secrets.forEach(({ name, key = "value" }, index) => {
     const place = [...path, "secrets", index];
     checkSubdomain(reporter, [...place, "name"], name, "a Secret");
     reporter.warn("kubernetes.secret", place, {
       message: `a Secret ${name} with the key ${key} must exist in the namespace`,
       help: `kubectl create secret generic ${name} --from-file=${key}=<file>`,
     });
-    return { secret: { name, items: [{ key, path: file }] } };
   });
+}
+
+/** The volume for the secrets that are files in `/run/secrets`. */
+function secretVolume({ secrets = [] }: JobTemplate): Storage | undefined {
+  const sources = secrets
+    .filter(({ file, env }) => file !== undefined || env === undefined)
+    .map(({ name, key = "value", file = name }) => ({
+      secret: { name, items: [{ key, path: file }] },
+    }));
+  if (sources.length === 0) return undefined;
   return {
     volume: { name: "secrets", projected: { sources } },
     mount: { name: "secrets", mountPath: "/run/secrets", readOnly: true },

@@ -25,10 +25,11 @@ export interface Work {
     | undefined;
 }
 
-/** An environment variable with a value, or with a field of the pod as its value. */
+/** An environment variable with a value, or from a field of the pod or a key of a Secret. */
 export type EnvironmentEntry =
   | { readonly name: string; readonly value: string }
-  | { readonly name: string; readonly valueFrom: { fieldRef: { fieldPath: string } } };
+  | { readonly name: string; readonly valueFrom: { fieldRef: { fieldPath: string } } }
+  | { readonly name: string; readonly valueFrom: { secretKeyRef: { name: string; key: string } } };
 
 /** The taint of a node that the control plane cannot reach. */
 export const UNREACHABLE = "node.kubernetes.io/unreachable";

@@ -81,6 +81,15 @@ describe("fromKubernetes", () => {
     expect(reported(object)).toEqual([]);
   });
 
+  it("reports a secret that Kubernetes would put into an argument or another variable", () => {
+    const secret = { name: "PASS", valueFrom: { secretKeyRef: { name: "db", key: "pass" } } };
+    const countOf = (text: string) => {
+      const pod = container({ env: [secret, { name: "URL", value: text }], args: [text] });
+      return reported(cronJob({}, pod)).filter((one) => one.startsWith("kubernetes.secret")).length;
+    };
+    expect(["a:$(PASS)", "a:$$(PASS)", "a:$PASS"].map(countOf)).toEqual([3, 1, 1]);
+  });
+
   it("takes secrets, claims, labels and limits over, and says how to get them ready", () => {
     const pod = {
       ...container({
@@ -104,8 +113,9 @@ describe("fromKubernetes", () => {
     expect(template(cronJob({}, pod))).toMatchObject({
       secrets: [
         { name: "keys", key: "id", file: "id" },
-        { name: "db", key: "user", file: "db-user" },
-        { name: "db", key: "pass", file: "db-pass" },
+        { name: "db", key: "user", env: "DB_USER" },
+        { name: "db", key: "pass", env: "DB_PASS" },
+        { name: "db", key: "pass", env: "PGPASSWORD" },
       ],
       volumeClaims: [{ claim: "reports", target: "/data" }],
       placement: [{ key: "disk", operator: "equals", value: "fast" }],

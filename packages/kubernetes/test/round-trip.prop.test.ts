@@ -112,6 +112,23 @@ describe("to Kubernetes and back", () => {
     );
   });
 
+  it.each([
+    [
+      [
+        { name: "db", key: "user", env: "USER" },
+        { name: "db", env: "PASS" },
+      ],
+      false,
+    ],
+    [[{ name: "db", file: "db", env: "PASS" }, { name: "tls" }, { name: "api", env: "API" }], true],
+  ])("keeps the secrets %j", (secrets, hasVolume) => {
+    const manifest = { kind: "Job", name: "a", image: "example.org/a:1", secrets } as const;
+    const [object] = toKubernetes(manifest).objects;
+    expect(JSON.stringify(object)).toContain('"secretKeyRef":{"name":"db","key":"value"}');
+    expect(JSON.stringify(object).includes("/run/secrets")).toBe(hasVolume);
+    expect(fromKubernetes(object)[0]?.manifests).toEqual([manifest]);
+  });
+
   it("turns the command after an empty entrypoint into the entrypoint", () => {
     const manifest = { kind: "Job", name: "a", image: "a:1", entrypoint: [] } as const;
     expect(toKubernetes(manifest).objects).toEqual([]);

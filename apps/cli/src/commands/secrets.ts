@@ -61,7 +61,8 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
 }
 
 const secretHelp = [
-  "\nA Job names its secrets and finds them as files in the folder $MESH_SECRETS:",
+  "\nA Job gets a secret as a variable, or as a file in the folder $MESH_SECRETS:",
+  "  secrets: [{name: db, key: password, env: PGPASSWORD}]",
   "  secrets: [{name: db, key: password, file: db-password}]",
   "  command: [sh, -c, 'login --password-file \"$MESH_SECRETS/db-password\"']",
   "See docs/fleet/containers.md#secrets.",

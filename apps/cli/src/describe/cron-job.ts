@@ -6,6 +6,7 @@ import { printable } from "../output/paint.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, localText, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { containerFields } from "./container.ts";
 import { pauseText } from "./pause.ts";
 import { section } from "./section.ts";
 
@@ -45,7 +46,7 @@ export function cronJobLines(
         ["suspended", spec.suspended === true ? "yes" : "no"],
         ["all schedules", pause && `paused ${pauseText(context, pause)}`],
         ["problem", view.problem],
-        ["image", view.jobTemplate.image],
+        ...containerFields(view.jobTemplate, view.namespace),
         ["created", both(view.schedule.createdAt)],
         ["checkpoint", both(view.schedule.lastScheduleAt)],
         ["active", view.active.map(({ id, status }) => `${id} (${status})`).join(", ") || "none"],

@@ -7,6 +7,7 @@ import { printable } from "../output/paint.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { containerFields } from "./container.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
 
@@ -35,9 +36,7 @@ export function jobLines(
         ["why", whyText(view, details.message)],
         ["attempts", attemptsText(job)],
         ["last exit", jobExitText(view.state)],
-        ["image", job.spec.image],
-        ["entrypoint", job.spec.entrypoint?.map((word) => JSON.stringify(word)).join(" ")],
-        ["command", job.spec.command?.map((word) => JSON.stringify(word)).join(" ")],
+        ...containerFields(job.spec, job.namespace),
         ["schedule", view.origin?.scheduleName],
         ["occurrence", both(view.origin?.occurrenceAt)],
         ["created", both(job.createdAt)],

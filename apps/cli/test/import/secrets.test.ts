@@ -8,10 +8,20 @@ const crontab = (stdin: string, ...more: string[]) =>
 
 describe("a secret in what is imported", () => {
   it.each([
-    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "PGPASSWORD", "PGPASSWORD=*** pg_dump shop"],
-    ["TOKEN=s3cret\n30 2 * * * sync", "TOKEN", "30 2 * * * sync"],
-    ["DB_PASS=s3cret\n# was: DB_PASS=s3cret run\n@daily run", "DB_PASS", "# was: DB_PASS=*** run"],
-    ["@daily PASSWORD='my s3cret' /opt/x.sh", "PASSWORD", "PASSWORD=*** /opt/x.sh"],
+    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "pg-dump SECRET_PGPASSWORD"],
+    ["TOKEN=s3cret\n30 2 * * * sync", "sync TOKEN"],
+    ["DB_PASS=s3cret\n# it was s3cret\n@daily run", "run DB_PASS"],
+  ])("%s: the manifest refers to a secret instead", async (line, secret) => {
+    const ran = await crontab(line);
+    expect([ran.exitCode, parseManifestsYaml(ran.out).diagnostics]).toEqual([0, []]);
+    expect(ran.out + ran.err).not.toContain("s3cret");
+    for (const printed of [comments(ran.out), ran.err]) {
+      expect(printed).toContain(`mesh secret set ${secret}`);
+    }
+  });
+
+  it.each([
+    ["@daily cd /srv && DB_PASS='my s3cret' ./x.sh", "DB_PASS", "DB_PASS=*** ./x.sh"],
     ["@daily mysql --password s3cret shop", "password", "--password *** shop"],
     ["@daily mysqldump -u root -ps3cret shop", "password", "-u root -p*** shop"],
   ])("%s: the comment hides it and names it, and the work keeps it", async (line, name, shown) => {
@@ -50,8 +60,8 @@ describe("a secret in what is imported", () => {
       spec: { template },
     };
     const fromCompose = await mesh(["import", "compose", "-"], { stdin: compose });
-    expect(comments(fromCompose.out)).toContain("a secret (PASSWORD)");
-    expect(comments(fromCompose.out)).not.toMatch(/correct|horse/);
+    expect(comments(fromCompose.out)).toContain("mesh secret set a PASSWORD");
+    expect(fromCompose.out).not.toMatch(/correct|horse/);
     const stdin = JSON.stringify(job);
     const fromKubernetes = await mesh(["import", "kubernetes", "-"], { stdin });
     expect(comments(fromKubernetes.out)).toContain("a secret (API_KEY)");
