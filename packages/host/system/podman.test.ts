@@ -103,10 +103,9 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
 
   it("a container gets its host name, and its secret variables unchanged", async () => {
     const TOKEN = ` a="b" '$HOME'\n\\n=é `;
-    const script = 'printf "%s:%s." "$(hostname)" "$TOKEN"';
+    const script = 'echo "$(hostname) $(printf %s "$TOKEN" | base64)"';
     const id = await start({ command: ["/bin/sh", "-c", script], secretEnvironment: { TOKEN } });
-    await connect().wait(id, forever);
-    expect(await connect().outputTail(id, 1000)).toBe(`ams:${TOKEN}.`);
+    expect((await endOf(id)).output).toEqual([`ams ${Buffer.from(TOKEN).toString("base64")}`]);
   });
 
   it.each(["file", "API"])("a growing log is read whole from the %s", async (source) => {

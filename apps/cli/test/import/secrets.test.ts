@@ -8,7 +8,7 @@ const crontab = (stdin: string, ...more: string[]) =>
 
 describe("a secret in what is imported", () => {
   it.each([
-    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "pg-dump SECRET_PGPASSWORD"],
+    ["30 2 * * * PGPASSWORD=s3cret pg_dump shop", "pg-dump-shop SECRET_PGPASSWORD"],
     ["TOKEN=s3cret\n30 2 * * * sync", "sync TOKEN"],
     ["DB_PASS=s3cret\n# it was s3cret\n@daily run", "run DB_PASS"],
   ])("%s: the manifest refers to a secret instead", async (line, secret) => {
