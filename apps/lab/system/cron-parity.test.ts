@@ -95,7 +95,8 @@ onEngine("imported crontab lines", () => {
     cron = await startCron();
     const { offers } = await importLines("0 0 29 2 * alice true\n", asAlice());
     const agent = { engine: { kind: "raw-exec" }, dataDir: join(root, "agent"), offers };
-    await world.addNode("ams", agent, asMachine(meshHome));
+    const capacity = { cpu: "1", memory: "512Mi" };
+    await world.addNode("ams", { ...agent, capacity }, asMachine(meshHome));
   });
 
   afterAll(async () => {
@@ -222,6 +223,23 @@ onEngine("imported crontab lines", () => {
     }
     const all = () => Object.fromEntries(Object.keys(IDIOMS).map((one) => [one, underCron(one)]));
     await expect.poll(all, { timeout: 90_000 }).toEqual(underMesh);
+  });
+
+  it("do their work if a script looks for a copy of itself", async () => {
+    const name = `nightly-${process.pid}.sh`;
+    const script = `#!/bin/sh\npgrep -f ${name} >found; grep -vx -e $$ -e $PPID found || echo alone\n`;
+    fs.writeFileSync(join(meshHome, name), script, { mode: 0o755 });
+    const { names } = await importLines(`0 0 29 2 * alice ./${name} 2>&1\n`, asAlice());
+    expect(await trigger(names[0])).toMatchObject({ code: 0, stdout: "alone\n" });
+  });
+
+  it("run together, however many they are", async () => {
+    const line = "echo >>began; until [ -e go ]; do sleep 1; done";
+    const { names } = await importLines(`0 0 29 2 * alice ${line}\n`.repeat(50), asAlice());
+    for (const name of names) await world.client.triggerCronJob("default", name);
+    const began = () => effects(meshHome, ["began"]).began?.length;
+    await expect.poll(began, { timeout: 90_000 }).toBe(50);
+    fs.writeFileSync(join(meshHome, "go"), "");
   });
 
   it("finish their background work in a container, and can clean up when cancelled", async () => {

@@ -31,6 +31,10 @@ const jobTemplate: MapWords = {
     examples: [["/bin/sh", "-c"]],
   },
   command,
+  waitForBackground: {
+    description: "Whether an attempt lasts until its background processes end. Needs /bin/sh.",
+    examples: [true],
+  },
   environment,
   resources: {
     ...resources,

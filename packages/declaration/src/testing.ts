@@ -188,6 +188,7 @@ function templateModel() {
     image: fc.oneof(pinnedImages(), fc.constant("busybox:1.36")),
     // Not IfNotPresent, which is what these images get by default.
     imagePullPolicy: fc.constantFrom("Always" as const, "Never" as const),
+    waitForBackground: fc.constant(true),
     entrypoint: fc.array(words(), { minLength: 1, maxLength: 3 }),
     command: fc.array(words(), { minLength: 1, maxLength: 3 }),
     environment: environments(),

@@ -20,6 +20,8 @@ it.each([
   [limits({ cpu: 2 }), ["quantity.type"]],
   [limits("none"), ["shape.type"]],
   [{ entrypoint: "sh" }, ["shape.type"]],
+  [{ waitForBackground: true }, []],
+  [{ waitForBackground: "yes" }, ["shape.type"]],
   [{ entryPoint: ["sh"] }, ["shape.unknown-key"]],
   [{ entrypoint: ["s\0h"] }, ["command.control-char"]],
   [{ imagePullPolicy: "always" }, ["shape.enum"]],
@@ -29,6 +31,16 @@ it.each([
   expect(errorsOf(job(fields))).toEqual(codes);
   const jobTemplate = { image, ...fields };
   expect(errorsOf({ name: "report", schedule: "0 3 * * *", jobTemplate })).toEqual(codes);
+});
+
+it.each([
+  [{}, ["/resources/memory"]],
+  [{ memory: "2Mi" }, ["/resources/limits/memory"]],
+  [{ memory: "6Mi" }, []],
+  [{ memory: "none" }, []],
+])("a request of 1Mi with the limits %j has warnings at %j", (given, pointers) => {
+  const parsed = safeParseManifest(job(limits(given, { memory: "1Mi" })));
+  expect(parsed).toMatchObject({ ok: true, warnings: pointers.map((pointer) => ({ pointer })) });
 });
 
 it.each([

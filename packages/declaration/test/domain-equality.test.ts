@@ -60,6 +60,7 @@ const IMAGE = `docker.io/library/busybox@sha256:${DIGEST}`;
 const TEMPLATE: Required<JobTemplate> = {
   image: IMAGE,
   imagePullPolicy: "Always",
+  waitForBackground: true,
   entrypoint: ["env"],
   disconnectToleranceSeconds: 900,
   command: ["report"],

@@ -177,6 +177,7 @@ describe("a container with a schedule", () => {
 /** For each field of a Job's work a value that is wrong, and its diagnostic. */
 const WRONG_WORK: Readonly<Record<keyof JobTemplate, readonly [unknown, string, string]>> = {
   image: ["busy box", "image.whitespace", "/image"],
+  waitForBackground: ["yes", "shape.type", "/waitForBackground"],
   imagePullPolicy: ["Daily", "shape.enum", "/imagePullPolicy"],
   entrypoint: ["sh", "shape.type", "/entrypoint"],
   disconnectToleranceSeconds: [0, "limit.range", "/disconnectToleranceSeconds"],

@@ -4,6 +4,7 @@ import { socketClient } from "../src/engine/docker/connection.ts";
 import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec } from "../src/engine/engine.ts";
 import { systemClock } from "../src/runtime/clock.ts";
+import { backgroundContract } from "../test/contracts/background.ts";
 
 const { MESH_TEST_DOCKER_SOCKET: socketPath = "", MESH_TEST_IMAGE: base = "" } = process.env;
 const repo = `${process.env.MESH_TEST_REGISTRY}/options-${process.pid}`;
@@ -55,8 +56,11 @@ describe.skipIf(socketPath === "" || base === "")("options of Jobs on a Docker E
   });
   afterAll(() => docker.getImage(image).remove());
 
+  backgroundContract(() => ({ engine, image: base }));
+
   it.each([
     [{ command: ["given"] }, "first given"],
+    [{ waitForBackground: true }, "first default"],
     [{ entrypoint: ["echo", "own"] }, "own"],
     [{ entrypoint: ["sh", "-c"], command: ["echo shell"] }, "shell"],
     [{ entrypoint: [], command: ["echo", "alone"] }, "alone"],

@@ -13,6 +13,7 @@ import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { ContainerSpec, Engine, Printed } from "../src/engine/engine.ts";
 import { containerName, type Owner, writeLabels } from "../src/engine/labels.ts";
 import { systemClock } from "../src/runtime/clock.ts";
+import { backgroundContract } from "../test/contracts/background.ts";
 import { POLL, untilPrinted } from "../test/support/shell-programs.ts";
 import { IMAGE, startPodman } from "./podman-service.ts";
 
@@ -94,6 +95,22 @@ describe.skipIf(!MESH_TEST_PODMAN).each(programs)("%s", (program) => {
   beforeAll(async () => {
     service = await startPodman(program);
     return service.stop;
+  });
+
+  backgroundContract(() => ({ engine: connect(), image: IMAGE }));
+
+  it("a Job that waits for its background gets SIGTERM, whatever its image's stop signal", async () => {
+    const image = await service.imageWith(["STOPSIGNAL SIGINT"]);
+    const id = await run(PROMPT, { image, waitForBackground: true });
+    await connect().stop(id, 600);
+    expect(await endOf(id)).toMatchObject({ code: 143, output: ["ready", "TERM"] });
+  });
+
+  it("a Job that waits for its background stops an idle daemon instead", async () => {
+    const daemon = `printf gpg-agent >/proc/self/comm; trap "echo TERM; exit" TERM
+      mkfifo /dev/shm/idle; read -r _ <>/dev/shm/idle`;
+    const id = await run(`(${daemon}) & echo ready`, { waitForBackground: true });
+    expect(await endOf(id)).toMatchObject({ code: 0, output: ["ready", "TERM"] });
   });
 
   it.each([0, 3])("a program that finishes keeps its exit code %i", async (code) => {

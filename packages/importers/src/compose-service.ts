@@ -1,21 +1,19 @@
-import { type JobTemplate, safeParseQuantity } from "@mesh/declaration";
+import type { JobTemplate } from "@mesh/declaration";
 import { isPlainMap } from "@mesh/input";
 import { takeNetworks } from "./compose-project.ts";
 import { otherFields, pairsOf, type Service, textOf, valueAt } from "./compose-values.ts";
 import { takeVolumes, type VolumeContext } from "./compose-volumes.ts";
-import type { Taken } from "./entry.ts";
+import { LEAST_REQUESTS, type Taken } from "./entry.ts";
 
-/** Where a service can give each amount, by precedence, and what a Job requests by default. */
+/** Where a service can give each amount, by precedence. */
 const AMOUNTS = {
   cpu: {
     limit: ["deploy.resources.limits.cpus", "cpus"],
     request: ["deploy.resources.reservations.cpus"],
-    usual: "100m",
   },
   memory: {
     limit: ["deploy.resources.limits.memory", "mem_limit"],
     request: ["deploy.resources.reservations.memory", "mem_reservation"],
-    usual: "128Mi",
   },
 } as const;
 
@@ -111,18 +109,17 @@ function takeSecrets(value: unknown): Taken {
   return secrets.length === 0 ? { template: {}, notes: [] } : { template: { secrets }, notes };
 }
 
-/** A limit of Docker reserves nothing, so it is the request only if it is below the default. */
+/** A limit of Docker reserves nothing. */
 export function resourcesOf(service: Service): NonNullable<JobTemplate["resources"]> {
-  const requests: { cpu?: string; memory?: string } = {};
-  const limits: typeof requests = {};
-  for (const kind of ["cpu", "memory"] as const) {
-    const limit = amountOf(service, AMOUNTS[kind].limit) ?? "none";
-    const isSmall = unitsOf(limit, kind) < unitsOf(AMOUNTS[kind].usual, kind);
-    const request = amountOf(service, AMOUNTS[kind].request) ?? (isSmall ? limit : undefined);
-    if (request !== undefined) requests[kind] = request;
-    limits[kind] = limit;
-  }
-  return { ...requests, limits };
+  const { cpu, memory } = AMOUNTS;
+  return {
+    cpu: amountOf(service, cpu.request) ?? LEAST_REQUESTS.cpu,
+    memory: amountOf(service, memory.request) ?? LEAST_REQUESTS.memory,
+    limits: {
+      cpu: amountOf(service, cpu.limit) ?? "none",
+      memory: amountOf(service, memory.limit) ?? "none",
+    },
+  };
 }
 
 /** Docker's units are binary however they are spelled, and 0 or -1 means no limit. */
@@ -132,10 +129,4 @@ function amountOf(service: Service, paths: readonly string[]): string | undefine
   return text.replace(/(?<=\d) ?(?:([kmgt])i?)?b?$/i, (_, unit: string | undefined) =>
     unit === undefined ? "" : `${unit.toUpperCase()}i`,
   );
-}
-
-function unitsOf(text: string, kind: "cpu" | "memory"): number {
-  const read = kind === "cpu" ? safeParseQuantity(text, kind) : safeParseQuantity(text, "memory");
-  if (!read.ok) return Number.POSITIVE_INFINITY;
-  return "bytes" in read.value ? read.value.bytes : read.value.millicores;
 }

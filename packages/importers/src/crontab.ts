@@ -8,7 +8,7 @@ import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
 import { hideSecrets } from "./clear-secrets.ts";
 import { processOf } from "./cron-process.ts";
 import { type Destination, warningsOf } from "./crontab-warnings.ts";
-import { checked, type Entry, NEVER_LATE, ON_CONTAINER_NODES } from "./entry.ts";
+import { checked, type Entry, LEAST_REQUESTS, NEVER_LATE, ON_CONTAINER_NODES } from "./entry.ts";
 import { type Exclusion, exclusionsOf } from "./flock.ts";
 import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
 import { createNames } from "./names.ts";
@@ -80,11 +80,12 @@ function entryOf(line: TimingLine, at: Place, exclusion: Exclusion): Entry {
   );
   const user = line.user ?? at.user;
   const cron = { command, input: line.input, user, environment: settings, hasImage: at.imageGiven };
+  const variables = { ...(user && { LOGNAME: user, USER: user }), ...environment };
   const jobTemplate = {
     image,
     ...processOf(cron),
-    ...(Object.keys(environment).length === 0 ? {} : { environment }),
-    resources: { limits: { cpu: "none", memory: "none" } },
+    ...(Object.keys(variables).length === 0 ? {} : { environment: variables }),
+    resources: { ...LEAST_REQUESTS, limits: { cpu: "none", memory: "none" } },
     ...(placement === undefined ? {} : { placement }),
   };
   const name = nameFor(nameOfCommand(hideSecrets(command).text));
@@ -121,7 +122,7 @@ function userDoubts({ command = "", user }: CrontabLine, at: Place): readonly st
   ];
 }
 
-/** Settings with which cron sends mail, and those that the entrypoint sets. */
+/** Settings with which cron sends mail, and those that it sets itself. */
 const NOT_PASSED: ReadonlySet<string> = new Set([
   "SHELL",
   "LOGNAME",

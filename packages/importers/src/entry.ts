@@ -88,6 +88,9 @@ export const ON_CONTAINER_NODES: NonNullable<JobTemplate["placement"]> = [
 /** Cron and Ofelia start nothing late, whether they or their machine were down. */
 export const NEVER_LATE = { missed: "None", startingDeadlineSeconds: 60 } as const;
 
+/** Cron and Docker reserve nothing, so all that is due together must fit on one node. */
+export const LEAST_REQUESTS = { cpu: "1m", memory: "1Mi" } as const;
+
 /** Every container differs in this from one that Docker or Kubernetes starts. */
 export const USER_NOTE =
   "it runs as the node's unprivileged user for Jobs, not as root or the user of its image:\n" +

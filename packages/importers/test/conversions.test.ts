@@ -10,6 +10,7 @@ import {
 } from "./sources.ts";
 
 const unlimited = { cpu: "none", memory: "none" };
+const unreserved = { cpu: "1m", memory: "1Mi", limits: unlimited };
 
 describe("a crontab", () => {
   const crontab = (command: string, more = {}) =>
@@ -22,7 +23,16 @@ describe("a crontab", () => {
     ["run-parts /etc/periodic", "/etc/crontabs/root", "run-parts /etc/periodic"],
   ])("%j in %j runs %j without limits", (line, path, script) => {
     expect(manifestsOf(crontab(line, { path }))).toMatchObject([
-      { jobTemplate: { command: ["/bin/sh", "-c", script], resources: { limits: unlimited } } },
+      { jobTemplate: { command: ["/bin/sh", "-c", script], resources: unreserved } },
+    ]);
+  });
+
+  it("leaves waiting to the agent, and only sets the environment", () => {
+    const options = { image: "tools:1", imageGiven: true, user: "joe" };
+    const entrypoint = ["/bin/sh", "-c", 'export SHELL="$0"; umask 022\nexec "$0" "$@"\n'];
+    const environment = { LOGNAME: "joe", USER: "joe" };
+    expect(manifestsOf(crontab("tidy", options))).toMatchObject([
+      { jobTemplate: { entrypoint, environment, waitForBackground: true } },
     ]);
   });
 
@@ -49,10 +59,11 @@ describe("a crontab", () => {
 
 describe("a compose file", () => {
   it.each([
-    [{}, { entrypoint: [], command: ["tidy"], resources: { limits: unlimited } }],
+    [{}, { entrypoint: [], command: ["tidy"], resources: unreserved }],
+    [{ mem_reservation: "1g" }, { resources: { ...unreserved, memory: "1Gi" } }],
     [
       { mem_limit: "64m", cpus: 4 },
-      { resources: { memory: "64Mi", limits: { cpu: "4", memory: "64Mi" } } },
+      { resources: { cpu: "1m", memory: "1Mi", limits: { cpu: "4", memory: "64Mi" } } },
     ],
     [
       { volumes: ["/Caddyfile:/etc/Caddyfile", "/data:/etc/conf.d", "data:/srv/a.b/"] },

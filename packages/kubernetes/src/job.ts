@@ -80,6 +80,12 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       help: "write the program as entrypoint or command",
     });
   }
+  if (template.waitForBackground) {
+    reporter.warn("kubernetes.command", [...path, "waitForBackground"], {
+      message: "Kubernetes kills background processes when the command ends",
+      help: "run all work in the foreground, or end the command with wait",
+    });
+  }
   for (const field of ["hostFolders", "networks", "user"] as const) {
     if (!template[field]?.length) continue;
     const instead = field === "user" ? "runAsUser" : "a hostPath volume or a Service";

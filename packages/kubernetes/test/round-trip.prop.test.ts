@@ -136,6 +136,14 @@ describe("to Kubernetes and back", () => {
     expect(fromKubernetes(object)[0]?.manifests).toMatchObject([{ entrypoint: ["run"] }]);
   });
 
+  it("warns that background work is not waited for", () => {
+    const manifest = { kind: "Job", name: "a", image: "a:1", waitForBackground: true } as const;
+    const { objects, diagnostics } = toKubernetes(manifest);
+    expect(objects).toHaveLength(1);
+    const warning = { code: "kubernetes.command", pointer: "/waitForBackground" };
+    expect(diagnostics).toContainEqual(expect.objectContaining(warning));
+  });
+
   it("is the same manifest, for all that both know", () => {
     fc.assert(
       fc.property(fc.oneof(job, cronJobManifests().map(cronJobKnownToBoth)), (manifest) => {

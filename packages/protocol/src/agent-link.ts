@@ -305,6 +305,8 @@ export const taskAssignmentSchema = v.strictObject({
     networks: v.optional(v.array(name)),
     /** Version 4. */
     user: v.optional(name),
+    /** Version 5. */
+    waitForBackground: v.optional(v.boolean()),
   }),
 });
 

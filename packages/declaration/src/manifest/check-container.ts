@@ -1,9 +1,10 @@
 import { admitCron } from "@mesh/cron";
 import { type Diagnostic, type ParseResult, type Path, quote } from "@mesh/input";
 import type { Findings, Problem } from "../model/finding.ts";
+import type { JobTemplate } from "../model/manifest.ts";
 import { hasForbiddenCharacter } from "../values/environment.ts";
 import { checkTarget } from "../values/paths.ts";
-import { memoryWarning, type QuantityKind, readQuantity } from "../values/quantity.ts";
+import { memoryWarning, readQuantity } from "../values/quantity.ts";
 
 /**
  * Checks a cron expression. It is an error if no date can match, and a warning if both day fields
@@ -66,18 +67,18 @@ export function checkCommand(
   });
 }
 
-/** Checks cpu and memory. Very little memory is a warning. */
+/** Checks cpu and memory. A very low memory limit is a warning. */
 export function checkResources(
   findings: Findings,
   path: Path,
-  resources: Readonly<Partial<Record<QuantityKind, string | undefined>>> | undefined,
+  resources: JobTemplate["resources"],
 ): void {
   for (const kind of ["cpu", "memory"] as const) {
     const text = resources?.[kind];
     if (text === undefined) continue;
     const { value, problem } = readQuantity(text, kind);
     findings.add([...path, kind], problem);
-    if (kind === "memory" && value !== undefined) {
+    if (kind === "memory" && value !== undefined && resources?.limits?.memory === undefined) {
       findings.add([...path, kind], memoryWarning(value.units));
     }
   }

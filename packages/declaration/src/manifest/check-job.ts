@@ -13,7 +13,7 @@ import {
   MAX_SCHEDULE_NAME,
 } from "../values/names.ts";
 import { checkTarget, isWithin } from "../values/paths.ts";
-import { DEFAULT_REQUESTS, readQuantity } from "../values/quantity.ts";
+import { DEFAULT_REQUESTS, memoryWarning, readQuantity } from "../values/quantity.ts";
 import {
   checkCommand,
   checkResources,
@@ -172,6 +172,7 @@ function checkLimits(findings: Findings, path: Path, resources: JobTemplate["res
         help: `${problem.help}; for no limit, write none`,
       });
     }
+    if (kind === "memory" && limit) findings.add([...path, kind], memoryWarning(limit.units));
     const requested = resources?.[kind] ?? DEFAULT_REQUESTS[kind];
     const request = readQuantity(requested, kind).value;
     if (limit === undefined || request === undefined || limit.units >= request.units) continue;

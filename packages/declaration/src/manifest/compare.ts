@@ -67,6 +67,7 @@ function timingDefaults(manifest: Manifest): Fields {
 
 /** The defaults of absent fields. A test compares them with what the other packages fill in. */
 const JOB = {
+  waitForBackground: false,
   backoffLimit: 0,
   backoff: { kind: "None", factor: 2, maxSeconds: 600, jitter: 0 },
   failurePolicy: { maxIgnored: 10 },

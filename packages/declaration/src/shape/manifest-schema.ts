@@ -131,6 +131,7 @@ const jobTemplate = {
   imagePullPolicy: v.optional(v.picklist(["Always", "IfNotPresent", "Never"])),
   entrypoint: v.optional(v.array(text)),
   command: v.optional(command),
+  waitForBackground: v.optional(flag),
   environment: v.optional(environment),
   resources: v.optional(jobResources),
   secrets: v.optional(

@@ -2,6 +2,7 @@ import type { JobSpec } from "@mesh/jobs";
 import { isPastStartDeadline } from "@mesh/jobs/deadlines";
 import type { TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
+import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { limitsOf, unsupportedFields } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -14,7 +15,7 @@ import { readSecrets } from "../resources/secrets.ts";
 /** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
-  { name: node, protocol }: NodeRecord,
+  { name: node, protocol, engine }: NodeRecord,
   jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
   const read = await fleet.scheduler.assignments.readStates(jobs);
@@ -30,7 +31,7 @@ export async function assignmentsOf(
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
     const hasStarted = state.tasks.at(-1)?.startedAt !== undefined;
     // Placement avoids older agents, but an agent can be downgraded while it has a task.
-    const unsupported = unsupportedFields(spec, protocol);
+    const unsupported = unsupportedFields(spec, protocol, readStored(engine, { kind: "" }).kind);
     if (unsupported.length > 0 && !hasStarted) {
       const message = `the node's agent does not support ${unsupported.join(", ")}; upgrade it`;
       await failStart(fleet, record, state, message);
@@ -56,7 +57,7 @@ export async function assignmentsOf(
     const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
     const isLate = isPastStartDeadline(state, fleet.scheduler.now());
     const fourth = protocol >= 4 ? withVersion4(third, spec, isLate) : third;
-    assignments.push(protocol >= 5 ? withVersion5(fourth, variables) : fourth);
+    assignments.push(protocol >= 5 ? withVersion5(fourth, spec, variables) : fourth);
   }
   return assignments;
 }
@@ -151,8 +152,10 @@ function withVersion4(
 
 function withVersion5(
   assignment: TaskAssignment,
+  { waitForBackground }: JobSpec,
   secretEnvironment: Readonly<Record<string, string>>,
 ): TaskAssignment {
-  if (Object.keys(secretEnvironment).length === 0) return assignment;
-  return { ...assignment, work: { ...assignment.work, secretEnvironment } };
+  const work = { ...assignment.work, ...(waitForBackground && { waitForBackground }) };
+  if (Object.keys(secretEnvironment).length === 0) return { ...assignment, work };
+  return { ...assignment, work: { ...work, secretEnvironment } };
 }

@@ -25,7 +25,8 @@ type Features =
   | "hostFolders"
   | "networks"
   | "user"
-  | "secrets";
+  | "secrets"
+  | "waitForBackground";
 
 /** The first protocol version in which a secret can be a variable. */
 export const SECRET_VARIABLES_SINCE = 5;
@@ -35,8 +36,16 @@ export function hasSecretVariables({ secrets = [] }: Pick<JobSpec, "secrets">): 
   return secrets.some(({ env }) => env !== undefined);
 }
 
+/** Whether an agent can take a Job with `waitForBackground`. Any on `raw-exec` waits by itself. */
+export const canWait = (protocol: number, engine?: string): boolean =>
+  protocol >= 5 || engine === "raw-exec";
+
 /** The fields of a Job that an agent of this protocol version would not honour. */
-export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: number): string[] {
+export function unsupportedFields(
+  spec: Pick<JobSpec, Features>,
+  protocol: number,
+  engine?: string,
+): string[] {
   const { entrypoint, imagePullPolicy, resources, hostFolders = [], networks = [] } = spec;
   const fields: readonly [name: string, since: number, isUsed: boolean][] = [
     ["entrypoint", 2, entrypoint !== undefined],
@@ -46,6 +55,7 @@ export function unsupportedFields(spec: Pick<JobSpec, Features>, protocol: numbe
     ["networks", 3, networks.length > 0],
     ["user", 4, spec.user !== undefined],
     ["secrets with env", SECRET_VARIABLES_SINCE, hasSecretVariables(spec)],
+    ["waitForBackground", 5, spec.waitForBackground === true && !canWait(protocol, engine)],
   ];
   return fields.filter(([, since, isUsed]) => isUsed && since > protocol).map(([name]) => name);
 }

@@ -32,6 +32,7 @@ const CONTAINER_FIELDS = [
   "hostFolders",
   "networks",
   "user",
+  "waitForBackground",
 ] as const;
 
 type ContainerWork = Pick<JobSpec, (typeof CONTAINER_FIELDS)[number]>;

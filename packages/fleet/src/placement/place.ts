@@ -89,7 +89,7 @@ export async function nodeStates(
     return {
       nodeId: name,
       isReady: takesTasks(node),
-      offers: needsMetBy(offersOf(node), node.protocol),
+      offers: needsMetBy(offersOf(node), node.protocol, engine),
       labels: { ...readStored(labels, {}), ...builtInLabels(node.protocol, engine) },
       capacity: { cpuMillicores, memoryBytes },
       used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },

@@ -258,6 +258,7 @@ describe("what is accepted arrives whole (R5)", () => {
       image: IMAGE,
       entrypoint: ["env"],
       imagePullPolicy: "Never",
+      waitForBackground: true,
       disconnectToleranceSeconds: 900,
       command: ["sh", "-c", "echo hi"],
       environment: { COUNTRY: "NO", EMPTY: "" },

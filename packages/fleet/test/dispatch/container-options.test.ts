@@ -86,6 +86,39 @@ describe("an older agent", () => {
   });
 });
 
+describe("a Job that waits for its background", () => {
+  async function onNode(protocol: number, kind: "docker" | "podman" | "raw-exec") {
+    const bench = await withAgent(protocol);
+    await bench.mesh.register({ ...nodeRequest("a"), engine: { kind, version: "1" }, protocol });
+    await bench.create({ waitForBackground: true });
+    return bench;
+  }
+
+  it.each(["docker", "podman"] as const)("waits until an agent on %s is upgraded", async (kind) => {
+    const { host, register, fleet } = await onNode(4, kind);
+    expect(await host.tasks()).toEqual([]);
+    const works = (await fleet.scheduler.assignments.backlog()).map(({ work }) => work);
+    const [wait] = (await whyWaiting(fleet, works)).values();
+    expect(wait?.why).toContain("waitForBackground (upgrade the agent)");
+    await register(5);
+    expect(await host.tasks()).toMatchObject([{ work: { waitForBackground: true } }]);
+  });
+
+  it("runs on an older raw-exec agent, which is not sent the field", async () => {
+    const { host } = await onNode(4, "raw-exec");
+    const works = (await host.tasks()).map(({ work }) => work);
+    expect(works).toEqual([{ image: IMAGE, cpuMillicores: 100, memoryBytes: 2 ** 27 }]);
+  });
+
+  it("does not start in a container after a downgrade", async () => {
+    const { host, register, state } = await onNode(5, "docker");
+    await onlyTask(host);
+    await register(4);
+    expect(await host.tasks()).toEqual([]);
+    expect((await state()).tasks[0]?.message).toContain("does not support waitForBackground");
+  });
+});
+
 it.each([60, 900])("a Job with a tolerance of %i s is lost after that (S4)", async (seconds) => {
   const { create, host, advance, state } = await withAgent(2);
   await create({ disconnectToleranceSeconds: seconds });

@@ -97,6 +97,7 @@ export interface ContainerSpec {
   readonly imagePullPolicy?: ImagePullPolicy | undefined;
   readonly entrypoint?: readonly string[] | undefined;
   readonly command?: readonly string[] | undefined;
+  readonly waitForBackground?: boolean | undefined;
   readonly environment: Readonly<Record<string, string>>;
   /** More variables, whose values an adapter must not write to a file or pass as arguments. */
   readonly secretEnvironment?: Readonly<Record<string, string>> | undefined;

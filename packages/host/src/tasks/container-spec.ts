@@ -50,6 +50,7 @@ export async function taskSpec(
     image: canonicalImage(work.image),
     imagePullPolicy: work.imagePullPolicy,
     entrypoint: work.entrypoint,
+    waitForBackground: work.waitForBackground,
     ...(work.command === undefined ? {} : { command: work.command }),
     environment: {
       ...work.environment,

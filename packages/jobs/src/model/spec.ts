@@ -130,6 +130,8 @@ export interface JobSpec
   /** Replaces the image's entrypoint and default arguments. An empty list removes both. */
   readonly entrypoint?: readonly string[] | undefined;
   readonly command?: readonly string[] | undefined;
+  /** Whether an attempt lasts until its background processes end. The image needs `/bin/sh`. */
+  readonly waitForBackground?: boolean | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
   readonly resources?: Resources | undefined;
   readonly secrets?: readonly SecretReference[] | undefined;

@@ -88,6 +88,7 @@ function createOptions(setup: EngineSetup, spec: DockerSpec): Dockerode.Containe
     User: `${spec.uid}:${spec.gid}`,
     // This is Docker's default. Without it, `podman stop` of version 4.3 kills at once.
     ...(kind === "podman" ? { StopTimeout: 10 } : {}),
+    ...(spec.waitForBackground && { StopSignal: "SIGTERM" }),
     AttachStdin: false,
     AttachStdout: false,
     AttachStderr: false,

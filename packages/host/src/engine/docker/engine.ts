@@ -2,6 +2,7 @@ import type { Clock } from "../../runtime/clock.ts";
 import type { ContainerSpec, Engine, Labels, OwnedContainer } from "../engine.ts";
 import { EngineError, messageOf } from "../errors.ts";
 import { demultiplex, lastCharacters } from "../output.ts";
+import { isEarlierImport, withBackgroundWait } from "./background.ts";
 import {
   type Connection,
   engineText,
@@ -26,7 +27,9 @@ import { dockerImageStore } from "./image-store.ts";
 import { wasInterruptedOnDocker, wasInterruptedOnPodman } from "./interruption.ts";
 import { followOutput } from "./output-source.ts";
 import {
+  commandLineOf,
   hasInit,
+  type ImageCommand,
   type ImagesWithoutInit,
   type InitOptions,
   installInit,
@@ -133,8 +136,7 @@ async function createContainer(
   spec: DockerSpec,
 ): Promise<string> {
   try {
-    const usesInit = options.kind === "podman" && needsInit(spec, options);
-    const complete = usesInit ? await withInit(connection, spec) : spec;
+    const complete = await withWrappers(connection, options, spec);
     const creating = connection.docker.createContainer(createRequest(options, complete));
     return (await withTimeout(connection, creating, spec.keepsId ? IMAGE_COPY_MS : TIMEOUT_MS)).id;
   } catch (error) {
@@ -147,6 +149,21 @@ async function createContainer(
     const code = taken ? "neverStarted" : failureCodeOf({ call: "create", status, message });
     throw new EngineError(code, withoutValues(message, environmentOf(spec)));
   }
+}
+
+/** Returns the spec with the programs that Mesh runs around its command, if any. */
+async function withWrappers(
+  connection: Connection,
+  options: InitOptions & EngineSetup,
+  spec: DockerSpec,
+): Promise<DockerSpec> {
+  const usesInit = options.kind === "podman" && needsInit(spec, options);
+  const waits = spec.waitForBackground || (usesInit && isEarlierImport(spec));
+  if (!usesInit && !waits) return spec;
+  const found = await withTimeout(connection, connection.docker.getImage(spec.image).inspect());
+  const image = (found.Config ?? {}) as ImageCommand;
+  const inner = waits ? withBackgroundWait(spec, commandLineOf(spec, image)) : spec;
+  return usesInit ? withInit(inner, image) : inner;
 }
 
 /** Before version 25, Docker creates a container with only one network. */

@@ -47,17 +47,12 @@ export function hasInit({ Path }: Dockerode.ContainerInspectInfo): boolean {
 }
 
 /** Returns the spec with the init as its entrypoint. */
-export async function withInit<Spec extends ContainerSpec>(
-  connection: Connection,
-  spec: Spec,
-): Promise<Spec> {
-  const image = await withTimeout(connection, connection.docker.getImage(spec.image).inspect());
-  const config = (image.Config ?? {}) as ImageCommand;
-  const entrypoint = [PATH, isCustomStopSignal(config.StopSignal) ? "custom" : "standard"];
-  return { ...spec, entrypoint, command: commandLineOf(spec, config) };
+export function withInit<Spec extends ContainerSpec>(spec: Spec, image: ImageCommand): Spec {
+  const entrypoint = [PATH, isCustomStopSignal(image.StopSignal) ? "custom" : "standard"];
+  return { ...spec, entrypoint, command: commandLineOf(spec, image) };
 }
 
-/** What Podman would run. A given entrypoint also discards the image's default arguments. */
+/** What the engine would run. A given entrypoint also discards the image's default arguments. */
 export function commandLineOf(
   { entrypoint, command = [] }: Pick<ContainerSpec, "entrypoint" | "command">,
   image: ImageCommand,

@@ -65,12 +65,15 @@ export async function startProcess(
     // The exit code overwrites this space, so it needs no free block if the command fills the disk.
     writeFileSync(join(location.folder, "exit"), " ", { mode: 0o600 });
     files.push(openSync(join(location.folder, "exit"), "r+"));
-    const [output, pid, exit] = files as [number, number, number];
-    const child = spawn("/bin/sh", ["-c", supervisorOf(spec), "mesh", cgroup ?? "", ...command], {
+    const script = withArguments(supervisorOf(spec), [cgroup ?? "", ...command]);
+    writeFileSync(join(location.folder, "script"), script, { mode: 0o600 });
+    files.push(openSync(join(location.folder, "script"), "r"));
+    const [output, pid, exit, input] = files as [number, number, number, number];
+    const child = spawn("/bin/sh", ["-s", "mesh"], {
       cwd: work,
       env: { ...environment, ...secretEnvironment },
       detached: true,
-      stdio: ["pipe", output, output, pid, exit],
+      stdio: [input, output, output, pid, exit, "pipe"],
       ...owner,
     });
     if (child.pid !== undefined) {
@@ -78,7 +81,7 @@ export async function startProcess(
       recordProcess(pid, child.pid);
       if (cgroup !== undefined) moveToCgroup(cgroup, child.pid);
     }
-    child.stdin?.destroy();
+    child.stdio?.at(5)?.destroy();
     await new Promise<void>((resolve, reject) => {
       child.once("spawn", resolve);
       child.once("error", reject);
@@ -88,7 +91,7 @@ export async function startProcess(
   } catch (error) {
     if (cgroup !== undefined) removeCgroup(cgroup);
     clearRun(location);
-    // Only the last step depends on the Job: its arguments or environment can be too large.
+    // Only the last step depends on the Job: its environment can be too large.
     const isJobError = /^(E2BIG|ERR_INVALID_ARG_\w+)$/.test(
       (error as { code?: string }).code ?? "",
     );
@@ -97,6 +100,11 @@ export async function startProcess(
   } finally {
     for (const file of files) closeSync(file);
   }
+}
+
+/** Puts the arguments in the script itself, where `pgrep -f` does not find them. */
+function withArguments(script: string, words: readonly string[]): string {
+  return `set -- ${words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ")}\n${script}`;
 }
 
 /** Nothing is mounted: `/config` is the link `./config` in the folder that the command runs in. */
@@ -166,7 +174,8 @@ function candidates(
 /** A child process makes the calls, because one on a hung mount would freeze the agent. */
 function firstProgram(paths: readonly string[], clock: Clock): Promise<string> {
   return new Promise((resolve, reject) => {
-    const child = execFile("/bin/sh", ["-c", LOOKUP, "mesh", ...paths], (error, found) => {
+    const env = { SCRIPT: withArguments(LOOKUP, paths) };
+    const child = execFile("/bin/sh", ["-c", 'eval "$SCRIPT"'], { env }, (error, found) => {
       cancel();
       if (error === null) resolve(found);
       else reject(new EngineError("refused", error.message));

@@ -21,7 +21,8 @@ import {
 } from "./processes.ts";
 
 /**
- * Holds `spec.json`, `started`, `pid`, `copier`, `exit`, `killed`, `dropped`, `work` and output.
+ * Holds `spec.json`, `script`, `started`, `pid`, `copier`, `exit`, `killed`, `dropped`, `work` and
+ * output.
  */
 export interface ContainerFolder {
   readonly folder: string;

@@ -6,6 +6,7 @@ import { taskEndOf } from "../../../src/containers/exit-status.ts";
 import type { ContainerSpec, Engine } from "../../../src/engine/engine.ts";
 import { rawExecEngine } from "../../../src/engine/raw-exec/engine.ts";
 import { systemClock } from "../../../src/runtime/clock.ts";
+import { backgroundContract } from "../../contracts/background.ts";
 import { POLL, untilPrinted } from "../../support/shell-programs.ts";
 
 const forever = new AbortController().signal;
@@ -51,6 +52,18 @@ async function run(spec: ContainerSpec): Promise<string> {
   await engine.start(id);
   return id;
 }
+
+describe.runIf(process.platform === "linux")("raw-exec on Linux", () => {
+  backgroundContract(() => ({ engine, image: "unused" }));
+
+  it("no process but an ordinary Job's own has its command in its arguments", async () => {
+    const script = `echo /proc/$$/cmdline; exec grep -ls ${folder}/name /proc/[0-9]*/cmdline`;
+    const id = await run(specOf(script));
+    await engine.wait(id, forever);
+    const [own, ...found] = (await engine.outputTail(id, 4096)).trim().split("\n");
+    expect(found).toEqual([own]);
+  });
+});
 
 describe("raw-exec", () => {
   it("runs the entrypoint followed by the command", async () => {
