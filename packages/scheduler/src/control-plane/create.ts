@@ -1,6 +1,7 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../model/events.ts";
+import { KEEPS_LATEST_RUNS } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import type { SchedulerOptions } from "../service/options.ts";
@@ -15,7 +16,10 @@ import type { MonitoringOperations, ScheduleOperations } from "./schedules.ts";
 import { monitoringOperations, scheduleOperations } from "./schedules.ts";
 import { controlPlaneSql } from "./statements.ts";
 
-/** These options mean the same as in `createScheduler`. The store is PostgreSQL or SQLite. */
+/**
+ * These options mean the same as in `createScheduler`, except that a schedule's latest run outlasts
+ * `keepDays`. The store is PostgreSQL or SQLite.
+ */
 export type ControlPlaneOptions = Pick<
   SchedulerOptions,
   "store" | "zones" | "keepDays" | "onEvent"
@@ -71,7 +75,7 @@ export function createControlPlane<Table extends string = string>(
     jobs: jobOperations(runtime, sql, insert),
     assignments: assignmentOperations(runtime, sql),
     schedules: scheduleOperations(runtime, sql),
-    monitoring: monitoringOperations(sql),
+    monitoring: monitoringOperations(runtime, sql),
     dashboard: dashboardOperations(runtime),
     import: importOperations(store, sql),
     connection,
@@ -88,5 +92,6 @@ export function createControlPlane<Table extends string = string>(
     },
     mapEvents: (map) => viewOf({ ...runtime, emit: (event) => runtime.emit(map(event)) }),
   });
-  return viewOf(runtimeOf(options));
+  const runtime = runtimeOf(options);
+  return viewOf({ ...runtime, keep: { ...runtime.keep, ...KEEPS_LATEST_RUNS } });
 }

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent, Transition } from "@mesh/jobs";
 import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
+import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
@@ -26,6 +27,8 @@ export interface JobOperations {
   loadRenamed(key: JobKey): Promise<readonly StoredJob[]>;
   /** Lists Jobs, newest first. */
   list(filter: JobFilter): Promise<readonly StoredJob[]>;
+  /** Returns those of the Jobs that retention keeps as the latest runs of their schedules. */
+  latestRuns(jobs: readonly StoredJob[]): Promise<readonly StoredJob[]>;
   /** Lists the ids next to a name, nearest first. */
   searchIds(search: NameSearch<"from" | "before">): Promise<readonly string[]>;
   /** Applies events, retrying after conflicts. The result for a missing Job is `undefined`. */
@@ -76,6 +79,10 @@ export function jobOperations(
       return load(await sql.query<JobKey>(sql.renamedJobKeys, [namespace, `${id}.`, `${id}/`]));
     },
     list: (filter) => store.listJobs(filter),
+    async latestRuns(jobs) {
+      const latest = await latestRunKeys(runtime, jobs);
+      return jobs.filter((job) => latest.has(keyText(job)));
+    },
     async searchIds({ namespace, match, name, limit }) {
       const text = match === "from" ? sql.jobIdsFrom : sql.jobIdsBefore;
       const rows = await sql.query<{ id: string }>(text, [namespace, name, limit]);

@@ -1,5 +1,6 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { FAILURE_WINDOW_MS } from "../inspect/attention.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJob, Edited } from "../schedules/edit.ts";
@@ -124,6 +125,13 @@ export interface MonitoringOperations {
   }): Promise<readonly Pick<ScheduleSummary, "uid" | "wakeAt" | "problem">[]>;
   /** Lists schedules whose concurrency policy holds, or may have dropped, the last occurrence. */
   blocked(limit: number): Promise<readonly BlockedSchedule[]>;
+  /** Lists each schedule's oldest run that is on a worker or between attempts, oldest first. */
+  oldestRuns(query: {
+    readonly createdBy: Instant;
+    readonly limit: number;
+  }): Promise<
+    readonly (Omit<ScheduleSummary, "wakeAt" | "problem"> & { readonly jobId: string })[]
+  >;
   /** Lists a schedule's skipped, superseded and missed occurrences, oldest first. */
   missed(
     uid: string,
@@ -157,7 +165,10 @@ export interface FailedRun {
 /** The dashboard's attention list is built from this many of the newest failed Jobs. */
 const LISTED_FAILURES = 1_000;
 
-export function monitoringOperations(sql: ControlPlaneSql): MonitoringOperations {
+export function monitoringOperations(
+  { store }: Runtime,
+  sql: ControlPlaneSql,
+): MonitoringOperations {
   return {
     async earliestWakeAt() {
       const [row] = await sql.query<{ at: Instant | null }>(sql.earliestWake, []);
@@ -171,8 +182,14 @@ export function monitoringOperations(sql: ControlPlaneSql): MonitoringOperations
       // SQLite returns booleans as numbers.
       return rows.map((row) => ({ ...row, waitsForRun: Boolean(row.waitsForRun) }));
     },
+    oldestRuns: ({ createdBy, limit }) => sql.query(sql.oldestRuns, [createdBy, limit]),
     missed: (uid, { after, limit }) => sql.query(sql.missedOccurrences, [uid, after, limit]),
     unlistedFailures: ({ since, limit, lastSuccessesSql }) =>
-      sql.query(sql.unlistedFailures(lastSuccessesSql), [since, limit, LISTED_FAILURES - 1]),
+      sql.query(sql.unlistedFailures(lastSuccessesSql), [
+        since,
+        limit,
+        LISTED_FAILURES - 1,
+        store.now() - FAILURE_WINDOW_MS,
+      ]),
   };
 }

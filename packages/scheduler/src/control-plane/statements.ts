@@ -1,6 +1,7 @@
 import type { Columns, Database, Run } from "../stores/database.ts";
 import { EVIDENCE, insert, LEDGER, SCHEDULE, select } from "../stores/sql/builder.ts";
 import type { SqlDialect } from "../stores/sql/dialect.ts";
+import { latestRunConditions } from "../stores/sql/latest-runs.ts";
 import { postgresDialect } from "../stores/sql/postgres-dialect.ts";
 import { SQLITE_DIALECT } from "../stores/sqlite/dialect.ts";
 
@@ -77,7 +78,7 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
 }
 
 function scheduleStatements(database: SqlDialect) {
-  const { table, rows } = database;
+  const { indexedBy, table, rows } = database;
   const schedules = table("schedules");
   return {
     scheduleKeys: `select uid, namespace, name from ${schedules} where deleted_at is null`,
@@ -141,6 +142,22 @@ function scheduleStatements(database: SqlDialect) {
           where l.schedule_uid = s.uid and l.last_at = s.base_at and l.outcome <> 'create'))
       order by base_at limit $1`,
 
+    /** $1 created by, $2 limit. It reads only Jobs that are on a worker or were requeued. */
+    oldestRuns: `select s.uid, s.namespace, s.name, s.state, r.id as "jobId"
+      from (
+        select schedule_uid, id, created_at,
+          row_number() over (partition by schedule_uid order by created_at, id) as position
+        from (
+          select schedule_uid, id, created_at from ${table("jobs")} ${indexedBy("jobs_remote")}
+          where remote_state is not null
+          union all
+          select schedule_uid, id, created_at from ${table("jobs")} ${indexedBy("jobs_requeued")}
+          where history is not null and due_at is not null and worker is null) a
+        where schedule_uid is not null and created_at <= $1) r
+      cross join ${schedules} s
+      where r.position = 1 and s.uid = r.schedule_uid and s.deleted_at is null
+      order by r.created_at limit $2`,
+
     importSchedules: insert(database, schedules, SCHEDULE),
   };
 }
@@ -155,7 +172,7 @@ function historyStatements(database: SqlDialect) {
         and (outcome in ('skip', 'supersede') or reason in ('missed', 'deadline'))
       order by last_at limit $3`,
 
-    /** $1 since, $2 limit, $3 offset of the oldest failed Job that the dashboard lists. */
+    /** $1 since, $2 limit, $3 offset and $4 creation time of the oldest listed failed Job. */
     unlistedFailures: (lastSuccesses: string) => `select s.uid as "scheduleUid", s.namespace,
         s.name as schedule, l.job_id as "jobId", l.last_at as at, l.final_exit_code as "exitCode"
       from ${table("schedules")} s cross join ${ledger} l
@@ -164,14 +181,20 @@ function historyStatements(database: SqlDialect) {
           select max(f.last_at) from ${ledger} f
           where f.schedule_uid = s.uid and f.final_status = 'failed' and f.last_at >= $1)
         and not exists (
+          select 1 from ${ledger} f
+          where f.schedule_uid = s.uid and f.final_status = 'failed' and f.last_at = l.last_at
+            and f.decided_at > l.decided_at)
+        and not exists (
           select 1 from ${table("jobs")} j
-          where j.namespace = s.namespace and j.id = l.job_id and j.created_at >= coalesce((
+          where j.namespace = s.namespace and j.id = l.job_id and j.created_at >= $4
+            and j.created_at >= coalesce((
             select created_at from ${table("jobs")} ${indexedBy("jobs_failed")}
             where status = 'failed'
             order by created_at desc limit 1 offset $3), 0))
-        and not exists (
-          select 1 from (${lastSuccesses}) ok
-          where ok.schedule_uid = s.uid and ok.at > l.decided_at)
+        and not (exists (
+            select 1 from (${lastSuccesses}) ok
+            where ok.schedule_uid = s.uid and ok.at > l.decided_at)
+          and ${latestRunConditions(database).isFollowedBySuccess("l")})
       order by l.decided_at limit $2`,
 
     /** $1 schedule uid, $2 through, $3 limit. */

@@ -26,6 +26,9 @@ import { summaryOf, whyNotRun } from "./views.ts";
 
 const DAY = 86_400_000;
 
+/** The failures of Jobs that were created longer ago are not listed. */
+export const FAILURE_WINDOW_MS = 7 * DAY;
+
 /** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
 
@@ -37,7 +40,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   const { store } = runtime;
   const now = store.now();
   const [failed, missed, withProblem] = await Promise.all([
-    findOpenFailures(store, now - 7 * DAY, naming.workOf),
+    findOpenFailures(store, now - FAILURE_WINDOW_MS, naming.workOf),
     findMissed(store, now - DAY),
     store.listSchedules({ hasProblem: true, limit: SHOWN }),
   ]);

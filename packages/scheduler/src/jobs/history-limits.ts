@@ -4,8 +4,7 @@ import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { unlockedOf } from "../stores/internal.ts";
-import type { Store } from "../stores/store.ts";
-import { heldKeys } from "./retention.ts";
+import { heldKeys, latestRunKeys } from "./retention.ts";
 
 /** Runs are deleted in pages, and only so many at a time that other work does not wait long. */
 const PAGE = 200;
@@ -13,9 +12,10 @@ const MAX_PAGES = 25;
 
 /** Applies the history limits of the schedules whose runs these writes have ended. */
 export async function applyHistoryLimits(
-  { store }: Runtime,
+  runtime: Runtime,
   writes: readonly JobWrite[],
 ): Promise<void> {
+  const { store } = runtime;
   const limits = new Map<string, RunHistory | undefined>();
   for (const { endsRun, before } of writes) {
     if (endsRun && before.scheduleUid) limits.set(before.scheduleUid, factsOf(before).history);
@@ -24,7 +24,7 @@ export async function applyHistoryLimits(
   for (const { uid, state } of await partsOf(store).loadSchedules([...limits.keys()])) {
     limits.set(uid, readHistory(state));
   }
-  for (const [uid, history] of limits) await deleteOldRuns(store, uid, history);
+  for (const [uid, history] of limits) await deleteOldRuns(runtime, uid, history);
 }
 
 /**
@@ -32,7 +32,7 @@ export async function applyHistoryLimits(
  * have lowered a limit. If it creates a run, the end of that run will do it.
  */
 export async function applyLimitsOfDecided(
-  { store }: Runtime,
+  runtime: Runtime,
   changes: readonly ScheduleChange[],
 ): Promise<void> {
   for (const { record, jobs, writes = [] } of changes) {
@@ -40,7 +40,7 @@ export async function applyLimitsOfDecided(
     const state = JSON.parse(record.state);
     const mayBeLowered = state.generation > 1 && jobs?.length === 0;
     if (mayBeLowered || writes.some(({ endsRun }) => endsRun)) {
-      await deleteOldRuns(store, record.uid, historyOf(state));
+      await deleteOldRuns(runtime, record.uid, historyOf(state));
     }
   }
 }
@@ -55,16 +55,19 @@ function readHistory(state: string): RunHistory | undefined {
 }
 
 async function deleteOldRuns(
-  store: Store,
+  runtime: Runtime,
   scheduleUid: string,
   history: RunHistory | undefined,
 ): Promise<void> {
+  const { store } = runtime;
   for (const outcome of ["succeeded", "failed"] as const) {
     let keep = history?.[outcome];
     if (keep === undefined) continue;
     for (let page = 0; page < MAX_PAGES; page += 1) {
       const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
-      const held = await heldKeys(store, old);
+      // A cancelled run or a backfill must not displace the latest run. A limit of 0 keeps none.
+      const latest = history?.[outcome] === 0 ? [] : await latestRunKeys(runtime, old);
+      const held = new Set([...(await heldKeys(store, old)), ...latest]);
       const free = await unlockedOf(
         store,
         old.filter((run) => !held.has(keyText(run))),

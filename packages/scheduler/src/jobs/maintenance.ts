@@ -1,13 +1,20 @@
 import type { Instant } from "@mesh/input";
+import { ttlSecondsOf } from "@mesh/jobs/deadlines";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import {
+  type JobRecord,
+  type JobWrite,
+  KEEPS_LATEST_RUNS,
+  keepsLatestRuns,
+  keyText,
+} from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { heldUntil } from "../stores/waits.ts";
-import { heldKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
+import { heldKeys, latestRunKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 const PROBLEM_MS = 60_000;
@@ -117,8 +124,9 @@ async function nextDeadlineAt(
 }
 
 async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {
-  const { store, retention } = runtime;
-  const page = await store.deleteExpired?.({ ...keptJobsOf(retention), limit: DELETE_PAGE, lagMs });
+  const { store, retention, keep } = runtime;
+  const kept = { ...keptJobsOf(retention), ...(keepsLatestRuns(keep) && KEEPS_LATEST_RUNS) };
+  const page = await store.deleteExpired?.({ ...kept, limit: DELETE_PAGE, lagMs });
   if (page?.isBusy) return "busy";
   const isPastLag = ({ wakeAt = 0 }: JobRecord): boolean => wakeAt + lagMs <= store.now();
   const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries")).filter(isPastLag);
@@ -134,8 +142,10 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
   const events: PendingEvent[] = [];
   const others: JobWrite[] = [];
   const held = await heldKeys(store, due.filter(isFinished));
+  const latest = await latestRunKeys(runtime, due.filter(isFinished));
   for (const { record, state } of await readJobs(runtime, due, laterRecord)) {
-    if (held.has(keyText(record))) {
+    const hasTtl = ttlSecondsOf(state.job.spec, state.job.status) !== undefined;
+    if (held.has(keyText(record)) || (latest.has(keyText(record)) && !hasTtl)) {
       const until = heldUntil(state.job.completedAt ?? now, now);
       others.push(expire(record, Math.max(until, expiryOf(state, runtime.retention)), now));
       continue;

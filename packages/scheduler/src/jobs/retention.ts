@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
 import { readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { type JobRecord, type JobWrite, keepsLatestRuns, keyText } from "../model/records.ts";
 import {
   expiryOf,
   keepSecondsOf,
@@ -18,6 +18,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { sweepsOf } from "../stores/custom/sweeps.ts";
 import {
+  internalOf,
   type SweepPage,
   type SweepPosition,
   type SweepStore,
@@ -85,6 +86,15 @@ export async function heldKeys(
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
   return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
+}
+
+/** The keys of those Jobs that are kept as the latest runs of their schedules. */
+export async function latestRunKeys(
+  { store, keep }: Runtime,
+  jobs: readonly JobRecord[],
+): Promise<ReadonlySet<string>> {
+  const runs = keepsLatestRuns(keep) ? jobs.filter((job) => job.scheduleUid !== undefined) : [];
+  return new Set(runs.length > 0 ? (await internalOf(store).latestRuns?.(runs))?.map(keyText) : []);
 }
 
 const digestOf = (value: unknown): string =>

@@ -178,6 +178,14 @@ export interface KeptRecords {
   readonly evidenceMs: number;
 }
 
+/**
+ * What a control plane adds to the released `KeptJobs` and `KeptRecords`, so that each schedule's
+ * latest runs outlast retention. `stores/sql/latest-runs.ts` defines them.
+ */
+export const KEEPS_LATEST_RUNS = { keepsLatestRuns: true } as const;
+
+export const keepsLatestRuns = (kept: KeptJobs | KeptRecords): boolean => "keepsLatestRuns" in kept;
+
 export interface EditResult<T> {
   readonly answer: T;
   readonly change?: ScheduleChange | undefined;

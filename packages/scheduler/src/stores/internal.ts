@@ -26,6 +26,8 @@ export interface InternalStore {
   /** Present where Jobs can be enqueued from SQL. */
   readonly requests?: RequestStore | undefined;
   readonly sweeps: SweepStore;
+  /** Those of the Jobs that are among the latest runs of their schedules. */
+  latestRuns(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
   /**
    * The groups with a failed Job that was created since an instant, the most recent first. It
    * examines `limit` groups at most, those of handlers before those of schedules.

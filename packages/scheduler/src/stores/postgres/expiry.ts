@@ -1,8 +1,10 @@
+import { keepsLatestRuns } from "../../model/records.ts";
 import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { isHeld } from "../sql/job-data-statements.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import { latestRunConditions } from "../sql/latest-runs.ts";
 import { outcomeHoldOf } from "../sql/postgres-dialect.ts";
 import { HOLD_MS } from "../waits.ts";
 import { sqlStateOf } from "./errors.ts";
@@ -18,7 +20,6 @@ const UNREADABLE = /^(22...|54001)$/;
 
 /** Deletes a page of expired Jobs in one statement, in one process at a time. */
 export function postgresExpiry(database: Database, isClockReal: boolean): ExpiryDriver {
-  const text = deleteExpiredStatement(database, isClockReal);
   const { oldest } = outcomeHoldOf(database.table("jobs"));
   const lockName = `mesh-retention:${database.table("jobs")}`;
   // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
@@ -31,7 +32,8 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
       // Read first: a holder that commits after the deletion's snapshot leaves no trace in it.
       const [{ hold = null } = {}] = await database.run(oldest, []);
       const values = [now, from, limit, lockName, ...keptValues(kept), hold];
-      const rows = await database.run(text, values);
+      const options = { isClockReal, keepsLatest: keepsLatestRuns(kept) };
+      const rows = await database.run(deleteExpiredStatement(database, options), values);
       const hasMore = rows[0]?.has_more === true;
       if (hasMore) cursor = Number(rows[0]?.next_from ?? START);
       return {
@@ -53,7 +55,10 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
  * are found for each deleted Job, in an order that only the intended index has, so that stale
  * statistics cannot change the plan.
  */
-function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): string {
+function deleteExpiredStatement(
+  { table }: Dialect,
+  { isClockReal, keepsLatest }: Readonly<Record<"isClockReal" | "keepsLatest", boolean>>,
+): string {
   // This process may not have noticed yet that the clock was set back.
   const now = isClockReal
     ? "least($1, (select (date_part('epoch', clock_timestamp()) * 1000)::bigint + 100))"
@@ -66,6 +71,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       select ctid, status, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
         ${IS_CLAIMED} as is_claimed,
         ${isHeld(jobs, data)} as is_held,
+        ${keepsLatest ? latestRunConditions({ table }).job("j") : "false"} as is_latest,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes
       from ${jobs} j
@@ -75,7 +81,7 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       limit $3
       for update skip locked),
     parsed as materialized (
-      select ctid, created_at, ended_at, wake_at, is_claimed, is_held,
+      select ctid, created_at, ended_at, wake_at, is_claimed, is_held, is_latest,
         case when strpos(spec, '"ttlSecondsAfter') > 0 then 1000 * coalesce(
           ${json("spec")} ->> case status
             when 'succeeded' then 'ttlSecondsAfterSucceeded'
@@ -88,7 +94,8 @@ function deleteExpiredStatement({ table }: Dialect, isClockReal: boolean): strin
       where start < ${PAGE_BYTES}),
     page as materialized (
       select *, case when not is_claimed
-        then greatest(finished_at + coalesce(ttl_ms, keep_ms), case when is_held
+        then greatest(finished_at + coalesce(ttl_ms, keep_ms),
+          case when is_held or is_latest and ttl_ms is null
           then $1 + least(greatest($1 - finished_at, ${HOLD_MS.min}), ${HOLD_MS.max}) end) end
           as expires_at
       from (select *, coalesce(ended_at, (job ->> 'completedAt')::bigint) as finished_at

@@ -4,6 +4,7 @@ import type { JobDataEntry } from "../job-data.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
+import { latestRunConditions } from "./latest-runs.ts";
 
 const EDGE: Columns = [...JOB_KEY, ["afterId", "after_id", "text"]];
 export const NEW_EDGE: Columns = [...EDGE, ["hasSucceeded", "has_succeeded", "boolean"]];
@@ -77,6 +78,10 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     held: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
       where (select ${isHeld(jobs, data)} from ${jobs} j
+        where j.namespace = i."namespace" and j.id = i."id")`,
+
+    latestRuns: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
+      where (select ${latestRunConditions(dialect).job("j")} from ${jobs} j
         where j.namespace = i."namespace" and j.id = i."id")`,
 
     locked: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i

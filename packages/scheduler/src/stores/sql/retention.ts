@@ -1,7 +1,9 @@
+import { keepsLatestRuns } from "../../model/records.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { expiringHistory } from "./latest-runs.ts";
 
 /** The size of a page that is left to the caller as a whole. */
 const UNDECIDED = 200;
@@ -28,9 +30,11 @@ export function retentionMethods(
       const undecided = (await run(sql.waking.expiries, [at, limit])).map(jobOf);
       return { isBusy: false, hasMore: undecided.length === limit, undecided };
     },
-    async pruneHistory({ ledgerMs, evidenceMs }, limit) {
-      if ((await run(sql.pruneLedger, [now() - ledgerMs, limit])).length === limit) return true;
-      if ((await run(sql.pruneEvidence, [now() - evidenceMs, limit])).length === limit) return true;
+    async pruneHistory(keep, limit) {
+      const { ledgerMs, evidenceMs } = keep;
+      const prune = pruneStatements(database, keepsLatestRuns(keep));
+      if ((await run(prune.ledger, [now() - ledgerMs, limit])).length === limit) return true;
+      if ((await run(prune.evidence, [now() - evidenceMs, limit])).length === limit) return true;
       return (await run(sql.expireRemovedSchedules, [ledgerMs, limit])).length === limit;
     },
   } satisfies Partial<Store>;
@@ -45,8 +49,6 @@ function retentionStatements({
 }: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
-  const ledger = table("ledger");
-  const decisions = table("decisions");
   const isFree = isUnlocked("j.namespace", "j.id");
   return {
     /** $1 is now, $2 the limit. */
@@ -79,34 +81,42 @@ function retentionStatements({
         limit 1 ${INDEX_ORDER}`,
     },
 
-    /** $1 is the cutoff, $2 the limit. */
-    pruneLedger: `delete from ${ledger}
-      where (schedule_uid, last_at, origin) in (
-        select schedule_uid, last_at, origin
-        from ${ledger}
-        where last_at < $1 and decided_at < $1
-        order by last_at
-        limit $2${skipLocked})
-      returning 1`,
-
-    /** Evidence has no index by time: the subquery finds the schedules that have old rows. */
-    pruneEvidence: `delete from ${decisions}
-      where (schedule_uid, at) in (
-        select d.schedule_uid, d.at
-        from ${decisions} d
-        where d.at < $1 and d.schedule_uid in (
-          select s.uid
-          from ${schedules} s
-          where (select min(o.at) from ${decisions} o where o.schedule_uid = s.uid) < $1
-          limit $2)
-        limit $2${skipLocked})
-      returning 1`,
-
     /** $1 is the retention, $2 the limit. A removed schedule is deleted when it next wakes. */
     expireRemovedSchedules: `update ${schedules}
       set wake_at = deleted_at + $1
       where uid in (select uid from ${schedules}
         where wake_at > deleted_at + $1 and not waits_for_run
+        limit $2${skipLocked})
+      returning 1`,
+  };
+}
+
+/** $1 is the cutoff, $2 the limit. */
+function pruneStatements(dialect: SqlDialect, keepsLatest: boolean) {
+  const { table, skipLocked } = dialect;
+  const [ledger, decisions] = [table("ledger"), table("decisions")];
+  const mayExpire = expiringHistory(dialect, keepsLatest);
+  return {
+    ledger: `delete from ${ledger}
+      where (schedule_uid, last_at, origin) in (
+        select schedule_uid, last_at, origin
+        from ${ledger} l
+        where last_at < $1 and decided_at < $1 and ${mayExpire.ledgerRow("l")}
+        order by last_at
+        limit $2${skipLocked})
+      returning 1`,
+
+    /** Evidence has no index by time: the subquery finds the schedules that have old rows. */
+    evidence: `delete from ${decisions}
+      where (schedule_uid, at) in (
+        select d.schedule_uid, d.at
+        from ${decisions} d
+        where d.at < $1 and ${mayExpire.evidence("d")} and d.schedule_uid in (
+          select s.uid
+          from ${table("schedules")} s
+          where (select min(o.at) from ${decisions} o
+            where o.schedule_uid = s.uid and o.at < $1 and ${mayExpire.evidence("o")}) < $1
+          limit $2)
         limit $2${skipLocked})
       returning 1`,
   };

@@ -11,7 +11,7 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../../model/records.ts";
-import { byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
+import { byKeyText, KEPT_RUNS, keepsLatestRuns, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { type Columns, ignoreEnded, type Row, type Run, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
@@ -311,14 +311,15 @@ function deleteExpiredHistory(
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
   now: Instant,
-  { ledgerMs, evidenceMs }: KeptRecords,
+  keep: KeptRecords,
 ): readonly Statement[] {
-  const [ledger, evidence] = [now - ledgerMs, now - evidenceMs];
+  const [ledger, evidence] = [now - keep.ledgerMs, now - keep.evidenceMs];
+  const expired = keepsLatestRuns(keep) ? sql.deleteExpiredExceptLatest : sql.deleteExpired;
   const items = changes.map(({ record: { uid } }) => ({ uid, ledger, evidence }));
   const values = [{ columns: CUTOFFS, items }];
   return [
-    [sql.deleteExpiredLedger, values],
-    [sql.deleteExpiredEvidence, values],
+    [expired.ledger, values],
+    [expired.evidence, values],
   ];
 }
 

@@ -38,7 +38,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   };
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
-  const { locked } = jobDataStatements(database);
+  const { locked, latestRuns } = jobDataStatements(database);
   const { waits, internal: internalWaits } = sqlWaits(database, jobs.loadJobs);
   const internal: InternalStore = {
     waits: internalWaits,
@@ -48,6 +48,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
       : undefined,
     requests: driver.requests,
     sweeps: sqlSweeps(database),
+    latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),
     ...failureGroupMethods(database),
   };
   const store: Store = {

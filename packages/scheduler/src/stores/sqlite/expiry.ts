@@ -1,11 +1,17 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
+import {
+  type JobKey,
+  type JobRecord,
+  type KeptJobs,
+  keepsLatestRuns,
+} from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
 import { keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
 import { isHeld } from "../sql/job-data-statements.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
+import { latestRunConditions } from "../sql/latest-runs.ts";
 import { HOLD_MS } from "../waits.ts";
 
 /** Statements block the event loop, so a page is made of small batches and ends after this time. */
@@ -17,12 +23,13 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
   return ({ limit, ...kept }, now) =>
     transact(async (run) => {
       const endAt = performance.now() + PAGE_MS;
+      const listDue = dueStatement(keepsLatestRuns(kept) ? `${IS_HELD} or ${IS_LATEST}` : IS_HELD);
       let undecided: readonly JobRecord[] = [];
       let hasMore = true;
       let left = limit;
       do {
         const size = Math.min(BATCH, left);
-        const due = await run(LIST_DUE, [now, size, ...keptValues(kept)]);
+        const due = await run(listDue, [now, size, ...keptValues(kept)]);
         const known = due.filter((row) => row.expires_at !== null);
         const expired = known.filter((row) => (row.expires_at as number) <= now);
         const postponed = known.filter((row) => (row.expires_at as number) > now);
@@ -58,30 +65,39 @@ export function deleteIfExpired(
 
 const ENDED_AT = "coalesce(ended_at, json_extract(history, '$.job.completedAt'))";
 
+const TTL_MS = `1000 * coalesce(
+  json_extract(spec, case status
+    when 'succeeded' then '$.ttlSecondsAfterSucceeded'
+    when 'failed' then '$.ttlSecondsAfterFailed' end),
+  json_extract(spec, '$.ttlSecondsAfterFinished'))`;
+
 /** `expiryOf` in model/writes.ts, or null. $3 to $5 are the `keptValues`. */
 const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then ${ENDED_AT}
-      + coalesce(
-        1000 * json_extract(spec, case status
-          when 'succeeded' then '$.ttlSecondsAfterSucceeded'
-          when 'failed' then '$.ttlSecondsAfterFailed' end),
-        1000 * json_extract(spec, '$.ttlSecondsAfterFinished'),
+      + coalesce(${TTL_MS},
         case status when 'succeeded' then $3 when 'failed' then $4 else $5 end) end`;
 
-/** The same, but at least `heldUntil` for a Job that is held. $1 is now. */
-const KEPT_UNTIL = `case when ${isHeld("mesh_jobs", "mesh_job_data")}
+const IS_HELD = isHeld("mesh_jobs", "mesh_job_data");
+
+/** A latest run is held too, unless it has a TTL of its own. */
+const IS_LATEST = `case when json_valid(spec) then ${TTL_MS} is null
+  and ${latestRunConditions({ table: (name) => `mesh_${name}` }).job("j")} end`;
+
+/** `EXPIRES_AT`, but at least `heldUntil` for a Job that meets the condition. $1 is now. */
+const keptUntil = (condition: string): string => `case when ${condition}
     then max(${EXPIRES_AT}, $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max}))
     else ${EXPIRES_AT} end`;
 
 /** $1 is now, $2 a JSON array of namespaces with ids. */
-const LIST_EXPIRED = `select j.rowid as rowid, ${KEPT_UNTIL} as expires_at
+const LIST_EXPIRED = `select j.rowid as rowid, ${keptUntil(IS_HELD)} as expires_at
   from json_each($2) pair cross join mesh_jobs j
     on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
   where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
 
 /** $1 is now, $2 the limit. */
-const LIST_DUE = `select rowid as rowid, ${KEPT_UNTIL} as expires_at
+const dueStatement = (held: string): string => `select rowid as rowid,
+    ${keptUntil(held)} as expires_at
   from mesh_jobs j indexed by mesh_jobs_wake
   where wake_at <= $1 and ${IS_FINISHED}
   order by wake_at
