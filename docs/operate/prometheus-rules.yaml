@@ -34,7 +34,7 @@ groups:
         expr: max by (namespace, name) (mesh_problems{kind="blocked"}) > 0
         for: 5m
         annotations:
-          summary: "An active run blocks the schedule of {{ $labels.name }}"
+          summary: "A run of {{ $labels.name }} takes too long"
           description: "mesh status shows the cause and what to do."
       - alert: MeshScheduleUnreadable
         expr: max by (namespace, name) (mesh_problems{kind="problem"}) > 0

@@ -20,6 +20,7 @@ export {
 export { decideSchedule, replayDecision, stopRequest } from "./decide/decide.ts";
 export type { DecideOptions, DueSet } from "./decide/evidence.ts";
 export { dueSet, nextOccurrenceOf } from "./decide/evidence.ts";
+export { overrunAt } from "./decide/overrun.ts";
 export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
 export type { SimulatedStep } from "./decide/simulate.ts";
 export { simulate } from "./decide/simulate.ts";

@@ -1,4 +1,5 @@
 import type { RunRecord, TaskReport } from "@mesh/protocol";
+import type { FleetSettings } from "../../../../packages/fleet/src/model/settings.ts";
 import {
   advanceWith,
   createVirtualClock,
@@ -17,13 +18,13 @@ export { IMAGE, MINUTE, NOON };
 export type Scene = Awaited<ReturnType<typeof startScene>>;
 
 /** A server on a virtual clock with the node `a`, the namespace `shop` and one receiver. */
-export async function startScene() {
+export async function startScene(settings: Partial<FleetSettings> = {}) {
   const inbox = await openInbox();
   const options = {
     file: `${temporaryFolder()}/mesh.db`,
     clock: createVirtualClock(NOON),
     notify: [{ url: inbox.url, headers: {} }],
-    settings: { disconnectToleranceSeconds: 300 },
+    settings: { disconnectToleranceSeconds: 300, ...settings },
   };
   const bench = await startBench(options);
   const loopback = { host: "127.0.0.1", port: 0 };

@@ -346,33 +346,3 @@ export async function outputTails(
 export async function readErrorLine(fleet: Fleet, run: string): Promise<string | undefined> {
   return errorLine((await outputTails(fleet, [run], SEARCHED_CHARACTERS)).get(run) ?? "");
 }
-
-const DAY = 86_400_000;
-/** How many runs lose their output in one transaction. */
-const RUNS = 500;
-
-/** Removes the output of the oldest runs while there is too much. Returns whether more remains. */
-export async function pruneOutput(fleet: Fleet): Promise<boolean> {
-  const { database, scheduler } = fleet;
-  const { days, ofAll } = limitsOf(fleet);
-  const [pieces, sizes] = [database.table("output"), database.table("output_sizes")];
-  const [total] = await database.run(`select coalesce(sum(size), 0) as size from ${sizes}`, []);
-  const oldest = await database.run(
-    `select of_run as "of", at, size from ${sizes} order by at limit ${RUNS}`,
-    [],
-  );
-  let left = Number(total?.size);
-  const items = oldest.filter(({ at, size }) => {
-    const isOld = left > ofAll || Number(at) < scheduler.now() - days * DAY;
-    if (isOld) left -= Number(size);
-    return isOld;
-  });
-  if (items.length === 0) return false;
-  const gone = `where of_run in (select i."of" from ${database.rows(RUN)} i)`;
-  await database.transact(async (run) => {
-    for (const table of [pieces, sizes]) {
-      await run(`delete from ${table} ${gone}`, [{ columns: RUN, items }]);
-    }
-  });
-  return items.length === RUNS;
-}

@@ -147,3 +147,16 @@ export function containersOf(
   const resources = modules.find((one) => one.module === module)?.resources ?? [];
   return resources.filter((resource) => resource.type === "container");
 }
+
+/** The scheduled containers of all modules in the node's declaration. */
+export function scheduledContainersOf({
+  name: node,
+  declaration,
+}: NodeRecord): readonly Readonly<Record<"node" | "module" | "container", string>>[] {
+  const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
+  return modules.flatMap(({ module, resources = [] }) =>
+    resources.flatMap((one) =>
+      one.type === "container" && "schedule" in one ? { node, module, container: one.name } : [],
+    ),
+  );
+}

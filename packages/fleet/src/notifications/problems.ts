@@ -1,9 +1,10 @@
-import type { Columns } from "@mesh/scheduler/control-plane";
+import type { Columns, Row } from "@mesh/scheduler/control-plane";
 import { insertRows } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { Notice } from "../model/notice.ts";
 import { findProblems } from "../problems/list.ts";
 import type { Problem } from "../problems/problem.ts";
+import { findRecoveries } from "../problems/recoveries.ts";
 
 /** A problem is over once no server has seen it for so long: scans of two servers may cross. */
 const CLOSE_AFTER_MS = 30_000;
@@ -38,9 +39,13 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
   const refresh = `update ${table} as p set seen_at = i."seenAt"
     from ${database.rows(OPEN_PROBLEM)} i where p.key = i."key"`;
   if (keys.length > 0) await database.run(refresh, [rowsOf(keys)]);
-  await database.run(`delete from ${table} where seen_at < $1`, [seenAt - CLOSE_AFTER_MS]);
+  const recoveryKeys = [...problems.values()].flatMap(({ recoveryKey }) => recoveryKey ?? []);
+  const keep = `${insertRows(database, table, OPEN_PROBLEM)}
+    on conflict (key) do update set seen_at = excluded.seen_at`;
+  if (recoveryKeys.length > 0) await database.run(keep, [rowsOf(recoveryKeys.sort())]);
+  const hasRecoveries = await closeProblems(fleet, seenAt - CLOSE_AFTER_MS);
   const due = keys.filter((key) => problems.get(key)?.notice !== undefined);
-  if (due.length === 0) return false;
+  if (due.length === 0) return hasRecoveries;
   return database.transact(async (run) => {
     const open = `${insertRows(database, table, OPEN_PROBLEM)}
       on conflict do nothing returning key`;
@@ -49,6 +54,29 @@ export async function noteProblems(fleet: Fleet): Promise<boolean> {
       kind: "problem",
       notice: JSON.stringify(noticeOf(problems.get(key as string) as Problem)),
     }));
+    if (items.length === 0) return hasRecoveries;
+    const queue = insertRows(database, database.table("happenings"), HAPPENING);
+    await run(queue, [{ columns: HAPPENING, items }]);
+    return true;
+  });
+}
+
+/** Deletes the problems that are over, and queues their recoveries. Returns whether any was. */
+async function closeProblems(fleet: Fleet, before: number): Promise<boolean> {
+  const { database } = fleet;
+  const table = database.table("open_problems");
+  const keysOf = (rows: readonly Row[]): string[] => rows.map(({ key }) => key as string);
+  const seen = async (comparison: string): Promise<readonly string[]> =>
+    keysOf(await database.run(`select key from ${table} where seen_at ${comparison} $1`, [before]));
+  const closed = await seen("<");
+  if (closed.length === 0) return false;
+  const recoveries = await findRecoveries(fleet, { closed, open: await seen(">=") });
+  return database.transact(async (run) => {
+    const text = `delete from ${table} where seen_at < $1 returning key`;
+    const deleted = new Set(keysOf(await run(text, [before])));
+    const items = recoveries
+      .filter(({ closedKey }) => deleted.has(closedKey))
+      .map(({ key, notice }) => ({ key, kind: "problem", notice: JSON.stringify(notice) }));
     if (items.length === 0) return false;
     const queue = insertRows(database, database.table("happenings"), HAPPENING);
     await run(queue, [{ columns: HAPPENING, items }]);

@@ -1,11 +1,15 @@
-import { explainReason, parseScheduleState } from "@mesh/concurrency";
+import { explainReason, overrunAt, parseScheduleState } from "@mesh/concurrency";
 import { timetable } from "@mesh/cron";
+import { deadlineOf } from "@mesh/jobs";
 import {
   type BlockedSchedule,
   isActive,
   keyText,
+  readJob,
   type StoredJob,
+  type WorkState,
 } from "@mesh/scheduler/control-plane";
+import { stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
@@ -15,16 +19,84 @@ export const NOTIFIED_SKIPS = 3;
 const SKIP_NOTICE_MS = 5 * 60_000;
 const MAX_SCHEDULES = 1_000;
 
-/** The first occurrence that did not start, and the notification that is due for it. */
+/** `overrunAt` allows every run at least this long. */
+const MIN_OVERRUN_MS = 5 * 60_000;
+
+type Schedule = Pick<BlockedSchedule, "uid" | "namespace" | "name" | "state">;
+
+/** Since when a run is in the way, and the notification that is due for that. */
 interface Blockage {
   readonly at: number;
   readonly notice: Problem["notice"];
+  /** Whether its skipped occurrences were notified as they were recorded. */
+  readonly wasNotified?: boolean;
+  /** Continues the problem's message. */
+  readonly detail?: string;
 }
 
 export const blockedKey = (scheduleUid: string): string => `blocked:${scheduleUid}`;
 
-/** Schedules that hold or skip occurrences because of a run that is still active. */
+/** The schedule and the run in the `recoveryKey` of a blocked schedule. */
+export function blockingRunOf(key: string): Readonly<Record<"uid" | "id", string>> | undefined {
+  const [, uid, id] = /^blocking:(.+)\/(.+)$/.exec(key) ?? [];
+  return uid === undefined || id === undefined ? undefined : { uid, id };
+}
+
+/** Schedules with a run that takes too long. Each is one problem, about its oldest run. */
 export async function blockedSchedules(fleet: Fleet): Promise<readonly Problem[]> {
+  const problems = [...(await overrunning(fleet)), ...(await holding(fleet))];
+  return [...new Map(problems.map((problem) => [problem.key, problem])).values()];
+}
+
+/** Schedules with a run that is active long after its successor was due, under any policy. */
+async function overrunning(fleet: Fleet): Promise<readonly Problem[]> {
+  const { scheduler } = fleet;
+  const createdBy = scheduler.now() - MIN_OVERRUN_MS;
+  const candidates = await scheduler.monitoring.oldestRuns({ createdBy, limit: MAX_SCHEDULES });
+  const keys = candidates.map(({ namespace, jobId: id }) => ({ namespace, id }));
+  const jobs = new Map((await scheduler.jobs.load(keys)).map((job) => [keyText(job), job]));
+  return candidates.flatMap((schedule) => {
+    const run = jobs.get(keyText({ namespace: schedule.namespace, id: schedule.jobId }));
+    if (run === undefined || !isActive(run)) return [];
+    const blockage = overrun(fleet, schedule, run);
+    return blockage === undefined ? [] : [problemOf(schedule, run, blockage)];
+  });
+}
+
+function overrun({ scheduler }: Fleet, schedule: Schedule, run: StoredJob): Blockage | undefined {
+  try {
+    const state = readJob(run);
+    const startedAt = startOf(run, state);
+    if (startedAt === undefined) return undefined;
+    const times = { startedAt, deadlineAt: stopTimeOf(state), zones: scheduler.zones };
+    const at = overrunAt(parseScheduleState(JSON.parse(schedule.state)), times);
+    if (at > scheduler.now()) return undefined;
+    const detail = `, long after its start at ${new Date(startedAt).toISOString()}`;
+    const reason = `its run ${run.id} ${stateText(run)}${detail}`;
+    const message = `CronJob ${schedule.namespace}/${schedule.name} is overdue: ${reason}`;
+    return { at, detail, notice: { type: "overdue", message, reason } };
+  } catch {
+    // An unreadable schedule or Job is reported elsewhere, and must not hide other problems.
+    return undefined;
+  }
+}
+
+/** When a run first started, or else got its node. One that waits for a node is another problem. */
+function startOf({ worker }: StoredJob, { job, tasks }: WorkState): number | undefined {
+  const startedAt = job.archived?.firstStartedAt ?? tasks.find((one) => one.startedAt)?.startedAt;
+  return startedAt ?? (worker === undefined ? undefined : tasks.at(-1)?.updatedAt);
+}
+
+/** If a run has a deadline: when its current attempt is, or was, asked to stop. */
+function stopTimeOf({ job, tasks }: WorkState): number | undefined {
+  const { attemptDeadlineSeconds = Infinity } = job.spec;
+  const { createdAt = 0, notBefore = createdAt, startedAt = notBefore } = tasks.at(-1) ?? {};
+  const at = Math.min(deadlineOf(job) ?? Infinity, startedAt + attemptDeadlineSeconds * 1000);
+  return at === Infinity ? undefined : Math.min(at, job.completedAt ?? Infinity);
+}
+
+/** Schedules that hold or skip occurrences because of a run that is still active. */
+async function holding(fleet: Fleet): Promise<readonly Problem[]> {
   const { scheduler } = fleet;
   const candidates = await scheduler.monitoring.blocked(MAX_SCHEDULES);
   if (candidates.length === 0) return [];
@@ -76,8 +148,8 @@ async function passedOver(
   const at = first.firstAt;
   if (first.outcome !== "skip") return overdue(namespace, name, at);
   const count = rows.reduce((sum, row) => sum + row.count, 0);
-  if (count >= NOTIFIED_SKIPS || at > scheduler.now() - SKIP_NOTICE_MS)
-    return { at, notice: undefined };
+  if (count >= NOTIFIED_SKIPS) return { at, notice: undefined, wasNotified: true };
+  if (at > scheduler.now() - SKIP_NOTICE_MS) return { at, notice: undefined };
   const occurrence = new Date(at).toISOString();
   const reason = explainReason("activeRun");
   const message = `CronJob ${namespace}/${name} was skipped at ${occurrence}, because ${reason}`;
@@ -91,9 +163,11 @@ function overdue(namespace: string, name: string, at: number): Blockage {
   return { at, notice: { type: "overdue", message, occurrence, reason } };
 }
 
-function problemOf(schedule: BlockedSchedule, run: StoredJob, { at, notice }: Blockage): Problem {
+function problemOf(schedule: Schedule, run: StoredJob, blockage: Blockage): Problem {
+  const { at, notice, wasNotified, detail = "" } = blockage;
   return {
     key: blockedKey(schedule.uid),
+    recoveryKey: notice || wasNotified ? `blocking:${schedule.uid}/${run.id}` : undefined,
     attention: {
       kind: "problem",
       condition: "blocked",
@@ -102,7 +176,7 @@ function problemOf(schedule: BlockedSchedule, run: StoredJob, { at, notice }: Bl
       work: "",
       jobId: isStopping(run) ? undefined : run.id,
       node: run.worker,
-      message: `its run ${run.id} ${stateText(run)}`,
+      message: `its run ${run.id} ${stateText(run)}${detail}`,
       ...since(at),
     },
     notice,
@@ -114,5 +188,7 @@ const isStopping = ({ status }: StoredJob): boolean => status !== "pending" && s
 
 function stateText(run: StoredJob): string {
   if (isStopping(run)) return `has not stopped on node ${run.worker}`;
-  return run.status === "running" ? `is still running on node ${run.worker}` : "has not started";
+  if (run.status === "running") return `is still running on node ${run.worker}`;
+  const hasRun = stateOf(run)?.tasks.some(({ startedAt }) => startedAt !== undefined);
+  return hasRun ? "is still being retried" : "has not started";
 }

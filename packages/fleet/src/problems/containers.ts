@@ -4,7 +4,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { errorLine, lastLines } from "../jobs/error-line.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { containersOf } from "../nodes/registry.ts";
-import { FAILURE_WINDOW_MS, GRACE_MS, type Problem, since } from "./problem.ts";
+import { GRACE_MS, type Problem, since } from "./problem.ts";
 import { moduleValues, redact } from "./redact.ts";
 
 /** Occurrences in a row of one container that failed, or that an active run made it skip. */
@@ -23,21 +23,29 @@ type Failure = Parameters<typeof explainFailure>[0] & { readonly output?: string
 
 const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container = c.container";
 
+export const containerKey = (
+  type: "container-blocked" | "container-failed",
+  { node, module, container }: Pick<Streak, "node" | "module" | "container">,
+): string => `${type}:${node}/${module}/${container}`;
+
 /** Scheduled containers that have failed since their last success, or are blocked by a run. */
 export async function containerProblems(
   { database, scheduler }: Fleet,
   nodes: readonly NodeRecord[],
 ): Promise<readonly Problem[]> {
   const runs = database.table("container_runs");
-  const failing = `select node, module, container,
-      min(at) as "firstAt", max(at) as "lastAt", count(*) as count,
+  const failing = `select c.node, c.module, c.container,
+      min(c.at) as "firstAt", max(c.at) as "lastAt", count(*) as count,
       (select r.record from ${runs} r where ${SAME_CONTAINER} and r.outcome = 'failed'
         order by r.at desc limit 1) as record
-    from ${runs} c
-    where outcome = 'failed' and key like 'run:%' and at >= $1
-      and not exists (select 1 from ${runs} r
-        where ${SAME_CONTAINER} and r.outcome = 'succeeded' and r.at > c.at)
-    group by node, module, container`;
+    from (
+      select node, module, container, coalesce((select max(r.at) from ${runs} r
+        where ${SAME_CONTAINER} and r.outcome = 'succeeded'), 0) as succeeded_at
+      from ${runs} c where outcome = 'failed' group by node, module, container) picked
+    cross join ${runs} c
+    where c.node = picked.node and c.module = picked.module and c.container = picked.container
+      and c.outcome = 'failed' and c.key like 'run:%' and c.at >= picked.succeeded_at
+    group by c.node, c.module, c.container`;
   const blocked = `select c.node, c.module, c.container,
       min(r.at) as "firstAt", max(r.at) as "lastAt", count(*) as count
     from ${runs} c cross join ${runs} r
@@ -47,7 +55,7 @@ export async function containerProblems(
       where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
     group by c.node, c.module, c.container having min(r.at) <= $1`;
   const streaks = [
-    ...(await database.run(failing, [scheduler.now() - FAILURE_WINDOW_MS])),
+    ...(await database.run(failing, [])),
     ...(await database.run(blocked, [scheduler.now() - GRACE_MS])),
   ] as unknown as readonly Streak[];
   return streaks.flatMap((streak) => {
@@ -75,7 +83,7 @@ function problemOf(streak: Streak, host: NodeRecord): Problem {
   const occurrence = new Date(lastAt).toISOString();
   const headline = `Container ${work} ${isBlocked ? "is blocked" : "has failed"}`;
   return {
-    key: `${type}:${node}/${module}/${container}`,
+    key: containerKey(type, streak),
     attention: {
       kind: "container",
       condition: isBlocked ? "blocked" : undefined,

@@ -1,6 +1,6 @@
 import { explainJobReason } from "@mesh/jobs";
 import type { NodeStatus } from "@mesh/protocol";
-import type { Naming } from "@mesh/scheduler/control-plane";
+import type { Naming, StoredJob } from "@mesh/scheduler/control-plane";
 import type { Attention } from "@mesh/views";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
@@ -8,12 +8,13 @@ import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { readErrorLine } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { jobView } from "../model/job-views.ts";
 import { secondAgentOf } from "../nodes/agents.ts";
 import { listNodes } from "../nodes/registry.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
 import { overdueSchedules } from "./overdue.ts";
-import { FAILURE_WINDOW_MS, type Problem, since } from "./problem.ts";
+import { type Problem, since } from "./problem.ts";
 import { moduleValues, redact } from "./redact.ts";
 import { waitingProblems } from "./waiting.ts";
 
@@ -133,13 +134,13 @@ function moduleProblems(record: NodeRecord): readonly Problem[] {
 const MAX_SCHEDULES = 1_000;
 
 /**
- * Schedules whose last run failed, from the ledger, where the scheduler does not see its Job: a
- * short TTL, a history limit or a flood of newer failures must hide none. Each was notified when it
- * happened.
+ * Schedules whose last run failed, from the ledger, where the scheduler does not list its Job: age,
+ * a short TTL, a history limit or a flood of newer failures must hide none. Each was notified when
+ * it happened.
  */
 export async function ledgerFailures(fleet: Fleet): Promise<readonly Problem[]> {
   const rows = await fleet.scheduler.monitoring.unlistedFailures({
-    since: fleet.scheduler.now() - FAILURE_WINDOW_MS,
+    since: 0,
     limit: MAX_SCHEDULES,
     lastSuccessesSql: `select schedule_uid, at from ${fleet.database.table("last_successes")}`,
   });
@@ -152,10 +153,30 @@ export async function ledgerFailures(fleet: Fleet): Promise<readonly Problem[]> 
       reason === undefined
         ? { exitCode: exitCode ?? undefined, message: "" }
         : { message: explainJobReason(reason) };
+    const details = job && (await detailsOf(fleet, job, cause.message));
+    const subject = { kind: "failed", namespace, schedule, work: "" } as const;
     problems.push({
       key: `failed:${scheduleUid}`,
-      attention: { kind: "failed", namespace, schedule, work: "", ...cause, ...since(at) },
+      attention: { ...subject, ...cause, ...details, ...since(at) },
     });
   }
   return problems;
+}
+
+/** What a failed run's Job adds to its ledger row, as in the scheduler's list. */
+async function detailsOf(
+  fleet: Fleet,
+  job: StoredJob,
+  reason: string,
+): Promise<Pick<Attention, "work" | "jobId" | "jobIds" | "attempts" | "message">> {
+  const { tasks } = jobView(job).state;
+  const last = tasks.at(-1);
+  const detail = last && (last.message ?? (await readErrorLine(fleet, last.id)));
+  return {
+    work: namingOf(fleet).workOf(job),
+    jobId: job.id,
+    jobIds: [job.id],
+    attempts: tasks.filter(({ startedAt }) => startedAt !== undefined).length,
+    message: [reason, detail].filter(Boolean).join(": "),
+  };
 }

@@ -10,13 +10,12 @@ export interface Problem {
   readonly notice?:
     | Pick<Notice, "type" | "message" | "occurrence" | "reason" | "output">
     | undefined;
+  /** A key that is stored while the problem lasts, once any path has notified of it. */
+  readonly recoveryKey?: string | undefined;
 }
 
 /** How long due work may wait before that is a problem. */
 export const GRACE_MS = 60_000;
-
-/** How long a failure stays listed if no success follows it. */
-export const FAILURE_WINDOW_MS = 7 * 86_400_000;
 
 /** The time fields of a single problem that began at an instant. */
 export function since(

@@ -1,7 +1,9 @@
-import type { Table } from "../db/tables.ts";
-import { pruneOutput } from "../jobs/logs.ts";
+import type { Columns, Row } from "@mesh/scheduler/control-plane";
+import { CONTAINER_RUN } from "../db/tables.ts";
+import { pruneOutput } from "../jobs/output-retention.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings, OutputLimits } from "../model/settings.ts";
+import { type LatestContainerRun, latestContainerRuns } from "../nodes/latest-runs.ts";
 import { abandonOrphanedRuns } from "../nodes/open-runs.ts";
 import { forgetReceivers } from "../notifications/notifier.ts";
 import { UNLIMITED_DAYS } from "../upgrade/convert-jobs.ts";
@@ -11,6 +13,9 @@ const HOUR = 3_600_000;
 
 /** How many rows are deleted at a time. */
 const PAGE = 5_000;
+
+/** The primary key of `container_runs`. */
+const RUN_KEY: Columns = CONTAINER_RUN.slice(0, 4);
 
 /** How often the total size of stored output is checked. */
 const OUTPUT_MS = 60_000;
@@ -29,28 +34,30 @@ export function pruner(fleet: Fleet): () => Promise<number> {
 }
 
 async function prune(fleet: Fleet): Promise<number> {
-  const { database, scheduler, feed } = fleet;
   await forgetReceivers(fleet);
   await abandonOrphanedRuns(fleet);
-  const now = scheduler.now();
-  const old = async (table: Table, key: string, before: number): Promise<boolean> => {
-    const name = database.table(table);
-    const removed = await database.run(
-      `delete from ${name} where (${key}) in
-        (select ${key} from ${name} where at < $1 order by at limit ${PAGE}) returning at`,
-      [before],
-    );
-    return removed.length === PAGE;
-  };
-  const isMore = [
-    await feed.prune(),
-    await old(
-      "container_runs",
-      "node, module, container, key",
-      now - fleet.scheduler.ledgerRetentionMs,
-    ),
-  ];
+  const now = fleet.scheduler.now();
+  const isMore = [await fleet.feed.prune(), await pruneContainerRuns(fleet)];
   return isMore.includes(true) ? now : now + HOUR;
+}
+
+/** Deletes a page of old rows, except each container's latest runs. Returns whether more remain. */
+async function pruneContainerRuns(fleet: Fleet): Promise<boolean> {
+  const { database, scheduler } = fleet;
+  const table = database.table("container_runs");
+  const idOf = (row: Row | LatestContainerRun): string =>
+    `${row.node} ${row.module} ${row.container} ${row.key}`;
+  const kept = new Set((await latestContainerRuns(fleet)).map(idOf));
+  const old = await database.run(
+    `select node, module, container, key from ${table} where at < $1 order by at limit $2`,
+    [scheduler.now() - scheduler.ledgerRetentionMs, PAGE + kept.size],
+  );
+  const items = old.filter((row) => !kept.has(idOf(row)));
+  if (items.length === 0) return false;
+  const text = `delete from ${table} where (node, module, container, key) in
+    (select i."node", i."module", i."container", i."key" from ${database.rows(RUN_KEY)} i)`;
+  await database.transact((run) => run(text, [{ columns: RUN_KEY, items }]));
+  return items.length >= PAGE;
 }
 
 /** Release 938587e deleted no history by age, so only limits that the operator has set apply. */

@@ -143,7 +143,7 @@ function scheduleStatements(database: SqlDialect) {
       order by base_at limit $1`,
 
     /** $1 created by, $2 limit. It reads only Jobs that are on a worker or were requeued. */
-    oldestRuns: `select s.uid, s.namespace, s.name, s.state, r.id as "jobId"
+    oldestRuns: `select s.uid, s.namespace, s.name, s.state, picked.id as "jobId"
       from (
         select schedule_uid, id, created_at,
           row_number() over (partition by schedule_uid order by created_at, id) as position
@@ -153,10 +153,10 @@ function scheduleStatements(database: SqlDialect) {
           union all
           select schedule_uid, id, created_at from ${table("jobs")} ${indexedBy("jobs_requeued")}
           where history is not null and due_at is not null and worker is null) a
-        where schedule_uid is not null and created_at <= $1) r
+        where schedule_uid is not null and created_at <= $1) picked
       cross join ${schedules} s
-      where r.position = 1 and s.uid = r.schedule_uid and s.deleted_at is null
-      order by r.created_at limit $2`,
+      where picked.position = 1 and s.uid = picked.schedule_uid and s.deleted_at is null
+      order by picked.created_at limit $2`,
 
     importSchedules: insert(database, schedules, SCHEDULE),
   };
