@@ -15,7 +15,8 @@ stopGraceSeconds: 10
 # maxRunSeconds: 86400
 # Unused images that this agent pulled are removed after 15 days, or never.
 # pruneImagesAfterSeconds: 1296000
-# On Podman, these images run as process 1, and some stops go undetected: see docs/fleet/containers.md.
+# On Podman, these images run as process 1, and some stops go undetected.
+# See docs/reference/containers.md.
 # imagesWithoutInit: [ghcr.io/shop/backup]
 
 bound:

@@ -17,7 +17,9 @@ const FLEET = [
   "fleet/",
   "operate/",
   "reference/configuration.md",
+  "reference/containers.md",
   "reference/environment.md",
+  "reference/import.md",
   "reference/errors/cli.md",
   "reference/errors/server.md",
 ];
