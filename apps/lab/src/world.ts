@@ -30,6 +30,10 @@ export interface World extends Stoppable {
     wrapper?: readonly string[],
   ) => Promise<LabNode>;
   readonly mesh: (...args: readonly string[]) => Promise<CommandResult>;
+  /** The variables with which `mesh` reaches this server as its operator. */
+  readonly operator: Readonly<Record<string, string>>;
+  /** Holds the data and the logs of the server and the agents. */
+  readonly folder: string;
   /** Writes a manifest and applies it with `mesh apply -f`; throws with what that printed. */
   readonly apply: (manifest: string) => Promise<void>;
   /** All containers with these labels, ended ones too, in the order of their creation. */
@@ -39,6 +43,8 @@ export interface World extends Stoppable {
 export interface WorldOptions {
   readonly leaseSeconds?: number | undefined;
   readonly databaseUrl?: string | undefined;
+  /** Further variables of the server. */
+  readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
 const operatorToken = "operator-of-the-lab";
@@ -58,7 +64,8 @@ export async function startWorld(
   const server = await startServer(folder, serverPort, options);
   const started: Stoppable[] = [server];
   const client = createClient({ baseUrl: url, fetch, token: operatorToken });
-  const mesh = commandLine({ MESH_SERVER: url, MESH_TOKEN: operatorToken }, folder);
+  const operator = { MESH_SERVER: url, MESH_TOKEN: operatorToken };
+  const mesh = commandLine(operator, folder);
   await eventually("the server", () => client.health(), { gone: () => endOf(server) });
   return {
     server,
@@ -66,6 +73,8 @@ export async function startWorld(
     docker,
     image,
     mesh,
+    operator,
+    folder,
     addNode: async (name, configuration, wrapper) => {
       const token = tokenOf(name);
       const node = await startNode({
@@ -100,16 +109,18 @@ export async function startWorld(
 }
 
 async function startServer(folder: string, port: number, options: WorldOptions): Promise<Program> {
+  const { environment, ...settings } = options;
   const configFile = join(folder, "server.json");
   const configuration = {
     dataDir: options.databaseUrl === undefined ? join(folder, "server") : undefined,
     port,
     operatorToken,
     nodeTokens: { ams: tokenOf("ams"), ber: tokenOf("ber") },
-    ...options,
+    ...settings,
   };
   await writeFile(configFile, JSON.stringify(configuration));
-  return startProgram({ app: "server", configFile, logFile: join(folder, "server.log") });
+  const logFile = join(folder, "server.log");
+  return startProgram({ app: "server", configFile, logFile, environment });
 }
 
 function commandLine(environment: Readonly<Record<string, string>>, cwd: string): World["mesh"] {

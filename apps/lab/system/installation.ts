@@ -22,7 +22,7 @@ export async function installPrograms(folder: string): Promise<{ prefix: string;
   const prefix = join(folder, "local");
   const pack = ["--import", "tsx", "scripts/release/pack.ts", join(folder, "tarballs")];
   await execute(process.execPath, pack, { cwd: root });
-  const [install = ""] = readGuide(root)("Install the programs");
+  const [install = ""] = readGuide()("Install the programs");
   const command = install
     .replace(/^sudo /, "")
     .replace(" /usr/local ", ' "$1/local" ')
@@ -63,7 +63,8 @@ export async function installAgent(
   await machine.run(install);
 }
 
-function readGuide(folder: string): Guide {
+/** Reads the manual of a packed package, or that of the repository. */
+export function readGuide(folder: string = root): Guide {
   return (heading, page = "install.md") => {
     const sections = readFileSync(join(folder, "docs/fleet", page), "utf8").split(/^###? /m);
     const section = sections.find((text) => text.startsWith(`${heading}\n`));
