@@ -15,10 +15,12 @@ export function latestRunConditions({ table }: Pick<Dialect, "table">) {
       where own.uid = ${row}.schedule_uid and own.deleted_at is null) is true)`;
   const jobStatus = (row: string): string => `(select r.status from ${table("jobs")} r
     where r.namespace = own.namespace and r.id = ${row}.job_id)`;
+  // Without the `case`, PostgreSQL expects few matches, and sorts the schedule's whole ledger.
+  const hasEnded = (statuses: string): string => `case when n.outcome = 'create'
+    then coalesce(${jobStatus("n")}, n.final_status) in (${statuses}) end`;
   const occurrences = ENDINGS.map(
     (statuses) => `(select n.last_at from ${ledger} n
-      where n.schedule_uid = own.uid and n.outcome = 'create'
-        and coalesce(${jobStatus("n")}, n.final_status) in (${statuses})
+      where n.schedule_uid = own.uid and ${hasEnded(statuses)}
       order by n.last_at desc limit 1)`,
   );
   const hasRow = (condition: string): readonly string[] =>
@@ -44,19 +46,8 @@ export function latestRunConditions({ table }: Pick<Dialect, "table">) {
       ofSchedule(l, [
         `(select true from ${ledger} n
           where n.schedule_uid = own.uid and n.last_at >= ${l}.last_at
-            and n.decided_at >= ${l}.decided_at and n.outcome = 'create'
-            and coalesce(${jobStatus("n")}, n.final_status) = 'succeeded'
+            and n.decided_at >= ${l}.decided_at and ${hasEnded("'succeeded'")}
           order by n.last_at limit 1)`,
       ]),
   };
-}
-
-/** SQL conditions: retention may delete the row with the given alias once it is old enough. */
-export function expiringHistory(
-  dialect: Pick<Dialect, "table">,
-  keepsLatest: boolean,
-): Readonly<Record<"ledgerRow" | "evidence", (alias: string) => string>> {
-  if (!keepsLatest) return { ledgerRow: () => "true", evidence: () => "true" };
-  const { ledgerRow, evidence } = latestRunConditions(dialect);
-  return { ledgerRow: (l) => `not ${ledgerRow(l)}`, evidence: (d) => `not ${evidence(d)}` };
 }

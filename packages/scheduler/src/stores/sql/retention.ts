@@ -3,7 +3,7 @@ import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
-import { expiringHistory } from "./latest-runs.ts";
+import { latestRunConditions } from "./latest-runs.ts";
 
 /** The size of a page that is left to the caller as a whole. */
 const UNDECIDED = 200;
@@ -95,13 +95,14 @@ function retentionStatements({
 function pruneStatements(dialect: SqlDialect, keepsLatest: boolean) {
   const { table, skipLocked } = dialect;
   const [ledger, decisions] = [table("ledger"), table("decisions")];
-  const mayExpire = expiringHistory(dialect, keepsLatest);
+  const latest = latestRunConditions(dialect);
+  const unless = (isLatest: string): string => (keepsLatest ? `and not ${isLatest}` : "");
   return {
     ledger: `delete from ${ledger}
       where (schedule_uid, last_at, origin) in (
         select schedule_uid, last_at, origin
         from ${ledger} l
-        where last_at < $1 and decided_at < $1 and ${mayExpire.ledgerRow("l")}
+        where last_at < $1 and decided_at < $1 ${unless(latest.ledgerRow("l"))}
         order by last_at
         limit $2${skipLocked})
       returning 1`,
@@ -111,11 +112,11 @@ function pruneStatements(dialect: SqlDialect, keepsLatest: boolean) {
       where (schedule_uid, at) in (
         select d.schedule_uid, d.at
         from ${decisions} d
-        where d.at < $1 and ${mayExpire.evidence("d")} and d.schedule_uid in (
+        where d.at < $1 ${unless(latest.evidence("d"))} and d.schedule_uid in (
           select s.uid
           from ${table("schedules")} s
           where (select min(o.at) from ${decisions} o
-            where o.schedule_uid = s.uid and o.at < $1 and ${mayExpire.evidence("o")}) < $1
+            where o.schedule_uid = s.uid and o.at < $1 ${unless(latest.evidence("o"))}) < $1
           limit $2)
         limit $2${skipLocked})
       returning 1`,

@@ -12,7 +12,6 @@ import {
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
-import { expiringHistory } from "./latest-runs.ts";
 
 /** A schedule, and the times before which its ledger rows and its evidence expire. */
 export const CUTOFFS: Columns = [
@@ -42,8 +41,6 @@ export function scheduleStatements(dialect: SqlDialect) {
     ...readStatements(dialect),
     ...writeStatements(dialect),
     ...historyStatements(dialect),
-    deleteExpired: expiryStatements(dialect, false),
-    deleteExpiredExceptLatest: expiryStatements(dialect, true),
     ofJobs: jobStatements(dialect),
   };
 }
@@ -172,32 +169,23 @@ function historyStatements({ table, rows }: SqlDialect) {
       on conflict (schedule_uid, at) do update
       set evidence = d.evidence || '\n' || excluded.evidence`,
 
+    deleteExpiredLedger: `delete from ${ledger}
+      where (schedule_uid, last_at, origin) in (
+        select l.schedule_uid, l.last_at, l.origin
+        from ${rows(CUTOFFS)} i
+        join ${ledger} l on l.schedule_uid = i."uid"
+          and l.last_at < i."ledger" and l.decided_at < i."ledger")`,
+
+    deleteExpiredEvidence: `delete from ${decisions}
+      where (schedule_uid, at) in (
+        select d.schedule_uid, d.at
+        from ${rows(CUTOFFS)} i
+        join ${decisions} d on d.schedule_uid = i."uid" and d.at < i."evidence")`,
+
     deleteLedger: `delete from ${ledger}
       where schedule_uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
 
     deleteEvidence: `delete from ${decisions}
       where schedule_uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)`,
-  };
-}
-
-function expiryStatements(dialect: SqlDialect, keepsLatest: boolean) {
-  const { table, rows } = dialect;
-  const [ledger, decisions] = [table("ledger"), table("decisions")];
-  const mayExpire = expiringHistory(dialect, keepsLatest);
-  return {
-    ledger: `delete from ${ledger}
-      where (schedule_uid, last_at, origin) in (
-        select l.schedule_uid, l.last_at, l.origin
-        from ${rows(CUTOFFS)} i
-        join ${ledger} l on l.schedule_uid = i."uid"
-          and l.last_at < i."ledger" and l.decided_at < i."ledger"
-        where ${mayExpire.ledgerRow("l")})`,
-
-    evidence: `delete from ${decisions}
-      where (schedule_uid, at) in (
-        select d.schedule_uid, d.at
-        from ${rows(CUTOFFS)} i
-        join ${decisions} d on d.schedule_uid = i."uid" and d.at < i."evidence"
-        where ${mayExpire.evidence("d")})`,
   };
 }

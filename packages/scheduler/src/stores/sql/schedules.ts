@@ -55,7 +55,10 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         const first = blocked.size === 0 ? ofAll : decide(facts);
         const withConflicts = withNames(facts, await conflictingKeys(send, sql, first));
         const changes = withConflicts === undefined ? first : decide(withConflicts);
-        const cleanup = deleteExpiredHistory(sql, changes, now(), keep);
+        // Finding the latest runs would slow every decision, so `pruneHistory` does that alone.
+        const cleanup = keepsLatestRuns(keep)
+          ? []
+          : deleteExpiredHistory(sql, changes, now(), keep);
         await writeChanges(database, send, sql, {
           changes,
           update: sql.updateDecidedSchedules,
@@ -311,15 +314,14 @@ function deleteExpiredHistory(
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
   now: Instant,
-  keep: KeptRecords,
+  { ledgerMs, evidenceMs }: KeptRecords,
 ): readonly Statement[] {
-  const [ledger, evidence] = [now - keep.ledgerMs, now - keep.evidenceMs];
-  const expired = keepsLatestRuns(keep) ? sql.deleteExpiredExceptLatest : sql.deleteExpired;
+  const [ledger, evidence] = [now - ledgerMs, now - evidenceMs];
   const items = changes.map(({ record: { uid } }) => ({ uid, ledger, evidence }));
   const values = [{ columns: CUTOFFS, items }];
   return [
-    [expired.ledger, values],
-    [expired.evidence, values],
+    [sql.deleteExpiredLedger, values],
+    [sql.deleteExpiredEvidence, values],
   ];
 }
 
