@@ -72,7 +72,17 @@ onEngine("a secret as a variable", () => {
     const digest = createHash("sha256").update(`app${password}`).digest("hex");
     expect((await world.mesh("logs", "dump")).stdout).toBe(`${digest}  -\n`);
 
+    const { name: _, ...jobTemplate } = job;
+    const file = join(folder, "nightly.yaml");
+    const cronJob = { name: "nightly", schedule: "0 3 * * *", suspended: true, jobTemplate };
+    writeFileSync(file, JSON.stringify(cronJob));
+    const changes = [await world.mesh("diff", "-f", file), await world.mesh("apply", "-f", file)];
+    const { stdout } = await world.mesh("describe", "cronjob", "nightly");
+    expect(stdout).toMatch(/^limits +cpu 100m, memory 128Mi$/m);
+    expect(stdout).toContain("$DB_PASSWORD from db/password");
     const views = [
+      changes,
+      stdout,
       await world.mesh("describe", "job", "dump"),
       await world.mesh("describe", "job", "broken"),
       await world.mesh("get", "jobs", "-o", "json"),

@@ -278,6 +278,22 @@ describe("the secrets of a task", () => {
     }
   });
 
+  it("reach it as variables, wherever the agent was killed before (S6)", async () => {
+    const secretEnvironment = { TOKEN: "s3cret" };
+    for (let effect = 1; effect < 25; effect += 1) {
+      const world = createWorld({ now: "09:00:00", behave: () => ({ afterMs: 4000 }) });
+      world.server.setTasks([assignment({}, { secretEnvironment })]);
+      await world.start({ killAt: effect });
+      await world.until("09:00:03");
+      world.kill();
+      await world.start();
+      await world.until("09:01:00");
+      expect(world.engine.stretches, `killed at ${effect}`).toMatchObject([
+        { spec: { secretEnvironment }, exitCode: 0 },
+      ]);
+    }
+  });
+
   it("of tasks that no record knows are removed at the start, and of no others (S6)", () => {
     const folder = emptyFolder();
     const secrets = secretFiles(folder);

@@ -27,8 +27,8 @@ export async function withFreeHostname(
   });
   for (const { Id, Labels } of members) {
     if (isOfMesh(Labels ?? {})) continue;
-    // The list has no aliases.
-    const found = await inspectContainer(connection, Id);
+    // The list has no aliases. Another owner's damaged container must not fail this start.
+    const found = await inspectContainer(connection, Id).catch(() => undefined);
     if (found === undefined || !dnsNamesOf(found).includes(hostname)) continue;
     return { ...spec, hostname: `mesh-${hostname}`.slice(0, MAX_LENGTH).replace(/-+$/, "") };
   }
