@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { nodeRequest } from "../../../../packages/fleet/test/support/harness.ts";
 import {
   createDump,
   IMAGE,
@@ -246,3 +247,13 @@ it.each([false, true])(
     expect(JSON.stringify(scene.inbox.got)).not.toMatch(/hunter2|k-4711/);
   },
 );
+
+it("notifies without a secret that a Job prints from its variable", async () => {
+  const scene = await startScene();
+  await scene.mesh.register({ ...nodeRequest("a"), protocol: 5 });
+  await scene.mesh.setSecret("shop", "db", { value: "hunter2" });
+  await startDump(scene, {}, { secrets: [{ name: "db", env: "PASSWORD" }] });
+  await report(scene, EXIT_3, "error: wrong password hunter2\n");
+  expect(scene.inbox.got).toMatchObject([{ output: "error: wrong password [redacted]" }]);
+  expect(JSON.stringify(scene.inbox.got)).not.toContain("hunter2");
+});
