@@ -13,7 +13,7 @@ it.each([
   [{ schedule: "*/5 * * * *" }, 30],
   [{ schedule: "0 * * * *" }, 120],
   [{ schedule: "0 0 * * *" }, 25 * 60],
-  [{ schedule: "0 0 1 * *" }, 48 * 60],
+  [{ schedule: "0 0 1 * *" }, (30 * 24 + 1) * 60],
   [{ schedule: "* * * * *", suspended: true }, 6],
   [{ schedule: "* * * * *", endAt: START }, 6],
 ])("a run of %j has taken too long after %d minutes", (spec, minutes) => {

@@ -95,8 +95,8 @@ it("later successes do not hide a hung run, and its failure is no recovery", asy
 
 it.each([
   ["past its endAt", { ...MINUTELY, endAt: new Date(NOON + MINUTE).toISOString() }, 6],
-  ["that is monthly", { schedule: "1 12 13 * *" }, 48 * 60],
-])("the run of a schedule %s is a problem without a successor", async (_, spec, minutes) => {
+  ["that is monthly", { schedule: "1 12 13 * *" }, (31 * 24 + 1) * 60],
+])("the run of a schedule %s is a problem after its successor's time", async (_, spec, minutes) => {
   const scene = await startScene();
   await startDump(scene, spec);
   await jump(scene, minutes - 1);
@@ -107,7 +107,7 @@ it.each([
 
 it("a triggered run that hangs is a problem, and deleting its CronJob is no recovery", async () => {
   const scene = await startScene();
-  await createDump(scene, { schedule: "0 0 1 1 *" });
+  await createDump(scene, { schedule: "0 0 * * *", suspended: true });
   await scene.cli("trigger dump -n shop");
   await scene.settle();
   await report(scene, { status: "running" });

@@ -7,13 +7,11 @@ import { MINUTE } from "../model/window.ts";
 const TOLERATED_OCCURRENCES = 5;
 const MIN_TOLERANCE_MS = 5 * MINUTE;
 const MAX_TOLERANCE_MS = 60 * MINUTE;
-/** A rare schedule must not wait weeks for its successor. */
-const MAX_RUN_MS = 48 * 60 * MINUTE;
 
 /**
  * The instant from which an active run has taken too long, under any policy: five occurrences after
- * its successor was due, but 5 to 60 minutes after that, and 48 hours after its start at most.
- * Suspension and `endAt` are ignored. A run with a deadline may take until 5 minutes after that.
+ * its successor was due, but 5 to 60 minutes after that. A run with a deadline may take until 5
+ * minutes after that. Suspension and `endAt` are ignored; `undefined` if there is no successor.
  *
  * @example
  * overrunAt(schedule, { startedAt: now });
@@ -25,20 +23,17 @@ export function overrunAt(
     readonly deadlineAt?: Instant | undefined;
     readonly zones?: ZoneSource | undefined;
   },
-): Instant {
+): Instant | undefined {
   const offsetMs = spreadOffsetMs(state);
   const startedAt = checkInstant(options?.startedAt, "startedAt");
   const { deadlineAt, zones } = options;
-  const latestAt = startedAt + MAX_RUN_MS;
-  const dueTimes = timetable({ ...state.spec, endAt: undefined }, { zones })
-    .between(startedAt - offsetMs, latestAt, TOLERATED_OCCURRENCES + 1)
-    .map((at) => at + offsetMs);
-  const [successorAt = Infinity] = dueTimes;
-  const at = Math.min(
-    Math.max(dueTimes[TOLERATED_OCCURRENCES] ?? Infinity, successorAt + MIN_TOLERANCE_MS),
-    successorAt + MAX_TOLERANCE_MS,
-    latestAt,
-  );
+  const occurrences = timetable({ ...state.spec, endAt: undefined }, { zones });
+  const successorAt = occurrences.first(startedAt - offsetMs);
+  if (successorAt === undefined) return undefined;
+  const latestAt = successorAt + MAX_TOLERANCE_MS;
+  const later = occurrences.between(successorAt, latestAt, TOLERATED_OCCURRENCES);
+  const toleratedAt = later[TOLERATED_OCCURRENCES - 1] ?? latestAt;
+  const at = Math.max(toleratedAt, successorAt + MIN_TOLERANCE_MS) + offsetMs;
   if (deadlineAt === undefined) return at;
   return Math.max(at, checkInstant(deadlineAt, "deadlineAt") + MIN_TOLERANCE_MS);
 }

@@ -70,7 +70,7 @@ function overrun({ scheduler }: Fleet, schedule: Schedule, run: StoredJob): Bloc
     if (startedAt === undefined) return undefined;
     const times = { startedAt, deadlineAt: stopTimeOf(state), zones: scheduler.zones };
     const at = overrunAt(parseScheduleState(JSON.parse(schedule.state)), times);
-    if (at > scheduler.now()) return undefined;
+    if (at === undefined || at > scheduler.now()) return undefined;
     const detail = `, long after its start at ${new Date(startedAt).toISOString()}`;
     const reason = `its run ${run.id} ${stateText(run)}${detail}`;
     const message = `CronJob ${schedule.namespace}/${schedule.name} is overdue: ${reason}`;

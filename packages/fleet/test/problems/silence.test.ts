@@ -16,10 +16,13 @@ async function startYearly() {
   return { ...bench, task };
 }
 
-it("a run that is two days old is a problem", async () => {
+it("a run is a problem only after its successor was due", async () => {
   const bench = await startYearly();
+  await late(bench, 364 * DAY);
+  expect(await bench.mesh.attention()).toEqual([]);
   await late(bench, 2 * DAY);
-  expect(await bench.mesh.attention()).toMatchObject([{ condition: "blocked", jobId: RUN }]);
+  const blocked = { condition: "blocked", jobId: RUN, firstAt: "2027-10-13T13:01:00.000Z" };
+  expect(await bench.mesh.attention()).toContainEqual(expect.objectContaining(blocked));
 });
 
 it("the latest run outlasts every retention period, until a later one has finished", async () => {
