@@ -69,6 +69,11 @@ groups:
         annotations:
           summary: "Node {{ $labels.name }} is lost"
           description: "mesh status shows the cause and what to do."
+      - alert: MeshNodeDuplicated
+        expr: max by (namespace, name) (mesh_problems{kind="duplicated"}) > 0
+        annotations:
+          summary: "Node {{ $labels.name }} has two agents"
+          description: "mesh status shows the cause and what to do."
       - alert: MeshSchedulesLate
         expr: max(mesh_schedules_overdue_seconds) > 60
         for: 1m
