@@ -94,13 +94,13 @@ export function backgroundContract(open: () => { engine: Engine; image: string }
       const name = randomUUID();
       const script = `own=/proc/$$/cmdline; set -- /proc/[0-9]*/cmdline
         for file in $(grep -ls ${name} "$@"); do [ "$file" = "$own" ] && echo own || echo other; done
-        env | grep -e ${name} -e MESH_SCRIPT -e MESH_WORD; true`;
+        env | grep ${name}; true`;
       expect(await run(script)).toEqual({ code: 0, lines: ["own"] });
     });
 
     it("gets its arguments intact", async () => {
       const large = "'é\n".repeat(25_000);
-      const words = ["", "it's \"$HOME\" `id` \\ * $'", "a\n\nb\n", "-n", large, large];
+      const words = ["", "it's \"$HOME\" `id` \\ * $'", "a\n\nb\n", "-n", "Ёш😀\t!~", large, large];
       const script = `for word; do printf %s "$word" | md5sum; done`;
       const { lines } = await run("", { command: [script, "name", ...words] });
       expect(lines).toEqual(words.map((word) => `${hash("md5", word)}  -`));

@@ -1,7 +1,7 @@
 import type { ContainerSpec } from "../engine.ts";
 
-/** Tools such as gpg start these on demand and leave them running, without work. */
-const IDLE_DAEMONS = "gpg-agent|keyboxd|dirmngr|scdaemon|ssh-agent|dbus-daemon";
+/** Tools such as gpg leave these running, without work. The brackets hide them from `pgrep -f`. */
+const IDLE_DAEMONS = "[g]pg-agent|[k]eyboxd|[d]irmngr|[s]cdaemon|[s]sh-agent|[d]bus-daemon";
 
 /**
  * Runs as process 1 or below an init; elsewhere, `kill -1` would reach beyond the container.
@@ -12,6 +12,7 @@ const IDLE_DAEMONS = "gpg-agent|keyboxd|dirmngr|scdaemon|ssh-agent|dbus-daemon";
  * daemons get a second to remove their sockets.
  */
 const SCRIPT = `
+eval "set -- $(printf %s "$@")"
 [ "$PPID" -le 1 ] || exec "$@"
 has_work() {
   for file in /proc/[0-9]*/comm; do
@@ -40,18 +41,18 @@ kill -$mesh_signal -1 2>/dev/null && command -p sleep 1
 
 /**
  * Returns the spec with a shell that runs `words`, waits for all processes of the container, and
- * sends each one SIGTERM at a stop. The words are in variables, where `pgrep -f` does not look.
+ * sends each one SIGTERM at a stop. Each character is escaped, so `pgrep -f` matches no word.
  */
 export function withBackgroundWait<Spec extends ContainerSpec>(
   spec: Spec,
   words: readonly string[],
 ): Spec {
   if (words.length === 0) return spec;
-  const variables = Object.fromEntries(words.map((word, index) => [`MESH_WORD_${index}`, word]));
-  const names = Object.keys(variables);
-  const load = `set -- "$${names.join('" "$')}"; unset MESH_SCRIPT ${names.join(" ")}`;
-  const environment = { ...spec.environment, ...variables, MESH_SCRIPT: load + SCRIPT };
-  return { ...spec, entrypoint: ["/bin/sh", "-c"], command: ['eval "$MESH_SCRIPT"'], environment };
+  const escaped = (word: string) => word.replace(/[^\n]/gu, "\\$&").replaceAll("\n", "'\n'");
+  const text = words.map((word) => ` ''${escaped(word)}`).join("");
+  // The kernel limits one argument to 128 KiB.
+  const command = text.match(/.{1,30000}/gsu) ?? [];
+  return { ...spec, entrypoint: ["/bin/sh", "-c", SCRIPT, "mesh"], command };
 }
 
 /** Whether this is a crontab line with its own script, which forwards a stop only as process 1. */
