@@ -54,13 +54,20 @@ export async function admitAgent(
   throw refusal(409, "node.in-use", `node ${node.name} is in use by another agent`, help);
 }
 
-/** The second agent, while it keeps trying and cannot be explained by a reboot. */
-export function secondAgentOf(node: NodeRecord, now: number): SecondAgent | undefined {
+/**
+ * The second agent, while it keeps trying and cannot be explained by a reboot. Unless it is a
+ * duplicate, it waits for runs of its silent predecessor.
+ */
+export function secondAgentOf(
+  node: NodeRecord,
+  now: number,
+): (SecondAgent & { readonly isDuplicate: boolean }) | undefined {
   const second = storedSecondAgent(node);
   const isTrying = second !== undefined && now - second.lastAt < STOPPED_AFTER_MS;
   if (!isTrying) return undefined;
   const hasWaitedLong = second.lastAt - second.firstAt > 4 * HEARTBEAT_MS;
-  return ranAtOnce(node, second) || hasWaitedLong ? second : undefined;
+  const isDuplicate = ranAtOnce(node, second);
+  return isDuplicate || hasWaitedLong ? { ...second, isDuplicate } : undefined;
 }
 
 async function canTakeOver(
@@ -69,18 +76,26 @@ async function canTakeOver(
   { agentId, startedTasks }: RegisterRequest,
 ): Promise<boolean> {
   const { scheduler } = fleet;
-  const second = storedSecondAgent(node);
-  if (second !== undefined && second.id === agentId && ranAtOnce(node, second)) {
-    return !node.isReady && (await scheduler.assignments.list(node.name)).length === 0;
+  const stored = storedSecondAgent(node);
+  const refused = stored?.id === agentId ? stored : undefined;
+  if (refused !== undefined && ranAtOnce(node, refused)) {
+    return node.isLost && (await scheduler.assignments.list(node.name)).length === 0;
   }
-  // Two heartbeats are missing, and the tasks that the agent wants to adopt are not stopped yet.
-  const silenceMs = Math.min((node.leaseMs ?? Infinity) / 2, 2 * HEARTBEAT_MS);
-  const isSilent = !node.isReady || scheduler.now() - node.seenAt >= silenceMs;
+  // An upgrade must not interrupt a node, although it cannot be told from an upgraded clone.
   const isUpgrade = belongsTo(node, undefined);
-  if (!isSilent && !isUpgrade) return false;
+  if (!isUpgrade && !isSilent(node, refused, scheduler.now())) return false;
   if (startedTasks === undefined) return true;
   const known = new Set(startedTasks);
   return (await startedTaskIds(fleet, node)).every((taskId) => known.has(taskId));
+}
+
+/** Whether the node's agent has missed two heartbeats, and not because the server was away. */
+function isSilent(node: NodeRecord, refused: SecondAgent | undefined, now: number): boolean {
+  if (!node.isReady) return true;
+  const silenceMs = Math.min((node.leaseMs ?? Infinity) / 2, 2 * HEARTBEAT_MS);
+  // After an outage, the node's agent gets the time to retry that this one has had.
+  const refusedMs = now - (refused?.firstAt ?? now);
+  return now - node.seenAt >= silenceMs && refusedMs >= silenceMs / 3;
 }
 
 async function startedTaskIds({ scheduler }: Fleet, node: NodeRecord): Promise<readonly string[]> {

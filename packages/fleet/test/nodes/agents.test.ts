@@ -113,12 +113,25 @@ describe("a second agent of a node", () => {
     expect(await first.isAccepted({ startedTasks: [taskId] })).toBe(false);
   });
 
-  it("does not take over because the server was away", async () => {
-    const bench = await startBench();
+  it("does not take over an idle node that is only unreachable", async () => {
+    const bench = await startBench({ settings: { disconnectToleranceSeconds: 120 } });
     const [first, clone] = [agentOf(bench, "first"), agentOf(bench, "second")];
     await first.register();
     await clone.isAccepted();
     await bench.advance(SECOND);
+    await first.beat();
+    await bench.advance(MINUTE);
+    expect(await clone.isAccepted()).toBe(false);
+  });
+
+  it("does not take over because the server was away", async () => {
+    const bench = await startBench();
+    const [first, clone] = [agentOf(bench, "first"), agentOf(bench, "second")];
+    await first.register();
+    bench.clock.step(10 * MINUTE);
+    expect(await clone.isAccepted()).toBe(false);
+    await bench.advance(2 * SECOND);
+    expect(await clone.isAccepted()).toBe(false);
     await first.beat();
     bench.clock.step(10 * MINUTE);
     expect(await clone.isAccepted()).toBe(false);
@@ -132,6 +145,7 @@ describe("a second agent of a node", () => {
       expect(await second.isAccepted()).toBe(false);
     }
     expect(await conditions()).toEqual(["unreachable", "duplicated"]);
+    expect((await listProblems(bench.fleet))[1]?.message).toMatch(/^a new agent .* count as lost/);
     await bench.advance(11 * SECOND);
     expect(await second.isAccepted()).toBe(true);
   });
@@ -187,6 +201,7 @@ describe("the same agent", () => {
     await first.register();
     const waiting = refusalOf(first.poll({ isCurrent: true, generation: 1 }));
     await untilWaiting(bench.fleet);
+    await agentOf(bench, "rebooted").isAccepted();
     bench.clock.pass(15 * SECOND);
     await agentOf(bench, "rebooted").register();
     expect((await waiting).error.code).toBe("node.other-agent");
