@@ -1,5 +1,5 @@
 // Passwords that stand in commands and settings in clear text. Where one begins and ends is a
-// guess that rather hides too much: only what is shown changes, never what runs.
+// guess that rather hides too much.
 import type { Manifest } from "@mesh/declaration";
 import type { Entry } from "./entry.ts";
 import { plainName } from "./names.ts";
@@ -32,7 +32,7 @@ const IN_ADDRESS = /(:\/\/[^\s:/@"']*:)()([^\s/@"']+)(?=@)/g;
 
 /** What is read from somewhere else is no secret itself: `$TOKEN`, `$(cat …)`, a path. */
 const isElsewhere = (value: string): boolean =>
-  /^"?[$`]|^["']?~?\/(?:etc|home|mnt|opt|root|run|srv|tmp|usr|var)\/|^["']*$/.test(value);
+  /^"?[$`]|^["']?(?:~|\.\.?|\/[a-z][a-z\d._-]*)\/|^["']*$/.test(value);
 
 /** The text with `***` (or what `hide` makes of them) for its secrets, and their names. */
 export function hideSecrets(

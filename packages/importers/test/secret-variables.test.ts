@@ -47,6 +47,9 @@ describe("a password in a variable", () => {
   it.each([
     "USE_TOKEN=true\n@daily sync",
     "SSH_KEY=/home/joe/.ssh/id\n@daily sync",
+    "SSH_KEY=~/.ssh/id_rsa\n@daily sync",
+    "SSH_KEY=./keys/id\n@daily sync",
+    "GOOGLE_APPLICATION_CREDENTIALS=/data/sa.json\n@daily sync",
     "@daily TOKEN=$(cat /etc/token) sync",
     "@daily TOKEN=abc$USER sync",
     "@daily TOKEN='a'b sync",

@@ -248,12 +248,21 @@ it.each([false, true])(
   },
 );
 
-it("notifies without a secret that a Job prints from its variable", async () => {
+it("notifies and lists a failure without the secret that it printed", async () => {
   const scene = await startScene();
   await scene.mesh.register({ ...nodeRequest("a"), protocol: 5 });
   await scene.mesh.setSecret("shop", "db", { value: "hunter2" });
-  await startDump(scene, {}, { secrets: [{ name: "db", env: "PASSWORD" }] });
-  await report(scene, EXIT_3, "error: wrong password hunter2\n");
-  expect(scene.inbox.got).toMatchObject([{ output: "error: wrong password [redacted]" }]);
+  await startDump(
+    scene,
+    {},
+    {
+      secrets: [{ name: "db", env: "PASSWORD" }],
+      environment: { LOGNAME: "backup", USER: "backup" },
+    },
+  );
+  await report(scene, EXIT_3, "error: backup has wrong password hunter2\n");
+  const line = "error: backup has wrong password [redacted]";
+  expect(scene.inbox.got).toMatchObject([{ output: line }]);
+  expect(await scene.mesh.attention()).toMatchObject([{ message: expect.stringContaining(line) }]);
   expect(JSON.stringify(scene.inbox.got)).not.toContain("hunter2");
 });

@@ -8,7 +8,6 @@ import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { parseTaskId } from "../model/job-ids.ts";
 import { OUTPUT_LIMITS, type OutputLimits } from "../model/settings.ts";
-import { errorLine, SEARCHED_CHARACTERS } from "./error-line.ts";
 import { jobsOfTasks, stateOf } from "./lookup.ts";
 
 const limitsOf = ({ settings }: Fleet): OutputLimits => settings.output ?? OUTPUT_LIMITS;
@@ -340,9 +339,4 @@ export async function outputTails(
     tails.set(of, tail ?? `${tails.get(of) ?? ""}${part}`.slice(-length));
   }
   return tails;
-}
-
-/** The line of a run's output that most likely says why it failed. */
-export async function readErrorLine(fleet: Fleet, run: string): Promise<string | undefined> {
-  return errorLine((await outputTails(fleet, [run], SEARCHED_CHARACTERS)).get(run) ?? "");
 }

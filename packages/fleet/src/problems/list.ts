@@ -4,10 +4,12 @@ import type { Naming, StoredJob } from "@mesh/scheduler/control-plane";
 import type { Attention } from "@mesh/views";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
+import { errorLine, SEARCHED_CHARACTERS } from "../jobs/error-line.ts";
 import { runFailureReason } from "../jobs/failure-reasons.ts";
-import { readErrorLine } from "../jobs/logs.ts";
+import { outputTails } from "../jobs/logs.ts";
+import { loadJobs, stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { jobIdOf, parseTaskId, taskIdOf } from "../model/job-ids.ts";
 import { jobView } from "../model/job-views.ts";
 import { secondAgentOf } from "../nodes/agents.ts";
 import { listNodes } from "../nodes/registry.ts";
@@ -15,7 +17,7 @@ import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
 import { overdueSchedules } from "./overdue.ts";
 import { type Problem, since } from "./problem.ts";
-import { moduleValues, redact } from "./redact.ts";
+import { moduleValues, redact, secretValues } from "./redact.ts";
 import { waitingProblems } from "./waiting.ts";
 
 /** Everything that needs attention, exactly as `mesh status` and the dashboard receive it. */
@@ -37,6 +39,16 @@ export const namingOf = (fleet: Fleet): Naming => ({
   attemptId: (record, taskId) => taskIdOf(record, jobIdOf(record), taskId),
   lastLine: (run) => readErrorLine(fleet, run),
 });
+
+/** The line of an attempt's output that most likely says why it failed, without its secrets. */
+async function readErrorLine(fleet: Fleet, taskId: string): Promise<string | undefined> {
+  const output = (await outputTails(fleet, [taskId], SEARCHED_CHARACTERS)).get(taskId);
+  if (output === undefined) return undefined;
+  const [job] = (await loadJobs(fleet, [parseTaskId(taskId).job])).values();
+  if (job === undefined || stateOf(job) === undefined) return undefined;
+  const { values, isComplete } = await secretValues(fleet, jobView(job).state);
+  return isComplete ? errorLine(redact(output, values)) : undefined;
+}
 
 /** The part of the list that the scheduler does not supply. */
 export async function attentionOf(fleet: Fleet): Promise<readonly Attention[]> {
@@ -97,9 +109,10 @@ function duplicatedNode(record: NodeRecord, now: number): readonly Problem[] {
   if (second === undefined) return [];
   const { name: node } = record;
   const from = second.address === undefined ? "" : ` from ${second.address}`;
-  const message =
-    `a second agent${from} uses its name, and is refused; ` +
-    "give a cloned machine a node name, a token and a data folder of its own";
+  const message = second.isDuplicate
+    ? `a second agent${from} uses its name, and is refused; ` +
+      "give a cloned machine a node name, a token and a data folder of its own"
+    : `a new agent${from} is refused until the runs of the silent previous one count as lost`;
   const subject = { kind: "node", namespace: "", work: node, node } as const;
   return [
     {

@@ -53,16 +53,24 @@ function base64Within(bytes: Buffer): string {
   return bytes.length < 6 ? "" : bytes.toString("base64", 0, bytes.length - (bytes.length % 3));
 }
 
-/**
- * The environment values and secrets of a Job's last attempt. `isComplete` is false if a secret
- * was changed or deleted since that attempt was created: its value is then no longer known.
- */
-export async function jobValues(
-  { database }: Fleet,
-  { job, tasks }: JobState,
-): Promise<{ readonly values: readonly string[]; readonly isComplete: boolean }> {
-  const { environment = {}, secrets = [] } = job.spec;
-  const values = Object.values(environment);
+interface Values {
+  readonly values: readonly string[];
+  /** False if a secret was changed or deleted since the attempt, so its value is not known. */
+  readonly isComplete: boolean;
+}
+
+/** The environment values and secrets of a Job's last attempt. */
+export async function jobValues(fleet: Fleet, state: JobState): Promise<Values> {
+  // An account's name is no secret, and occurs in the paths that an error names.
+  const { LOGNAME: _, USER: __, ...environment } = state.job.spec.environment ?? {};
+  const { values, isComplete } = await secretValues(fleet, state);
+  return { values: [...Object.values(environment), ...values], isComplete };
+}
+
+/** The secrets of a Job's last attempt. */
+export async function secretValues({ database }: Fleet, { job, tasks }: JobState): Promise<Values> {
+  const { secrets = [] } = job.spec;
+  const values: string[] = [];
   const createdAt = tasks.at(-1)?.createdAt ?? job.createdAt;
   const text = `select value, updated_at as "updatedAt" from ${database.table("secrets")}
     where namespace = $1 and name = $2 and key = $3`;
