@@ -124,7 +124,8 @@ const layers = {
 
   "apps/cli": [
     ".",
-    "commands",
+    "commands/inspect",
+    "commands/local commands/jobs commands/admin",
     "dashboard dev import",
     "follow",
     "describe",

@@ -9,51 +9,52 @@ type AddCommands = (
 ) => void;
 
 /**
- * The commands by help group, with the file that adds them. Only the requested command's file is
- * loaded, which keeps startup fast.
+ * The commands by help group, with the file that adds them. Each group has its own folder. Only
+ * the requested command's file is loaded, which keeps startup fast.
  */
 const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommands>>>>> =
   {
     "Local commands:": {
-      dev: async () => (await import("./commands/dev.ts")).addDevCommand,
-      dashboard: async () => (await import("./commands/dashboard.ts")).addDashboardCommand,
-      cron: async () => (await import("./commands/cron.ts")).addCronCommand,
-      validate: async () => (await import("./commands/validate.ts")).addValidateCommand,
-      simulate: async () => (await import("./commands/simulate.ts")).addSimulateCommand,
-      import: async () => (await import("./commands/import.ts")).addImportCommand,
-      render: async () => (await import("./commands/render.ts")).addRenderCommand,
+      dev: async () => (await import("./commands/local/dev.ts")).addDevCommand,
+      dashboard: async () => (await import("./commands/local/dashboard.ts")).addDashboardCommand,
+      cron: async () => (await import("./commands/local/cron.ts")).addCronCommand,
+      validate: async () => (await import("./commands/local/validate.ts")).addValidateCommand,
+      simulate: async () => (await import("./commands/local/simulate.ts")).addSimulateCommand,
+      import: async () => (await import("./commands/local/import.ts")).addImportCommand,
+      render: async () => (await import("./commands/local/render.ts")).addRenderCommand,
       "completion complete": async () =>
-        (await import("./commands/completion.ts")).addCompletionCommands,
-      version: async () => (await import("./commands/version.ts")).addVersionCommand,
+        (await import("./commands/local/completion.ts")).addCompletionCommands,
+      version: async () => (await import("./commands/local/version.ts")).addVersionCommand,
     },
     "Jobs and schedules:": {
-      run: async () => (await import("./commands/run.ts")).addRunCommand,
-      "apply create": async () => (await import("./commands/apply.ts")).addApplyCommands,
-      diff: async () => (await import("./commands/diff.ts")).addDiffCommand,
-      delete: async () => (await import("./commands/delete.ts")).addDeleteCommand,
+      run: async () => (await import("./commands/jobs/run.ts")).addRunCommand,
+      "apply create": async () => (await import("./commands/jobs/apply.ts")).addApplyCommands,
+      diff: async () => (await import("./commands/jobs/diff.ts")).addDiffCommand,
+      delete: async () => (await import("./commands/jobs/delete.ts")).addDeleteCommand,
       "trigger rerun backfill": async () =>
-        (await import("./commands/manual-runs.ts")).addExtraRunCommands,
-      "suspend resume": async () => (await import("./commands/suspend.ts")).addSuspendCommands,
-      cancel: async () => (await import("./commands/cancel.ts")).addCancelCommand,
+        (await import("./commands/jobs/manual-runs.ts")).addExtraRunCommands,
+      "suspend resume": async () => (await import("./commands/jobs/suspend.ts")).addSuspendCommands,
+      cancel: async () => (await import("./commands/jobs/cancel.ts")).addCancelCommand,
     },
     "Inspection and troubleshooting:": {
-      status: async () => (await import("./commands/status.ts")).addStatusCommand,
-      next: async () => (await import("./commands/next.ts")).addNextCommand,
-      get: async () => (await import("./commands/get.ts")).addGetCommand,
-      describe: async () => (await import("./commands/describe.ts")).addDescribeCommand,
-      "why explain": async () => (await import("./commands/why.ts")).addWhyCommand,
-      logs: async () => (await import("./commands/logs.ts")).addLogsCommand,
-      watch: async () => (await import("./commands/watch.ts")).addWatchCommand,
+      status: async () => (await import("./commands/inspect/status.ts")).addStatusCommand,
+      next: async () => (await import("./commands/inspect/next.ts")).addNextCommand,
+      get: async () => (await import("./commands/inspect/get.ts")).addGetCommand,
+      describe: async () => (await import("./commands/inspect/describe.ts")).addDescribeCommand,
+      "why explain": async () => (await import("./commands/inspect/why.ts")).addWhyCommand,
+      logs: async () => (await import("./commands/inspect/logs.ts")).addLogsCommand,
+      watch: async () => (await import("./commands/inspect/watch.ts")).addWatchCommand,
     },
     "Nodes and administration:": {
-      context: async () => (await import("./commands/context.ts")).addContextCommand,
+      context: async () => (await import("./commands/admin/context.ts")).addContextCommand,
       "node cordon uncordon drain": async () =>
-        (await import("./commands/nodes.ts")).addNodeCommands,
-      "assign unassign": async () => (await import("./commands/modules.ts")).addModuleCommands,
-      namespace: async () => (await import("./commands/namespaces.ts")).addNamespaceCommands,
-      secret: async () => (await import("./commands/secrets.ts")).addSecretCommands,
-      notify: async () => (await import("./commands/notify.ts")).addNotifyCommands,
-      backup: async () => (await import("./commands/backup.ts")).addBackupCommand,
+        (await import("./commands/admin/nodes.ts")).addNodeCommands,
+      "assign unassign": async () =>
+        (await import("./commands/admin/modules.ts")).addModuleCommands,
+      namespace: async () => (await import("./commands/admin/namespaces.ts")).addNamespaceCommands,
+      secret: async () => (await import("./commands/admin/secrets.ts")).addSecretCommands,
+      notify: async () => (await import("./commands/admin/notify.ts")).addNotifyCommands,
+      backup: async () => (await import("./commands/admin/backup.ts")).addBackupCommand,
     },
   };
 

@@ -1,0 +1,186 @@
+import { isUtf8 } from "node:buffer";
+import { basename } from "node:path";
+import type { Command } from "commander";
+import { badInput } from "../../errors/command-error.ts";
+import { several } from "../../input/options.ts";
+import { encodingOf, readGivenFile } from "../../input/text-files.ts";
+import { examples } from "../../output/help.ts";
+import { tableLines } from "../../output/table.ts";
+import { fromNow } from "../../output/times.ts";
+import { contextOf, show } from "../../runtime/command-context.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+interface SetOptions {
+  readonly fromLiteral?: readonly string[];
+  readonly fromFile?: readonly string[];
+  readonly replace: boolean;
+}
+
+/** `mesh secret …`: values go in and never come out again; only names and keys are listed. */
+export function addSecretCommands(program: Command, s: Surroundings): void {
+  const secret = program
+    .command("secret")
+    .description("Set, list and delete secrets of Jobs")
+    .addHelpText("after", secretHelp);
+  secret
+    .command("set")
+    .description("Set keys of a secret, keeping its other keys")
+    .argument("<name>", "secret name")
+    .argument("[keys...]", 'KEY=VALUE, or a key to ask for or to read from a pipe; "value" if none')
+    .option("--from-file <key=file>", "read a key's value from a file, verbatim", several)
+    .option("--from-literal <key=value>", "the same as KEY=VALUE", several)
+    .option("--replace", "remove the keys that are not given", false)
+    .addHelpText("after", setHelp)
+    .action(async (name: string, given: string[], options: SetOptions, command: Command) => {
+      const context = contextOf(command, s);
+      const values = await readValues(given, options, s);
+      const keepOthers = !options.replace;
+      await context.client.setSecret(context.namespace, name, values, { keepOthers });
+      const keys = Object.keys(values).sort();
+      show(context, { name, keys }, () => [`secret/${name} set: ${keys.join(", ")}`]);
+    });
+  secret
+    .command("list")
+    .description("List secrets and their keys")
+    .addHelpText("after", examples("mesh secret list", "mesh secret list -n team-a"))
+    .action((_: unknown, command: Command) => list(command, s));
+  secret
+    .command("delete")
+    .description("Delete a secret or some of its keys; running Jobs are unaffected")
+    .argument("<name>", "secret name")
+    .argument("[keys...]", "only these keys")
+    .addHelpText("after", examples("mesh secret delete db", "mesh secret delete db old-password"))
+    .action(async (name: string, keys: string[], _: unknown, command: Command) => {
+      const context = contextOf(command, s);
+      const { client, namespace } = context;
+      if (keys.length === 0) await client.deleteSecret(namespace, name);
+      for (const key of keys) await client.deleteSecret(namespace, name, key);
+      const what = keys.length === 0 ? "" : `: ${keys.join(", ")}`;
+      show(context, { name, ...(what && { keys }) }, () => [`secret/${name} deleted${what}`]);
+    });
+}
+
+const secretHelp = [
+  "\nA Job gets a secret as a variable, or as a file in the folder $MESH_SECRETS:",
+  "  secrets: [{name: db, key: password, env: PGPASSWORD}]",
+  "  secrets: [{name: db, key: password, file: db-password}]",
+  "  command: [sh, -c, 'login --password-file \"$MESH_SECRETS/db-password\"']",
+  "See docs/fleet/containers.md#secrets.",
+  examples("mesh secret set db password", "mesh secret list", "mesh secret delete db"),
+].join("\n");
+
+const setHelp = [
+  "\nKEY=VALUE leaves the value in the shell's history.",
+  examples(
+    "mesh secret set db password                 # asks for the value",
+    "mesh secret set db user=report password     # one typed, one asked for",
+    "openssl rand -hex 32 | mesh secret set api-key",
+    "mesh secret set db --from-file pgpass=./pgpass",
+  ),
+].join("\n");
+
+async function list(command: Command, s: Surroundings): Promise<void> {
+  const context = contextOf(command, s);
+  const secrets = await context.client.secrets(context.namespace);
+  const now = s.now();
+  show(context, secrets, () =>
+    secrets.length === 0
+      ? [`no secrets in namespace ${context.namespace}`]
+      : tableLines(
+          secrets,
+          [
+            { title: "NAME", text: ({ name }) => name },
+            { title: "KEY", text: ({ key }) => key },
+            { title: "UPDATED", text: ({ updatedAt }) => fromNow(updatedAt, now) },
+          ],
+          context.paint,
+        ),
+  );
+}
+
+/** The server's limit on the length of a value. */
+const LONGEST = 65_536;
+
+/** The values by their keys. No message repeats what was typed: it may be a secret. */
+async function readValues(
+  given: readonly string[],
+  options: SetOptions,
+  s: Surroundings,
+): Promise<Readonly<Record<string, string>>> {
+  const { fromLiteral = [], fromFile = [] } = options;
+  const values = new Map<string, string>();
+  const add = (key: string, value: string): void => {
+    if (values.has(key)) throw badInput("usage.secret", `the key ${key} is given twice`);
+    if (value.length > LONGEST) {
+      const help = "keep large data in a volume, and the key to it in the secret";
+      throw badInput("usage.secret", `the value of ${key} is longer than 64 KiB`, help);
+    }
+    values.set(key, value);
+  };
+  const readStdin = readOnce(s);
+  for (const pair of fromLiteral) {
+    if (pair.indexOf("=") < 1) {
+      throw badInput("usage.secret", "--from-literal needs KEY=…", "for example value=…");
+    }
+    add(...split(pair));
+  }
+  for (const pair of fromFile) {
+    const [key, file] = pair.includes("=") ? split(pair) : [basename(pair), pair];
+    add(key, file === "-" ? await readStdin() : await textOf(file, s));
+  }
+  const isEmpty = given.length === 0 && values.size === 0;
+  for (const word of isEmpty ? ["value"] : given) {
+    const [key, value] = word.includes("=") ? split(word) : [word, "-"];
+    add(key, value === "-" ? await askFor(key, readStdin, s) : value);
+  }
+  return Object.fromEntries(values);
+}
+
+function split(pair: string): readonly [string, string] {
+  const at = pair.indexOf("=");
+  return [pair.slice(0, at), pair.slice(at + 1)];
+}
+
+/** A value from a hidden prompt or a pipe, without its final line break. */
+async function askFor(
+  key: string,
+  readStdin: () => Promise<string>,
+  s: Surroundings,
+): Promise<string> {
+  const typed = await (s.ask?.(`${key === "value" ? "" : "value of "}${key}: `, {
+    isHidden: true,
+  }) ?? readStdin());
+  const value = (typed ?? "").replace(/\r?\n$/, "");
+  if (value !== "") return value;
+  const help = "type it when asked, pipe it into mesh, or give --from-file KEY=FILE";
+  throw badInput("usage.secret", "the secret has no value; nothing was stored", help);
+}
+
+/** Standard input has one value: a second one would be empty. */
+function readOnce(s: Surroundings): () => Promise<string> {
+  let isRead = false;
+  return async () => {
+    if (isRead) {
+      const help = "set the others with --from-file KEY=FILE, or one after the other";
+      throw badInput("usage.secret", "only one value can come from standard input", help);
+    }
+    isRead = true;
+    return textOf("-", s);
+  };
+}
+
+/** A secret keeps every byte, so it is never converted from another encoding. */
+async function textOf(file: string, s: Surroundings): Promise<string> {
+  const bytes = await readGivenFile(file, s);
+  const isPiped = file === "-";
+  // A replacement character means that an earlier program in the pipe has lost bytes.
+  if (isUtf8(bytes) && !(isPiped && bytes.includes("\uFFFD"))) return bytes.toString();
+  const encoding = encodingOf(bytes) ?? "UTF-8";
+  const convert = `it looks like ${encoding}: convert it with iconv -f ${encoding} -t UTF-8, or `;
+  const encode = `store it as text: base64 ${isPiped ? "FILE" : file} | mesh secret set NAME KEY`;
+  throw badInput(
+    isPiped ? "usage.secret" : "usage.file",
+    `${isPiped ? "standard input" : file} is not valid UTF-8; nothing was stored`,
+    encoding === "UTF-8" ? encode : convert + encode,
+  );
+}

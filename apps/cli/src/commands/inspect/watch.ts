@@ -1,0 +1,35 @@
+import type { Command } from "commander";
+import { createRetry } from "../../client/retry.ts";
+import { followEvents, newestEvent } from "../../follow/events.ts";
+import { createNarrator } from "../../follow/narrator.ts";
+import { examples } from "../../output/help.ts";
+import { contextOf } from "../../runtime/command-context.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+/** `mesh watch`: what happens on the server, line by line as it happens, until Ctrl-C. */
+export function addWatchCommand(program: Command, s: Surroundings): void {
+  program
+    .command("watch")
+    .description("Stream events and Job output")
+    .addHelpText("after", examples("mesh watch", "mesh watch -o json"))
+    .action(async (_: unknown, command: Command) => {
+      const context = contextOf(command, s);
+      const { client, paint, reader } = context;
+      const print = s.terminal.out;
+      const leaving = new AbortController();
+      const asked = s.stopAsked().then(() => leaving.abort());
+      const after = await newestEvent(client);
+      const narrator = createNarrator({ client, print, paint, reader, now: s.now });
+      const following = followEvents(client, {
+        after,
+        signal: leaving.signal,
+        onEvent: async (event) => {
+          if (context.json) print(JSON.stringify(event));
+          else await narrator.onEvent(event);
+        },
+        // A restart of the server loses nothing: its events are read on from the last one seen.
+        ask: createRetry(context),
+      });
+      await Promise.race([following, asked]);
+    });
+}

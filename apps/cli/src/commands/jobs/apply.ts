@@ -1,0 +1,164 @@
+import { compareManifests, type JobManifest, type Manifest } from "@mesh/declaration";
+import type { ApplyAnswer } from "@mesh/protocol";
+import { isApiError } from "@mesh/protocol";
+import type { Command } from "commander";
+import { describeChanges, valueLines } from "../../describe/changes.ts";
+import { badInput, CommandError } from "../../errors/command-error.ts";
+import { frameLines, refused } from "../../errors/report.ts";
+import { nameOfJob } from "../../follow/job.ts";
+import {
+  fileOption,
+  filesOf,
+  type GivenFiles,
+  manifestName,
+  readGoodManifests,
+  recursiveOption,
+  unpinnedFrames,
+} from "../../input/manifest-files.ts";
+import { examples } from "../../output/help.ts";
+import { oneByOne, type Step, type StepResult } from "../../runtime/batch.ts";
+import type { Context } from "../../runtime/command-context.ts";
+import { contextOf } from "../../runtime/command-context.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+interface ApplyOptions extends GivenFiles {
+  readonly replace: boolean;
+  readonly dryRun: boolean;
+}
+
+/** `mesh apply`, `mesh create`: both send only when every manifest of every file is right. */
+export function addApplyCommands(program: Command, s: Surroundings): void {
+  addApply(program, s);
+  addCreate(program, s);
+}
+
+function addApply(program: Command, s: Surroundings): void {
+  program
+    .command("apply")
+    .description("Create or update Jobs, CronJobs and modules from manifests")
+    .argument("[file...]", "additional files, for example from *.yaml")
+    .option(...fileOption)
+    .option(...recursiveOption)
+    .option("--dry-run", "preview the changes without applying them", false)
+    .option("--replace", "replace a finished Job with the same name and a different spec", false)
+    .addHelpText("after", "\nA file may hold several documents (---): Module, Job, CronJob.")
+    .addHelpText(
+      "after",
+      examples(
+        "mesh apply -f backup.yaml --dry-run  # preview the changes and next runs",
+        "mesh apply -f schedules/             # every manifest of a folder",
+        "mesh apply -f - < backup.yaml",
+      ),
+    )
+    .action(async (more: string[], options: ApplyOptions, command: Command) => {
+      const context = contextOf(command, s);
+      const given = await readGoodManifests(filesOf("apply", options, more), s, options);
+      const changed: Manifest[] = [];
+      const steps = given.map(({ manifest }): Step => {
+        const run = async () => {
+          const response = await applyOne(context, manifest, options);
+          if (response.outcome !== "unchanged") changed.push(manifest);
+          return describeResult(context, manifest, response, options);
+        };
+        return { name: manifestName(manifest), run };
+      });
+      try {
+        await oneByOne(context, steps, "applied");
+      } finally {
+        warnOfUnpinned(context, changed);
+        if (options.dryRun && !context.json) s.terminal.out(nothingDone);
+      }
+    });
+}
+
+function addCreate(program: Command, s: Surroundings): void {
+  program
+    .command("create")
+    .description("Create Jobs and CronJobs; fail if the name is in use")
+    .argument("[file...]", "additional files, for example from *.yaml")
+    .option(...fileOption)
+    .option(...recursiveOption)
+    .addHelpText("after", examples("mesh create -f import.yaml"))
+    .action(async (more: string[], options: GivenFiles, command: Command) => {
+      const context = contextOf(command, s);
+      const given = await readGoodManifests(filesOf("create", options, more), s, options);
+      const manifests = given.map(({ manifest }) => manifest);
+      const steps = manifests.map((manifest): Step => {
+        if (manifest.kind === "Module") {
+          const help = "use mesh apply -f";
+          throw badInput("usage.create", "a module is applied, not created", help);
+        }
+        const name = manifestName(manifest);
+        const run = async () => ({
+          data: await createOne(context, manifest),
+          lines: [`${name} ${context.paint("created", "green")}`],
+        });
+        return { name, run };
+      });
+      warnOfUnpinned(context, manifests);
+      await oneByOne(context, steps, "created");
+    });
+}
+
+function warnOfUnpinned({ paint, s }: Context, manifests: readonly Manifest[]): void {
+  for (const line of frameLines(unpinnedFrames(manifests), paint)) s.terminal.err(line);
+}
+
+const nothingDone = "This was a dry run: nothing on the server has changed.";
+
+async function applyOne(
+  context: Context,
+  manifest: Manifest,
+  { replace, dryRun }: { readonly replace: boolean; readonly dryRun: boolean },
+): Promise<ApplyAnswer> {
+  const { client, namespace } = context;
+  const options = { dryRun: dryRun || undefined };
+  switch (manifest.kind) {
+    case "Module":
+      return client.applyModule(manifest, options);
+    case "Job":
+      return client
+        .applyJob(namespace, manifest, { ...options, replace: replace || undefined })
+        .catch((error: unknown) => rejectJob(context, manifest, error));
+    case "CronJob":
+      return client.applyCronJob(namespace, manifest, options);
+  }
+}
+
+/** Adds the differences to the error for a Job that already exists with another definition. */
+async function rejectJob(context: Context, manifest: JobManifest, error: unknown): Promise<never> {
+  if (!isApiError(error) || !["job.active", "job.differs"].includes(error.error.code)) throw error;
+  const { state } = await context.client.job(context.namespace, manifest.name);
+  const { changes } = compareManifests({ kind: "Job", ...state.job.spec }, manifest);
+  const name = manifestName(manifest);
+  const frame = [`${name} differs`, ...valueLines(context, changes).map((line) => `  ${line}`)];
+  throw new CommandError({ ...refused(error, name).failure, frames: [frame.join("\n")] });
+}
+
+async function createOne(
+  { client, namespace }: Context,
+  manifest: Exclude<Manifest, { readonly kind: "Module" }>,
+): Promise<object> {
+  if (manifest.kind === "Job") {
+    const view = await client.createJob(namespace, manifest);
+    return { ...nameOfJob(view), ...view };
+  }
+  const view = await client.createCronJob(namespace, manifest);
+  return { kind: "CronJob", name: manifest.name, id: view.schedule.uid, ...view };
+}
+
+function describeResult(
+  context: Context,
+  manifest: Manifest,
+  response: ApplyAnswer,
+  { dryRun }: { readonly dryRun: boolean },
+): StepResult {
+  const { outcome } = response;
+  const isSame = outcome === "unchanged";
+  const text = dryRun && !isSame ? `would be ${outcome}` : outcome;
+  const { data, lines } = describeChanges(context, manifest, response);
+  return {
+    data: { outcome, ...(dryRun ? { dryRun } : {}), ...data },
+    lines: [`${manifestName(manifest)} ${context.paint(text, isSame ? "dim" : "green")}`, ...lines],
+  };
+}

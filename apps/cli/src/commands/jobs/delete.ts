@@ -1,0 +1,140 @@
+import type { Command } from "commander";
+import { pathText } from "../../describe/claim.ts";
+import { badInput } from "../../errors/command-error.ts";
+import { isNotFound } from "../../errors/report.ts";
+import {
+  fileOption,
+  type GivenFiles,
+  manifestName,
+  readGoodManifests,
+  recursiveOption,
+} from "../../input/manifest-files.ts";
+import { parseResource, singular } from "../../input/resources.ts";
+import { examples } from "../../output/help.ts";
+import { printable } from "../../output/paint.ts";
+import { fromNow } from "../../output/times.ts";
+import { oneByOne, type Step } from "../../runtime/batch.ts";
+import type { Context } from "../../runtime/command-context.ts";
+import { contextOf } from "../../runtime/command-context.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+const deleted = ["jobs", "cronjobs", "modules", "claims"] as const;
+
+interface DeleteOptions extends GivenFiles {
+  readonly ignoreNotFound: boolean;
+}
+
+/** `mesh delete`: resources by name, or as files name them. */
+export function addDeleteCommand(program: Command, s: Surroundings): void {
+  program
+    .command("delete")
+    .description("Delete Jobs, CronJobs, modules or volume claims")
+    .argument("[what]", "job | cronjob | module | claim")
+    .argument("[name...]", "names")
+    .option(...fileOption)
+    .option(...recursiveOption)
+    .option("--ignore-not-found", "succeed even if a resource does not exist", false)
+    .addHelpText(
+      "after",
+      "\nThe containers of a Job or module are stopped. A CronJob's active runs continue.",
+    )
+    .addHelpText(
+      "after",
+      examples("mesh delete cronjob backup report", "mesh delete -f schedules/ --ignore-not-found"),
+    )
+    .action(
+      async (
+        what: string | undefined,
+        names: string[],
+        options: DeleteOptions,
+        command: Command,
+      ) => {
+        const context = contextOf(command, s);
+        const targets = await deleteTargets(s, { what, names, ...options });
+        const steps = targets.map((target): Step => {
+          const name = `${singular(target.resource)}/${target.name}`;
+          const run = async () => {
+            try {
+              return { data: target, lines: await deleteOne(context, target) };
+            } catch (error) {
+              if (!options.ignoreNotFound || !isNotFound(error)) throw error;
+              const line = `${name} ${context.paint("not found", "dim")}`;
+              return { data: { ...target, outcome: "notFound" }, lines: [line] };
+            }
+          };
+          return { name, run };
+        });
+        await oneByOne(context, steps, "deleted");
+      },
+    );
+}
+
+interface Target {
+  readonly resource: (typeof deleted)[number];
+  readonly name: string;
+}
+
+async function deleteTargets(
+  s: Surroundings,
+  asked: GivenFiles & { readonly what: string | undefined; readonly names: readonly string[] },
+): Promise<readonly Target[]> {
+  if (asked.file !== undefined) {
+    const more = asked.what === undefined ? [] : [asked.what, ...asked.names];
+    const given = await readGoodManifests([...asked.file, ...more], s, asked);
+    return given.map(({ manifest }) => {
+      const [kind = "", name = ""] = manifestName(manifest).split("/");
+      return { resource: parseResource(kind, deleted), name };
+    });
+  }
+  if (asked.what === undefined || asked.names.length === 0) {
+    throw badInput(
+      "usage.delete",
+      "no resource specified",
+      "mesh delete job NAME, likewise for a cronjob, module or claim, or -f FILE",
+    );
+  }
+  const resource = parseResource(asked.what, deleted);
+  return asked.names.map((name) => ({ resource, name }));
+}
+
+/** Ended Jobs keep their name, so another may come into sight when the newest one goes (J2). */
+async function earlierJob({ client, namespace, s }: Context, name: string): Promise<string[]> {
+  try {
+    const { state } = await client.job(namespace, name);
+    if (state.job.spec.name !== name || state.job.deletedAt !== undefined) return [];
+    const made = fromNow(state.job.createdAt, s.now());
+    return [`  an earlier Job with this name still exists, created ${made}`];
+  } catch (error) {
+    if (isNotFound(error)) return [];
+    throw error;
+  }
+}
+
+/** Deletes it, and returns the lines that say so. */
+async function deleteOne(context: Context, { resource, name }: Target): Promise<string[]> {
+  const { client, namespace } = context;
+  const done = `${singular(resource)}/${name} deleted`;
+  switch (resource) {
+    case "jobs":
+      await client.deleteJob(namespace, name);
+      return [done, ...(await earlierJob(context, name))];
+    case "cronjobs": {
+      // A CronJob that cannot be read must still be deletable.
+      const { active } = await client.cronJob(namespace, name).catch(() => ({ active: [] }));
+      await client.deleteCronJob(namespace, name);
+      const runs = active.filter(({ status }) => status !== "stopping");
+      const cancel = (id: string): string => context.lineFor(`cancel ${id}`);
+      return [done, ...runs.map(({ id }) => `  a run continues; to stop it: ${cancel(id)}`)];
+    }
+    case "modules":
+      await client.deleteModule(name);
+      return [done];
+    case "claims": {
+      const claim = await client.deleteClaim(namespace, name);
+      const line = `claim/${name} is being deleted: node ${claim.node} removes ${pathText(claim)}`;
+      return claim.problem === undefined
+        ? [line]
+        : [line, `  delayed: ${printable(claim.problem)}`];
+    }
+  }
+}

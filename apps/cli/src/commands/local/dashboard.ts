@@ -1,0 +1,79 @@
+import type { Command } from "commander";
+import { parseDatabaseUrl } from "../../dashboard/database-url.ts";
+import { badInput } from "../../errors/command-error.ts";
+import { hideDatabaseUrl } from "../../errors/report.ts";
+import { parseCount } from "../../input/instants.ts";
+import { several } from "../../input/options.ts";
+import { examples } from "../../output/help.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+interface Flags {
+  readonly databaseUrl?: string;
+  readonly schema?: string;
+  readonly port: string;
+  readonly readOnly?: boolean;
+  readonly redact?: readonly string[];
+}
+
+const NOTES = `
+It listens on 127.0.0.1 without authentication, runs no Jobs and never migrates.
+Your service's redact option does not apply here: repeat it with --redact.`;
+
+/** `mesh dashboard`: the dashboard of an existing store of `@mesh/scheduler`. */
+export function addDashboardCommand(program: Command, s: Surroundings): void {
+  program
+    .command("dashboard")
+    .description("Serve the dashboard of a scheduler's PostgreSQL or SQLite store")
+    .option("--database-url <url>", "PostgreSQL URL or SQLite file (default: MESH_DATABASE_URL)")
+    .option("--schema <name>", "PostgreSQL schema of the store (default: mesh)")
+    .option("--port <n>", "loopback port, 0 for any", "7380")
+    .option("--read-only", "refuse all changes")
+    .option("--redact <field>", "hide a field from display and search; may be repeated", several)
+    .configureHelp({
+      ...program.configureHelp(),
+      visibleGlobalOptions: () => program.options.filter(({ long }) => long === "--output"),
+    })
+    .addHelpText("after", NOTES)
+    .addHelpText(
+      "after",
+      examples(
+        "mesh dashboard --database-url postgres://app@localhost/shop",
+        "mesh dashboard --database-url ./jobs.db",
+        "mesh dashboard --read-only --redact password --redact card.number",
+      ),
+    )
+    .action(async (flags: Flags) => {
+      const { output, ...fleetFlags } = program.opts();
+      refuseFleetFlags(Object.keys(fleetFlags));
+      const bounds = { option: "--port", least: 0, most: 65_535, usual: 7381 };
+      const options = {
+        port: parseCount(hideDatabaseUrl(flags.port), bounds),
+        database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? "", {
+          schema: flags.schema,
+          folder: s.workingDirectory,
+        }),
+        isReadOnly: flags.readOnly === true,
+        redact: flags.redact?.map(checkSingleField),
+        isJson: output === "json",
+      };
+      // Help and completion load this file too, and need neither the scheduler nor its driver.
+      const { runDashboard } = await import("../../dashboard/session.ts");
+      await runDashboard(s, options);
+    });
+}
+
+function refuseFleetFlags([flag]: readonly string[]): void {
+  if (flag === undefined) return;
+  const help =
+    flag === "namespace"
+      ? "remove it: the dashboard covers all namespaces"
+      : "remove it: this command connects to --database-url, not to a fleet server";
+  throw badInput("usage.dashboard", `--${flag} does not apply to mesh dashboard`, help);
+}
+
+/** A list would be read as one name, and hide nothing. */
+function checkSingleField(field: string): string {
+  if (!field.includes(",")) return field;
+  const help = "repeat the flag: --redact password --redact card.number";
+  throw badInput("usage.dashboard", "--redact takes one field, not a list", help);
+}

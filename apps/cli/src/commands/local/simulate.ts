@@ -1,0 +1,162 @@
+import type { ScheduleSpec, SimulatedStep } from "@mesh/concurrency";
+import { createSchedule, explainReason, simulate } from "@mesh/concurrency";
+import { describeTiming, timetable, type ZoneSource } from "@mesh/cron";
+import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mesh/declaration";
+import type { Command } from "commander";
+import { badInput } from "../../errors/command-error.ts";
+import { parseCount, parseInstant, parseSeconds } from "../../input/instants.ts";
+import { type Looking, readGoodManifests, recursiveOption } from "../../input/manifest-files.ts";
+import { statusColour } from "../../output/columns.ts";
+import { examples } from "../../output/help.ts";
+import type { Column } from "../../output/table.ts";
+import { tableLines } from "../../output/table.ts";
+import { localText, utcText } from "../../output/times.ts";
+import { contextOf, show } from "../../runtime/command-context.ts";
+import type { Surroundings } from "../../runtime/surroundings.ts";
+
+interface SimulateOptions extends Looking {
+  readonly from: string;
+  readonly through: string;
+  readonly runTime: string;
+  readonly limit: string;
+}
+
+/** A step of the simulation, or the occurrences from `at` to `lastAt` on one excluded date. */
+type Step =
+  | SimulatedStep
+  | { readonly at: number; readonly step: "excluded"; readonly lastAt: number };
+
+/** `mesh simulate FILE`: what a schedule would do, decision by decision, without running it. */
+export function addSimulateCommand(program: Command, s: Surroundings): void {
+  program
+    .command("simulate")
+    .description("Simulate schedules with a given run duration (offline)")
+    .argument("<file...>", "files or folders with CronJobs or modules; - reads standard input")
+    .option(...recursiveOption)
+    .option("--from <instant>", "start of the simulation: now, a date or a time", "now")
+    .option("--through <length>", "period to simulate: 90s, 5m, 12h, 30d", "1h")
+    .option("--run-time <length>", "how long each run takes: 90s, 5m, 12h, 30d", "60s")
+    .option("--limit <n>", "at most this many steps of each schedule, 1 to 1000", "50")
+    .addHelpText("after", examples("mesh simulate nightly.yaml --through 7d --run-time 20m"))
+    .action(async (files: string[], options: SimulateOptions, command: Command) => {
+      const context = contextOf(command, s);
+      const from = parseInstant(options.from, {
+        option: "--from",
+        now: s.now(),
+        reader: context.reader,
+      });
+      const through = from + parseSeconds(options.through, { option: "--through" }) * 1000;
+      const runSeconds = parseSeconds(options.runTime, { option: "--run-time" });
+      const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 1000 });
+      const given = await readGoodManifests(files, s, options);
+      const specs = given.flatMap(({ manifest }) => schedulesOf(manifest));
+      if (specs.length === 0) {
+        throw badInput(
+          "usage.simulate",
+          `${files.join(", ")} contains no schedule`,
+          "name a file with a CronJob",
+        );
+      }
+      const simulated = specs.map((spec) => {
+        const creation = { uid: "simulated", now: from, zones: s.zones, allowEnded: true };
+        const schedule = createSchedule(spec, creation);
+        const hasEnded = timetable(schedule.spec, { zones: s.zones }).first(from) === undefined;
+        if (hasEnded) return { spec, steps: [], hasEnded };
+        const steps = [
+          ...simulate(schedule, { through, runSeconds, limit, zones: s.zones }),
+          ...excludedSteps(schedule.spec, { from, through }, s.zones),
+        ];
+        return { spec, steps: steps.sort((a, b) => a.at - b.at).slice(0, limit) };
+      });
+      show(
+        context,
+        simulated.map(({ spec, steps }) => ({ spec, steps })),
+        () =>
+          simulated.flatMap(({ spec, steps, hasEnded = false }, at) => [
+            ...(at === 0 ? [] : [""]),
+            context.paint(titleOf(spec), "bold"),
+            ...(steps.length === 0
+              ? [nothingDue(spec, through, hasEnded)]
+              : tableLines(steps, columnsFor(spec, s), context.paint).map((line) => `  ${line}`)),
+          ]),
+      );
+    });
+}
+
+function excludedSteps(
+  spec: ScheduleSpec,
+  { from, through }: { readonly from: number; readonly through: number },
+  zones: ZoneSource,
+): readonly Step[] {
+  if (spec.suspended) return [];
+  return timetable(spec, { zones })
+    .excluded(from, through)
+    .map((date) => ({
+      at: date.first(from) as number,
+      step: "excluded",
+      lastAt: date.last(from, through) as number,
+    }));
+}
+
+/** Why the table is empty: no occurrence is left, or the next is beyond the simulated span. */
+function nothingDue(
+  { suspended, endAt }: ScheduleSpec,
+  through: number,
+  hasEnded: boolean,
+): string {
+  if (suspended === true) return "  no occurrences: the schedule is suspended";
+  if (endAt !== undefined && Date.parse(endAt) <= through)
+    return `  no occurrences: the schedule ends at ${endAt}`;
+  if (hasEnded) return "  no occurrences: the schedule has ended";
+  return `  no occurrences through ${utcText(through)}; extend --through, up to 366d`;
+}
+
+/** The schedules of a manifest: a CronJob's own, or a module's scheduled containers' (A4). */
+function schedulesOf(manifest: Manifest): readonly ScheduleSpec[] {
+  if (manifest.kind === "CronJob") return [scheduleFromManifest(manifest).schedule];
+  if (manifest.kind === "Job") return [];
+  return manifest.resources.flatMap((resource) =>
+    resource.type === "container" ? (scheduleFromContainer(resource) ?? []) : [],
+  );
+}
+
+function titleOf(spec: ScheduleSpec): string {
+  const { name, timezone, concurrencyPolicy } = spec;
+  const schedule = describeTiming(spec, { keepExpression: true });
+  return `${name}  ${schedule}  ${timezone ?? "UTC"}  ${concurrencyPolicy ?? "Allow"}`;
+}
+
+function columnsFor(spec: ScheduleSpec, s: Surroundings): readonly Column<Step>[] {
+  const timeZone = spec.timezone ?? "UTC";
+  const local: Column<Step> = {
+    title: timeZone,
+    text: ({ at }) => localText(at, { timeZone, zones: s.zones }),
+  };
+  return [
+    { title: "UTC", text: ({ at }) => utcText(at) },
+    ...(timeZone === "UTC" ? [] : [local]),
+    {
+      title: "EVENT",
+      text: whatText,
+      colour: (step) => (step.step === "decided" ? statusColour(step.outcome.outcome) : undefined),
+    },
+    { title: "REASON", text: reasonText },
+  ];
+}
+
+function reasonText(step: Step): string | undefined {
+  if (step.step === "excluded") return explainReason("excluded");
+  return step.step === "decided" ? explainReason(step.outcome.reason) : undefined;
+}
+
+function whatText(step: Step): string {
+  if (step.step === "excluded") {
+    return `skip ${step.lastAt === step.at ? "" : "through "}${utcText(step.lastAt)}`;
+  }
+  if (step.step === "ended") return `${step.runName} ends`;
+  if (step.step === "stopRequested") return `${step.runName} is asked to stop`;
+  const { outcome } = step;
+  if (outcome.outcome === "create") return `${outcome.runName} starts`;
+  const many = outcome.count === 1 ? "" : ` and ${outcome.count - 1} more`;
+  return `${outcome.outcome} ${utcText(outcome.firstAt)}${many}`;
+}
