@@ -41,11 +41,7 @@ const sections: readonly Section[] = [
   { text: "Reference", folders: ["reference"], order: "limits manifest cli http-api" },
   { text: "API", folders: ["reference/api"] },
   { text: "Errors", folders: ["reference/errors"], order: "scheduler server cli" },
-  {
-    text: "Benchmarks",
-    folders: ["reference/benchmarks"],
-    order: "scheduler scheduler-operations fleet cron",
-  },
+  { text: "Benchmarks", folders: ["reference/benchmarks"] },
   {
     text: "Internals",
     folders: ["internals"],

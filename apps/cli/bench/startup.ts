@@ -1,8 +1,8 @@
-// Times `mesh cron next` beside an empty Node.js process; writes docs/reference/benchmarks/cli.md.
+// Times `mesh cron next` beside an empty Node.js process; writes docs/reference/benchmarks/index.md.
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 
 const RUNS = 50;
 const mesh = join(import.meta.dirname, "../bin/mesh.js");
@@ -22,23 +22,18 @@ function elapsedMs(args: readonly string[]): number {
 const rounds = Array.from({ length: RUNS }, () => Object.values(commands).map(elapsedMs));
 const medianOf = (column: number): number =>
   rounds.map((round) => round[column] ?? 0).sort((a, b) => a - b)[RUNS / 2] ?? 0;
-const rows = Object.keys(commands).map((name, i) => {
-  const ratio = medianOf(i) / medianOf(0);
-  return `| \`${name}\` | ${medianOf(i).toFixed(0)} | ${ratio.toFixed(2)} |`;
-});
+const rows = Object.keys(commands).map((name, i) => `| \`${name}\` | ${medianOf(i).toFixed(0)} |`);
 
 const today = new Date().toISOString().slice(0, 10);
-const page = `# Startup of \`mesh\`
+const page = `## CLI
 
-\`npm run bench -w @mesh/cli\` writes this page.
-Measured on ${today} with Node.js ${process.version} on ${cpus().length} cores (${cpus()[0]?.model}).
+The median of ${RUNS} interleaved runs, from the start of the process to its exit, with only \`TZ=UTC\` in the environment.
 
-Each time is the median of ${RUNS} runs, from the start of the process to its exit.
-The commands take turns, and their environment contains only \`TZ=UTC\`.
-
-| Command | Time (ms) | Ratio |
-| --- | ---: | ---: |
+| command | time, ms |
+| --- | --- |
 ${rows.join("\n")}
+
+${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}, ${today}.
 `;
-writeFileSync(join(import.meta.dirname, "../../../docs/reference/benchmarks/cli.md"), page);
+publishSection(page);
 console.log(page);

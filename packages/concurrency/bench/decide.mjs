@@ -1,10 +1,9 @@
-// Decisions per second, side by side; writes docs/reference/benchmarks/concurrency.md.
+// Decisions per second, side by side; writes docs/reference/benchmarks/index.md.
 // Run by `npm run bench -w @mesh/concurrency`, which builds first.
-import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { createSchedule, decideSchedule, explainDecision, replayDecision } from "@mesh/concurrency";
-import { nextOccurrence, parseCron } from "@mesh/cron";
+import { createSchedule, decideSchedule, explainDecision } from "@mesh/concurrency";
 import { do_not_optimize } from "mitata";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 
 const MINUTE = 60_000;
 const now = Date.UTC(2026, 9, 13, 12);
@@ -15,25 +14,17 @@ function scheduleWith(spec, minutesBehind) {
   return { ...state, lastScheduleAt: now - minutesBehind * MINUTE };
 }
 
-const cron = parseCron("* * * * *");
 const one = scheduleWith({}, 1);
-const belgrade = scheduleWith({ timezone: "Europe/Belgrade" }, 1);
 const hundred = scheduleWith({}, 100);
-const queue = scheduleWith({ concurrencyPolicy: "Queue" }, 100);
 const yearBehind = scheduleWith({ missed: "Latest" }, 525_600);
 const idle = scheduleWith({ schedule: "0 9 * * 1-5" }, 0);
-const active = [{ id: "r1", status: "running" }];
 const decided = decideSchedule(one, [], { now });
 
 const rows = [
-  ["next occurrence of `* * * * *` (baseline)", () => nextOccurrence(cron, now)],
   ["decide, one due, UTC", () => decideSchedule(one, [], { now })],
-  ["decide, one due, Europe/Belgrade", () => decideSchedule(belgrade, [], { now })],
   ["decide, nothing due", () => decideSchedule(idle, [], { now })],
   ["decide, 100 due, `Allow` creates all", () => decideSchedule(hundred, [], { now })],
-  ["decide, 100 due, `Queue` holds all", () => decideSchedule(queue, active, { now })],
   ["decide, a year behind, `Latest`", () => decideSchedule(yearBehind, [], { now })],
-  ["replay, one due", () => replayDecision(decided.evidence)],
   ["explain, one due", () => explainDecision(decided)],
 ];
 
@@ -58,20 +49,18 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 
 const micros = (nanoseconds) => `${(nanoseconds / 1000).toFixed(2)} µs`;
-const perSecond = (nanoseconds) => `${(1e3 / nanoseconds).toFixed(2)} M/s`;
-const table = [...best].map(([name, time]) => `| ${name} | ${micros(time)} | ${perSecond(time)} |`);
+const table = [...best].map(([name, time]) => `| ${name} | ${micros(time)} |`);
 const date = new Date().toISOString().slice(0, 10);
-const text = `# Benchmarks of \`@mesh/concurrency\`
+const text = `## Concurrency
 
 CPU time per call, the best of ${ROUNDS} interleaved rounds.
-Each decision parses its expression from the stored state, reads the due occurrences and the next one, and builds the evidence.
+A decision includes parsing the expression and building the evidence.
 
-| benchmark | time | rate |
-| --- | --- | --- |
+| benchmark | time |
+| --- | --- |
 ${table.join("\n")}
 
-Command: \`npm run bench -w @mesh/concurrency\`.
-Machine: ${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${date}.
+${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${date}.
 `;
-writeFileSync(new URL("../../../docs/reference/benchmarks/concurrency.md", import.meta.url), text);
+publishSection(text);
 console.log(text);

@@ -35,7 +35,7 @@ export async function bundleSizes() {
       return build({ ...options, platform: "node" });
     });
     const bytes = result.outputFiles[0].contents;
-    sizes.push({ name, min: bytes.length, gzip: gzipSync(bytes, { level: 9 }).length, nodeOnly });
+    sizes.push({ name, gzip: gzipSync(bytes, { level: 9 }).length, nodeOnly });
   }
   return sizes;
 }

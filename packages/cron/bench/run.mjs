@@ -1,10 +1,11 @@
 // `npm run bench -w @mesh/cron`: this package beside its peers, the same work in one process, and
-// the table docs/reference/benchmarks/cron.md made of it.
+// the table docs/reference/benchmarks/index.md made of it.
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { measure } from "mitata";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 import { engineZones, nextOccurrence, parseCron } from "../dist/index.js";
 import { bundleSizes } from "./bundles.mjs";
 import { peers } from "./peers.mjs";
@@ -167,17 +168,9 @@ for (const row of ROWS) {
     cells.push(value);
     console.log(row.work, name, show(value));
   }
-  const others = cells.slice(1).filter((value) => typeof value === "number");
-  const ratio = Math.round(Math.min(...others) / cells[0]);
-  lines.push(`| ${row.work} | ${cells.map(show).join(" | ")} | ${ratio} |`);
+  lines.push(`| ${row.work} | ${cells.map(show).join(" | ")} |`);
 }
 const first = await firstUse();
-lines.push(
-  `| first use of a zone (median of 200) | ${show(first)} | ${names
-    .slice(1)
-    .map(() => "–")
-    .join(" | ")} | – |`,
-);
 
 const allocated = bytesEach().toFixed(0);
 
@@ -196,31 +189,28 @@ const versionOf = (name) => {
 };
 const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
 const sizes = (await bundleSizes()).map(
-  ({ name, min, gzip, nodeOnly }) =>
-    `| ${name} | ${nodeOnly ? "Node.js only" : "any"} | ${min} | ${gzip} |`,
+  ({ name, gzip, nodeOnly }) => `| ${name}${nodeOnly ? " (Node.js only)" : ""} | ${gzip} |`,
 );
 const mitata = JSON.parse(readFileSync(require.resolve("mitata/package.json"))).version;
-const notes = readFileSync(new URL("./notes.md", import.meta.url), "utf8");
-const page = `# Benchmarks of \`@mesh/cron\`
+const page = `## Cron
 
-Command: \`npm run bench -w @mesh/cron\`, which writes this page.
-Machine: ${cpus()[0].model.trim()}, ${cpus().length} cores, ${process.platform} ${process.arch}; Node ${process.versions.node}, zone data ${process.versions.tz}; mitata ${mitata}; commit ${commit}; ${new Date().toISOString().slice(0, 10)}.
-All libraries did the same work in one process, one after another; each figure is the lowest of three medians.
-The last column is how many times faster this package is than the fastest of the others in that row.
+All libraries do the same work in one process; a figure is the lowest of three medians.
+Instants rotate over 1024 values through 13 months, as numbers for Mesh and as \`Date\` objects for the others.
+cron-schedule supports only the process's time zone, and node-cron's matcher is called directly, because its API searches only from now.
 
-| benchmark | ${names.map((name) => `${name} ${versionOf(name)}`).join(" | ")} | × |
-| --- | ${names.map(() => "---").join(" | ")} | --- |
+| benchmark | ${names.map((name) => `${name} ${versionOf(name)}`).join(" | ")} |
+| --- | ${names.map(() => "---").join(" | ")} |
 ${lines.join("\n")}
 
+Mesh reads a table of each time zone once, so the first use of a zone takes ${show(first)} (median of 200).
 A \`nextOccurrence\` call on numbers allocates ${allocated} bytes.
 
-## Browser bundle size
+The bundles hold one typical use, minified by esbuild and compressed by gzip at level 9.
 
-esbuild, minified, one typical use; gzip at level 9.
-
-| library | runs in | bytes | bytes gzipped |
-| --- | --- | --- | --- |
+| bundle | bytes gzipped |
+| --- | --- |
 ${sizes.join("\n")}
 
-${notes}`;
-writeFileSync(new URL("../../../docs/reference/benchmarks/cron.md", import.meta.url), page);
+${cpus()[0].model.trim()}, ${cpus().length} cores, ${process.platform} ${process.arch}; Node.js ${process.versions.node}, zone data ${process.versions.tz}; mitata ${mitata}; commit ${commit}; ${new Date().toISOString().slice(0, 10)}.
+`;
+publishSection(page);

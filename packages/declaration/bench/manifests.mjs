@@ -1,6 +1,6 @@
 // How much parsing a manifest costs beside the YAML parser alone, both in one run.
-// `npm run bench -w @mesh/declaration` writes docs/reference/benchmarks/declaration.md.
-import { readFileSync, writeFileSync } from "node:fs";
+// `npm run bench -w @mesh/declaration` writes docs/reference/benchmarks/index.md.
+import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import {
   checkBound,
@@ -12,6 +12,7 @@ import {
 import { parseManifestYaml } from "@mesh/declaration/yaml";
 import { do_not_optimize, measure } from "mitata";
 import { parseDocument } from "yaml";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 
 const read = (name) => readFileSync(new URL(name, import.meta.url), "utf8");
 const text = read("./kometa.mesh.yaml");
@@ -68,7 +69,7 @@ const rows = work.map(([name]) => {
   const ratio = middle(rounds.map((times) => times.get(name) / times.get(base)));
   return `| ${name} | ${(time / 1000).toFixed(1)} µs | ${ratio.toFixed(2)} |`;
 });
-const document = `# Benchmarks of \`@mesh/declaration\`
+const document = `## Declaration
 
 Medians of ${ROUNDS} interleaved rounds; ratios are relative to the first row of the same round.
 The manifest has 53 lines and 5 resources.
@@ -77,11 +78,7 @@ The manifest has 53 lines and 5 resources.
 | --- | --- | --- |
 ${rows.join("\n")}
 
-Command: \`npm run bench -w @mesh/declaration\`.
-Machine: ${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
+${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
 `;
-writeFileSync(
-  new URL("../../../docs/reference/benchmarks/declaration.md", import.meta.url),
-  document,
-);
+publishSection(document);
 console.log(document);

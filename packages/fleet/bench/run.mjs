@@ -1,15 +1,14 @@
-// `npm run bench -w @mesh/fleet`: whole Jobs over HTTP, and the page docs/reference/benchmarks/fleet.md
+// `npm run bench -w @mesh/fleet`: whole Jobs over HTTP, and the page docs/reference/benchmarks/index.md
 // made of it. Takes about three minutes.
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import pg from "pg";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 import { closeConnections, measure, measureBare } from "./http.mjs";
 
 const { MESH_BENCH_POSTGRES_URL: postgres } = process.env;
-const page = fileURLToPath(new URL("../../../docs/reference/benchmarks/fleet.md", import.meta.url));
 const ROUNDS = 3;
 const JOBS = 10_000;
 const folder = mkdtempSync(join(tmpdir(), "mesh-bench-"));
@@ -63,16 +62,10 @@ try {
   const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"]).toString().trim();
   const model = cpus()[0].model.replace(/\s.*?(EPYC|Xeon).*/, " $1");
   const date = new Date().toISOString().slice(0, 10);
-  writeFileSync(
-    page,
-    `# Benchmarks of \`@mesh/fleet\`
+  publishSection(
+    `## Fleet
 
-Command: \`npm run bench -w @mesh/fleet\`, which writes this page.
-Machine: ${model}, ${cpus().length} cores for servers, database, clients and nodes together; Node ${process.versions.node}; commit ${commit}; ${date}.
-
-## Throughput over HTTP
-
-Clients create one Job per request; four simulated nodes receive the Jobs and report their start and completion.
+Clients create one Job per HTTP request; four simulated nodes receive the Jobs and report their start and completion.
 Every response waits for a durable commit.
 ${ROUNDS} rounds of ${number(JOBS)} Jobs; the figure is the median.
 
@@ -80,15 +73,11 @@ ${ROUNDS} rounds of ${number(JOBS)} Jobs; the figure is the median.
 | --- | --- | --- | --- | --- | --- | --- |
 ${rows.join("\n")}
 
-This machine's speed varies by half within minutes, so each round is also compared with a baseline.
-The baseline, an echo server on the same framework, handles ${number(median(bare))} of the same requests per second (${number(Math.min(...bare))} to ${number(Math.max(...bare))}).
-
-## Bottleneck
-
+The baseline of each round, an echo server on the same framework, handles ${number(median(bare))} of the same requests per second (${number(Math.min(...bare))} to ${number(Math.max(...bare))}).
 A server is single-threaded, so its CPU time per Job limits throughput.
-About a fifth of that is HTTP, a quarter SQLite with its commits; the rest is validation, scheduling, placement, events and logging.
-A separate thread for SQLite gives no gain on two cores, because it raises the total CPU time per Job.
-Two servers share the load, but here they compete with the database and the clients for two cores.
+Servers, database, clients and nodes share the cores, so a second server gains nothing here.
+
+${model}, ${cpus().length} cores; Node.js ${process.versions.node}; commit ${commit}; ${date}.
 `,
   );
 } finally {

@@ -1,9 +1,9 @@
-// Transitions per second, side by side; writes docs/reference/benchmarks/jobs.md.
+// Transitions per second, side by side; writes docs/reference/benchmarks/index.md.
 // Run by `npm run bench -w @mesh/jobs`, which builds first.
-import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { createJob, parseJobState, pendingEffects, transitionJob } from "@mesh/jobs";
+import { createJob, parseJobState, transitionJob } from "@mesh/jobs";
 import { measure } from "mitata";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 
 const START = Date.UTC(2026, 9, 13, 9);
 const context = { jobId: "j1", namespace: "default", now: START };
@@ -29,21 +29,15 @@ const ended = transitionJob(running, succeed).state;
 
 /** A name, the work, and how many transitions one call makes. */
 const rows = [
-  ["transition: assigned", () => transitionJob(created, assign), 1],
-  ["transition: running", () => transitionJob(assigned, begin), 1],
-  ["transition: exit 0", () => transitionJob(running, succeed), 1],
   ["transition: failure, retried with a delay", () => transitionJob(running, fail), 1],
-  ["transition: duplicate report, ignored", () => transitionJob(ended, succeed), 1],
   [
     "transition: assigned, running, exit 0, each",
     () => transitionJob(transitionJob(transitionJob(created, assign).state, begin).state, succeed),
     3,
   ],
-  ["pendingEffects", () => pendingEffects(created), 1],
   ["createJob", () => createJob(spec, context), 1],
   ["parseJobState", () => parseJobState(ended), 1],
   ["baseline: structuredClone of that state", () => structuredClone(ended), 1],
-  ["baseline: JSON round trip", () => JSON.parse(JSON.stringify(ended)), 1],
 ];
 
 const ROUNDS = 3;
@@ -55,21 +49,16 @@ for (let round = 0; round < ROUNDS; round++) {
   }
 }
 
-const perSecond = (nanoseconds) => `${(1e3 / nanoseconds).toFixed(2)} M/s`;
-const table = [...best].map(
-  ([name, time]) => `| ${name} | ${time.toFixed(0)} ns | ${perSecond(time)} |`,
-);
-const text = `# Benchmarks of \`@mesh/jobs\`
+const table = [...best].map(([name, time]) => `| ${name} | ${time.toFixed(0)} ns |`);
+const text = `## Jobs
 
 Median times, the best of ${ROUNDS} interleaved rounds.
-The last two rows are baselines from the same run, for comparing machines.
 
-| benchmark | time | rate |
-| --- | --- | --- |
+| benchmark | time |
+| --- | --- |
 ${table.join("\n")}
 
-Command: \`npm run bench -w @mesh/jobs\`.
-Machine: ${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
+${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
 `;
-writeFileSync(new URL("../../../docs/reference/benchmarks/jobs.md", import.meta.url), text);
+publishSection(text);
 console.log(text);

@@ -1,8 +1,8 @@
-// Placing many tasks at once; writes docs/reference/benchmarks/placement.md.
+// Placing many tasks at once; writes docs/reference/benchmarks/index.md.
 // Run by `npm run bench -w @mesh/placement`, which builds first.
-import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { placeTasks } from "@mesh/placement";
+import { publishSection } from "../../../scripts/benchmark-page.mjs";
 
 const ZONES = ["ams", "ber", "par"];
 
@@ -59,21 +59,19 @@ const table = rows.map(([name, tasks, nodes]) => {
     answer = placeTasks(tasks, nodes);
     best = Math.min(best, Number(process.hrtime.bigint() - start) / 1e6);
   }
-  const each = (best * 1000) / tasks.length;
-  return `| ${name} | ${best.toFixed(0)} ms | ${each.toFixed(2)} µs | ${answer.assignments.length} |`;
+  return `| ${name} | ${best.toFixed(0)} ms | ${answer.assignments.length} |`;
 });
 
-const text = `# Benchmarks of \`@mesh/placement\`
+const text = `## Placement
 
 One call of \`placeTasks\`, the best of 5.
 Nodes are of three sizes in three zones; a quarter of the tasks ask for a zone, one in a hundred for a claim.
 
-| benchmark | time | per task | placed |
-| --- | --- | --- | --- |
+| benchmark | time | placed |
+| --- | --- | --- |
 ${table.join("\n")}
 
-Command: \`npm run bench -w @mesh/placement\`.
-Machine: ${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
+${cpus().length} × ${cpus()[0].model.trim()}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}.
 `;
-writeFileSync(new URL("../../../docs/reference/benchmarks/placement.md", import.meta.url), text);
+publishSection(text);
 console.log(text);

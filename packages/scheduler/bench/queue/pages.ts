@@ -1,6 +1,7 @@
 // The results pages: their sections in order, and the method that those share.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { publishSection } from "../../../../scripts/benchmark-page.mjs";
 import type { Section } from "./measure.ts";
 import { ROOT } from "./options.ts";
 import { SQLITE_VERSIONS, VERSIONS } from "./peers.ts";
@@ -15,14 +16,14 @@ import { operations } from "./sections/operations.ts";
 import { ordinary, snapshot } from "./sections/ordinary.ts";
 import { transactions } from "./sections/transactions.ts";
 
-const PAGES = [
-  {
-    file: "scheduler.md",
-    sections: [ordinary, backlog, empty, sqlite, children, badDays, snapshot],
-    introduction: `# Benchmarks of \`@mesh/scheduler\`
+const COMPARISONS = [ordinary, backlog, empty, sqlite, children, badDays, snapshot];
+
+/** These share a page with the benchmarks of the other packages. */
+const OPERATIONS = [transactions, manage, dashboard, operations];
+
+const INTRODUCTION = `# The scheduler against its peers
 
 To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/scheduler -- FLAGS\` with the flags below it.
-[Transactions, the dashboard and schedules](scheduler-operations.md) have their own page.
 
 Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs.
 A single run often differs from it by a fifth and sometimes by half, so ignore small differences.
@@ -31,26 +32,24 @@ A dash marks a missing feature.
 Mesh has its default options, and the peers are tuned for each workload: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} and plainjob ${SQLITE_VERSIONS.plainjob}.
 Their settings are in \`packages/scheduler/bench/queue/libraries\`.
 PostgreSQL and SQLite sync every commit; Redis does not.
-Only graphile-worker deletes finished Jobs.`,
-  },
-  {
-    file: "scheduler-operations.md",
-    sections: [transactions, manage, dashboard, operations],
-    introduction: `# Benchmarks of transactions, the dashboard and schedules
+Only graphile-worker deletes finished Jobs.`;
 
-The [scheduler's benchmarks](scheduler.md) explain the method and how to repeat a measurement.`,
-  },
-];
-
-export const SECTIONS: readonly Section[] = PAGES.flatMap(({ sections }) => sections);
+export const SECTIONS: readonly Section[] = [...COMPARISONS, ...OPERATIONS];
 
 /** Replaces a section's part of its page. */
-export function publish(section: Section, text: string): void {
-  for (const { file, sections, introduction } of PAGES) {
-    if (!sections.includes(section)) continue;
-    const path = join(ROOT, "docs/reference/benchmarks", file);
-    const layout = { introduction, headings: sections.flatMap(({ headings }) => headings) };
+export function publish(
+  section: Section,
+  text: string,
+  folder: string = join(ROOT, "docs/reference/benchmarks"),
+): void {
+  const isComparison = COMPARISONS.includes(section);
+  const path = join(folder, isComparison ? "scheduler.md" : "index.md");
+  if (isComparison) {
+    const headings = COMPARISONS.flatMap(({ headings }) => headings);
+    const layout = { introduction: INTRODUCTION, headings };
     writeFileSync(path, updatePage(readFileSync(path, "utf8"), text, layout));
-    console.error(`updated ${section.name} in ${path}`);
+  } else {
+    publishSection(text, path);
   }
+  console.error(`updated ${section.name} in ${path}`);
 }

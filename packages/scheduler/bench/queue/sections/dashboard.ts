@@ -46,6 +46,7 @@ export const dashboard: Section = {
       table(["milliseconds for", ...titles], times),
       "",
       `The process that serves the dashboard then drains ${formatNumber(drainedJobs(bench))} more empty Jobs, alternating seconds with and without a refresh of the overview.`,
+      "The share is that loss divided by the time between the refreshes of an open overview.",
       "",
       table(["cost of an open overview", ...titles], costs),
     ];

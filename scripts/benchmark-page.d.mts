@@ -1,0 +1,1 @@
+export function publishSection(text: string, path?: string | URL): void;
