@@ -16,7 +16,7 @@ export interface SidebarGroup {
 }
 
 const sections: readonly Section[] = [
-  { text: "Get started", folders: ["."], order: "install upgrade" },
+  { text: "Start", folders: [".", "concepts"], order: "install guarantees glossary upgrade" },
   {
     text: "Pure packages",
     folders: ["pure"],
@@ -32,11 +32,6 @@ const sections: readonly Section[] = [
     text: "Fleet",
     folders: ["fleet", "operate"],
     order: "quickstart install containers operations security import troubleshooting",
-  },
-  {
-    text: "Concepts",
-    folders: ["concepts"],
-    order: "guarantees idempotency",
   },
   { text: "Reference", folders: ["reference"], order: "limits manifest cli http-api" },
   { text: "API", folders: ["reference/api"] },
