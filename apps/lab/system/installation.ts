@@ -26,8 +26,9 @@ export async function installPrograms(folder: string): Promise<{ prefix: string;
   const command = install
     .replace(/^sudo /, "")
     .replace(" /usr/local ", ' "$1/local" ')
-    .replace(" /path/to/mesh/", ' "$1"/');
-  if (command.split("$1").length !== 3) throw new Error(`cannot redirect the command ${install}`);
+    .replace(/ @([\w-]+)\/(\w+)/g, (_, scope, name) => ` "$1"/tarballs/${scope}-${name}-*.tgz`);
+  // The prefix and the three packages.
+  if (command.split("$1").length !== 5) throw new Error(`cannot redirect the command ${install}`);
   const faster = "--prefer-offline --ignore-scripts --no-audit --no-fund";
   await execute("bash", ["-c", `${command.trim()} ${faster}`, "bash", folder], { cwd: folder });
   return { prefix, guide: readGuide(join(prefix, "lib/node_modules/@mesh/cli")) };
