@@ -16,7 +16,7 @@ stopGraceSeconds: 10
 # Unused images that this agent pulled are removed after 15 days, or never.
 # pruneImagesAfterSeconds: 1296000
 # On Podman, these images run as process 1, and some stops go undetected.
-# See docs/reference/containers.md.
+# See docs/fleet/troubleshooting.md.
 # imagesWithoutInit: [ghcr.io/shop/backup]
 
 bound:

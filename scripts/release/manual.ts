@@ -9,7 +9,6 @@ const SERVICE = [
   "pure/cron.md",
   "pure/jobs.md",
   "pure/concurrency.md",
-  "reference/decisions.md",
   "reference/limits.md",
 ];
 const FLEET = [
@@ -17,9 +16,6 @@ const FLEET = [
   "fleet/",
   "operate/",
   "reference/configuration.md",
-  "reference/containers.md",
-  "reference/environment.md",
-  "reference/import.md",
   "reference/errors/cli.md",
   "reference/errors/server.md",
 ];
@@ -37,7 +33,6 @@ const SHIPPED: Readonly<Record<string, readonly string[]>> = {
     ...PURE,
     "pure/concurrency.md",
     "pure/build-a-scheduler.md",
-    "reference/decisions.md",
     "reference/errors/concurrency.md",
   ],
   "packages/declaration": [

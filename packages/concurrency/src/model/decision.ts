@@ -32,6 +32,7 @@ export type Outcome =
   | (Interval & { readonly outcome: "skip"; readonly reason: "activeRun" | "olderStarted" })
   | (Interval & {
       readonly outcome: "hold";
+      /** `nameTaken`: an unrelated active Job has the run's name. Later ones are `afterHeld`. */
       readonly reason: "activeRun" | "queued" | "nameTaken" | "afterHeld";
     })
   | (Interval & { readonly outcome: "supersede"; readonly reason: "newerDue" })

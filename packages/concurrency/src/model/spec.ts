@@ -30,7 +30,10 @@ export interface ScheduleSpec extends Timing {
   readonly timezone?: string | undefined;
   /** If absent, `Once` with `cron-parser`, `vixie`, `quartz` and `eventbridge`, else `Literal`. */
   readonly dst?: DaylightSaving | undefined;
-  /** Delays every run by a stable offset of less than this, at most 86 400. */
+  /**
+   * Delays every run by a stable offset of less than this, at most 86 400.
+   * `startingDeadlineSeconds` and `missed: "None"` count from the delayed time.
+   */
   readonly spreadSeconds?: number | undefined;
   /** `Allow` if absent. */
   readonly concurrencyPolicy?: ConcurrencyPolicy | undefined;

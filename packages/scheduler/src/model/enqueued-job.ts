@@ -10,11 +10,18 @@ import type { Stored } from "./values.ts";
 /** A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`. */
 export type When = Date | Instant | string;
 
-/** The argument of `enqueue`. */
+/**
+ * The argument of `enqueue`. Durations may have fractions; deadlines and TTLs are rounded up to a
+ * second. A Job whose deadline is negative, or whose `activeDeadlineSeconds` is 0, fails without an
+ * attempt. `retry` and `rerun` give it only one second, so enqueue it again instead.
+ */
 export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   /** The name of a handler. */
   readonly work: string;
-  /** Plain data and `Date`s for the handler, at most 256 KiB as JSON. */
+  /**
+   * Plain data and `Date`s for the handler, at most 256 KiB as JSON. Another object with `toJSON`
+   * arrives as its JSON. A `Map`, a `Buffer` or an instance of another class is refused.
+   */
   readonly input?: unknown;
   /** Deduplicates the Job for as long as it is retained. Generated if omitted. */
   readonly id?: string | undefined;

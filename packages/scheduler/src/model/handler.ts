@@ -43,6 +43,8 @@ export interface JobContext<Input = unknown> extends WorkContext<Input> {
   readonly group?: string | undefined;
   /**
    * Runs `run` and stores its result as JSON. Later attempts get that result without running it.
+   * A result that is too large or not JSON throws a `PermanentError`, and `run` is not repeated. A
+   * step that returns `snooze(…)` stays unfinished. No step starts once the signal is aborted.
    */
   readonly step: <T>(
     name: string,

@@ -34,11 +34,17 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
   /**
    * Fields of inputs, results, steps and progress that `handler` hides from display and search.
    * Each is a name such as `password` or the end of a path such as `card.number`, in any case.
+   * Errors and logs are masked too: values of three or more characters, also as JSON or
+   * URL-encoded, and whatever follows such a name, as in `password=`.
    */
   readonly redact?: readonly string[] | undefined;
   /** Receives this scheduler's events. Without it, problems become process warnings. */
   readonly onEvent?: ((event: SchedulerEvent) => void) | undefined;
-  /** Retention in days of finished Jobs (7), occurrence outcomes (90) and evidence (30). */
+  /**
+   * Retention in days of finished Jobs (7), occurrence outcomes (90) and evidence (30). A Job's own
+   * TTL wins over its handler's `defaults`, which win over this. Within each, a setting for one
+   * outcome wins over the general one, and only the general one applies to a cancelled Job.
+   */
   readonly keepDays?:
     | {
         readonly jobs?: number | undefined;

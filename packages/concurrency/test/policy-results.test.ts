@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import {
   type ActiveRun,
@@ -9,7 +9,7 @@ import {
 } from "../src/index.ts";
 import { at, clock, schedule } from "./example-schedule.ts";
 
-const path = new URL("../../../docs/reference/decisions.md", import.meta.url);
+const path = new URL("./policy-results.txt", import.meta.url);
 const policies = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
 
 /** The table of one policy, from the decisions themselves: at 12:03:30, 12:01 to 12:03 are due. */
@@ -57,8 +57,6 @@ const reasons: readonly OutcomeReason[] = [
 ];
 
 const generated = [
-  "<!-- tables: from here on checked against the code; UPDATE_DOCS=1 writes them anew -->",
-  "",
   ...policies.flatMap((policy) => [tableOf(policy), ""]),
   "## Reasons",
   "",
@@ -68,10 +66,8 @@ const generated = [
   "",
 ].join("\n");
 
-describe("docs/reference/decisions.md", () => {
-  it("has the tables that the decisions themselves give", () => {
-    const [words, tables] = readFileSync(path, "utf8").split(/(?=<!-- tables)/);
-    if (process.env.UPDATE_DOCS === "1") writeFileSync(path, `${words}${generated}`);
-    else expect(tables).toBe(generated);
+describe("decideSchedule", () => {
+  it("gives the recorded result for each policy, and explains each reason", () => {
+    expect(generated).toBe(readFileSync(path, "utf8"));
   });
 });
