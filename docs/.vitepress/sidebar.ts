@@ -33,7 +33,11 @@ const sections: readonly Section[] = [
     folders: ["fleet", "operate"],
     order: "quickstart install containers operations security import troubleshooting",
   },
-  { text: "Reference", folders: ["reference"], order: "limits manifest cli http-api" },
+  {
+    text: "Reference",
+    folders: ["reference"],
+    order: "limits manifest cli configuration http-api",
+  },
   { text: "API", folders: ["reference/api"] },
   { text: "Errors", folders: ["reference/errors"], order: "scheduler server cli" },
   { text: "Benchmarks", folders: ["reference/benchmarks"] },

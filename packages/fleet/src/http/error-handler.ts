@@ -45,7 +45,7 @@ export function handleErrors(app: FastifyInstance, onError: (error: unknown) => 
   });
   app.setNotFoundHandler((request, reply) => {
     const message = `there is no route ${request.method} ${pathOf(request)}`;
-    const help = "see docs/reference/http-api.md for all routes";
+    const help = "see GET /openapi.json for all routes";
     return refuse(request, reply, 404, { code: "route.unknown", message, help });
   });
 }

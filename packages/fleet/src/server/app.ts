@@ -28,7 +28,7 @@ const operatorRoutes = [
   recoveryRoutes,
 ];
 
-/** The whole HTTP API (docs/reference/http-api.md), not yet listening. */
+/** The whole HTTP API (docs/reference/openapi.json), not yet listening. */
 export function buildApp(
   parts: HttpParts,
   auth: AuthOptions,

@@ -25,7 +25,7 @@ const cronJob = {
 };
 const module = { kind: "Module", module: "m", version: 1, resources: [] };
 
-/** Every route of docs/reference/http-api.md: who may use it, and a body that it takes. */
+/** Every route of docs/reference/openapi.json: who may use it, and a body that it takes. */
 const routes: readonly [string, string, "operator" | "node" | "join token", object?][] = [
   ["GET", "/api/schedules", "operator"],
   ["POST", "/api/resume-all", "operator"],

@@ -38,7 +38,9 @@ export interface Synced {
 export interface SyncCalls {
   /**
    * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
-   * A schedule that an earlier `sync` removed is restored with its history and checkpoint.
+   * A schedule that an earlier `sync` removed is restored with its history and checkpoint,
+   * within `keepDays.ledger`. A schedule of another owner is refused until that owner syncs without
+   * it. Unlike `apply`, it stores a new schedule whose `endAt` has passed, with a warning.
    */
   sync<List = never, Any extends readonly CronJobInput[] = Unchecked>(
     schedules: readonly CronJobInput[] | SchedulesByDefinition<List, Any, CronJobInput>,
