@@ -44,9 +44,8 @@ const sections: readonly Section[] = [
   {
     text: "Internals",
     folders: ["internals"],
-    order: "architecture specification exchange waits upkeep tables",
+    order: "architecture specification decisions exchange waits tables server testing",
   },
-  { text: "Design decisions", folders: ["internals/decisions"] },
 ];
 
 /** One group for each section, with every page of its folders under the page's own title. */

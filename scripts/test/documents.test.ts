@@ -32,7 +32,7 @@ describe("docs/internals/dependencies.md", () => {
 });
 
 describe("index pages", () => {
-  it.each(["docs/reference/errors", "docs/reference/benchmarks", "docs/internals/decisions"])(
+  it.each(["docs/reference/errors", "docs/reference/benchmarks"])(
     "the index of %s links to every page in it",
     (folder) => {
       const index = readText(root, `${folder}/index.md`);
