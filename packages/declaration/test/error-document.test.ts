@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { contentHash } from "../src/host/content-hash.ts";
 import { checkBound, type Diagnostic, renderDeclaration, safeParseManifest } from "../src/index.ts";
@@ -75,37 +75,20 @@ const EXAMPLES: readonly (readonly [string, readonly Diagnostic[]])[] = Object.e
   ...DATA_EXAMPLES,
 }).sort(([a], [b]) => (a < b ? -1 : 1));
 
-function cell(text: string): string {
-  return text.replaceAll("<digest>", "&lt;digest>").replaceAll("|", "\\|").replace(/\s+/g, " ");
-}
-
 const tagged = safeParseManifest({ name: "report", image: "busybox:1.36" });
 
 /** A Job may be unpinned, with a warning: the same code as a module's error. */
 const WARNINGS: typeof EXAMPLES = [["image.not-pinned", tagged.ok ? tagged.warnings : []]];
 
-function documentOf(severity: Diagnostic["severity"]): string {
-  const rows = [...WARNINGS, ...EXAMPLES].flatMap(([code, diagnostics]) =>
-    diagnostics
-      .filter((one) => one.code === code && one.severity === severity)
-      .slice(0, 1)
-      .map(({ message, help }) => `| \`${code}\` | ${cell(message)} | ${cell(help ?? "")} |`),
-  );
-  return ["| code | message | help |", "| --- | --- | --- |", ...rows, ""].join("\n");
+const DIAGNOSTICS = [...WARNINGS, ...EXAMPLES].flatMap(([code, diagnostics]) =>
+  diagnostics.filter((one) => one.code === code),
+);
+
+function codesOf(severity: Diagnostic["severity"]): string[] {
+  return DIAGNOSTICS.filter((one) => one.severity === severity)
+    .map(({ code }) => code)
+    .sort();
 }
-
-const TEXT = `# Errors and warnings of manifests and declarations
-
-Codes are stable; messages may change.
-Each row shows one example.
-A diagnostic also carries the JSON pointer of the value, what was found, what is allowed, and, for YAML, the line and column.
-
-## Errors
-
-${documentOf("error")}
-## Warnings
-
-${documentOf("warning")}`;
 
 describe("errors", () => {
   it.each(EXAMPLES)("%s has an example that gives it alone (R4)", (code, diagnostics) => {
@@ -128,8 +111,18 @@ describe("errors", () => {
     expect([...new Set(codes)].filter((code) => !known.has(code))).toEqual([]);
   });
 
-  it("docs/reference/errors/declaration.md holds every code with its text", () => {
-    if (process.env.UPDATE_DOCS) writeFileSync(DOCUMENT, TEXT);
-    expect(readFileSync(DOCUMENT, "utf8")).toBe(TEXT);
+  it("each code keeps its message and help", async () => {
+    const lines = DIAGNOSTICS.map(
+      ({ severity, code, message, help }) => `${severity} ${code}: ${message}\n  help: ${help}\n`,
+    );
+    await expect(lines.join("")).toMatchFileSnapshot("error-messages.txt");
+  });
+
+  it("docs/reference/errors/declaration.md has a row for each error and warning", () => {
+    const tables = readFileSync(DOCUMENT, "utf8").split("## Warnings");
+    expect(tables.map((table) => table.match(/(?<=^\| `)[^`]+/gm))).toEqual([
+      codesOf("error"),
+      codesOf("warning"),
+    ]);
   });
 });

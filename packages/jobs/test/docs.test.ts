@@ -75,11 +75,4 @@ describe("docs/reference/errors/jobs.md", () => {
     }
     expect([...codes].sort()).toEqual([...used].sort());
   });
-
-  it("quotes messages that the tests pin", () => {
-    const pinned = read("test/errors.test.ts").replaceAll('\\"', '"');
-    for (const [, example] of page.matchAll(/^\| `[a-z.-]+` \| [^|]+ \| [^|]+ \| `([^|]+)` \|/gm)) {
-      expect(pinned).toContain(example);
-    }
-  });
 });

@@ -7,7 +7,11 @@ import type { Stored } from "./values.ts";
 
 // What a caller enqueues and gets back, and how a handler's type determines both.
 
-/** A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`. */
+/**
+ * A `Date`, epoch milliseconds, or a string with its UTC offset such as `2026-12-17T01:00Z`.
+ * A nonzero number between -10¹⁰ and 10¹⁰ is refused as epoch seconds or a duration, unless a
+ * test's clock is before March 1973.
+ */
 export type When = Date | Instant | string;
 
 /**
@@ -23,7 +27,12 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
    * arrives as its JSON. A `Map`, a `Buffer` or an instance of another class is refused.
    */
   readonly input?: unknown;
-  /** Deduplicates the Job for as long as it is retained. Generated if omitted. */
+  /**
+   * Deduplicates the Job for as long as it is retained. Generated if omitted.
+   * It has 1 to 200 characters, and no control characters. `<name>-<YYYYMMDDhhmm>` with a real
+   * minute of the years 1970 to 2199 is reserved for the runs of schedules. With seconds, as in
+   * `poll-202701010900s15`, it is reserved while that schedule has `everySeconds` or a `dialect`.
+   */
   readonly id?: string | undefined;
   /** The earliest start time. */
   readonly startAt?: When | undefined;
