@@ -12,10 +12,9 @@ permissions:
   contents: read
 
 jobs:
+  # For a tag, this runs .ci/run and the rehearsal.
   test:
     uses: ./.github/workflows/test.yml
-    with:
-      everything: true
 
   publish:
     needs: test
@@ -25,10 +24,12 @@ jobs:
       contents: read
       id-token: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # Trusted publishing needs npm 11.5.1 or later, which comes with this Node.js.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: ^24.5.0
+          # A job that may publish must not restore a cache that another job could have written.
+          package-manager-cache: false
       - name: Publish to npm's default registry
         run: bash .ci/publish "$GITHUB_REF_NAME" --provenance

@@ -1,4 +1,5 @@
-# Runs .ci/run for every change, and everything nightly and before a release.
+# Runs .ci/run for every change, with the release rehearsal for a tag or when started by hand.
+# Every test and the Windows job run nightly.
 name: Test
 
 on:
@@ -9,10 +10,8 @@ on:
     - cron: "17 2 * * *"
   workflow_dispatch:
     inputs:
-      everything: { type: boolean, default: true, description: "Run every test" }
+      everything: { type: boolean, default: false, description: "Run the nightly tests" }
   workflow_call:
-    inputs:
-      everything: { type: boolean, default: false }
 
 permissions:
   contents: read
@@ -21,6 +20,8 @@ jobs:
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 200
+    env:
+      IS_NIGHTLY: ${{ inputs.everything || github.event_name == 'schedule' }}
     # The scripts need root on Debian. The Docker Engine that they start needs privileges, the
     # host's cgroups, and a folder that is not on an overlay file system.
     container:
@@ -28,24 +29,29 @@ jobs:
       options: --privileged --cgroupns=host --init --shm-size=1g
       volumes: [/tmp]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - name: Give the checkout to root, as Git requires
         run: chown -R root:root .
-      - if: ${{ !inputs.everything && github.event_name != 'schedule' }}
+      - if: env.IS_NIGHTLY == 'false'
         run: bash .ci/run
-      - if: ${{ inputs.everything || github.event_name == 'schedule' }}
+      - name: Rehearse the release
+        if: env.IS_NIGHTLY == 'false' && (github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
+        shell: bash
+        run: . .ci/tools && provide_node_24 && provide_bun_and_deno && npm run release:rehearse
+      - if: env.IS_NIGHTLY == 'true'
         run: npm run test:all
 
   windows:
+    if: inputs.everything || github.event_name == 'schedule'
     runs-on: windows-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
           node-version-file: .node-version
       - run: npm run test:portable
