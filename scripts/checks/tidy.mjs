@@ -15,6 +15,7 @@ import {
 } from "./source-tree.mjs";
 
 const maxColumns = 100;
+const scope = "@mesh";
 
 const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
 const knownNames = /^(README|CONTRIBUTING|CHANGELOG|LICENSE|Dockerfile)(\.md)?$/;
@@ -75,8 +76,8 @@ function lineProblems(path, lines) {
     const at = { path, line: index + 1 };
     const found = [];
     // A test pins a message as a whole; the formatter breaks everything but such a literal.
-    if (line.length > maxColumns && [...line].length > maxColumns && !isTest(path)) {
-      found.push({ ...at, message: `${[...line].length} columns; at most ${maxColumns}` });
+    if (line.length > maxColumns && columnsOf(line) > maxColumns && !isTest(path)) {
+      found.push({ ...at, message: `${columnsOf(line)} columns; at most ${maxColumns}` });
     }
     const comment = /(\/\/|\/\*|^\s*\*)(.*)/.exec(line)?.[2] ?? "";
     if (unfinished.test(comment)) {
@@ -89,6 +90,11 @@ function lineProblems(path, lines) {
     }
     return found;
   });
+}
+
+/** The scope counts as at most five columns, since `release:scope` cannot wrap a comment. */
+function columnsOf(line) {
+  return [...line.replaceAll(scope, scope.slice(0, 5))].length;
 }
 
 function rulesFor(path) {

@@ -17,9 +17,13 @@ export function parseScope(text: string | undefined): string {
   throw new Error(`${problem}\nhelp: ${help}`);
 }
 
-/** Rewrites those of the files that name the scope, and returns how many there were. */
+/**
+ * Rewrites those of the files that name the scope, and returns how many there were.
+ * The keys of `Symbol.for` stay: they are stored with a handler's errors, and shared with copies of
+ * a package under the old scope.
+ */
 export function renameScope(root: string, files: readonly string[], { from, to }: Rename): number {
-  const scope = new RegExp(`${from}(?![\\w-]|\\.\\w)`, "g");
+  const scope = new RegExp(`(?<!Symbol\\.for\\(\\s*["\`])${from}(?![\\w-]|\\.\\w)`, "g");
   // npm names a tarball after its package, without the `@`.
   const tarball = new RegExp(`(?<=tarballs/)${from.slice(1)}-`, "g");
   let count = 0;

@@ -1,6 +1,6 @@
 // An agent of release 2726143 with the current server, and its replacement by the current agent.
 import { execFileSync } from "node:child_process";
-import { chmodSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -20,7 +20,8 @@ async function buildAgent(folder: string): Promise<string> {
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   const toSource = ({ path }: { path: string }) => {
     const [, name, entry = "index"] = path.split("/");
-    return { path: join(folder, `packages/${name}/src/${entry}.ts`) };
+    const source = join(folder, `packages/${name}/src/${entry}.ts`);
+    return existsSync(source) ? { path: source } : undefined;
   };
   await build({
     entryPoints: [join(folder, "apps/agent/src/main.ts")],
@@ -29,7 +30,8 @@ async function buildAgent(folder: string): Promise<string> {
     format: "esm",
     platform: "node",
     packages: "external",
-    plugins: [{ name: "sources", setup: (on) => on.onResolve({ filter: /^@mesh\// }, toSource) }],
+    // The release keeps its scope when `release:scope` changes that of the work tree.
+    plugins: [{ name: "sources", setup: (on) => on.onResolve({ filter: /^@/ }, toSource) }],
   });
   return outfile;
 }
