@@ -112,6 +112,20 @@ export function relink(markdown: string, { source, target, shipped, webRoot }: P
   });
 }
 
+/** The only pages with passages that hold until the first release. */
+export const UNPUBLISHED_PAGES: readonly string[] = ["README.md", "docs/install.md"];
+
+const UNPUBLISHED = /^<!-- unpublished -->\r?$.*?^<!-- \/unpublished -->(?:\r?\n|$)/gms;
+
+/** The page without those passages, and without the second empty line that one would leave. */
+export function withoutUnpublished(markdown: string): string {
+  const [first = "", ...rest] = markdown.split(UNPUBLISHED);
+  return rest.reduce(
+    (page, part) => page + (/\n\r?\n$/.test(page) ? part.replace(/^\r?\n/, "") : part),
+    first,
+  );
+}
+
 /** Where GitHub shows the files of a release. Undefined for a repository elsewhere. */
 export function webRootOf(repository: string | undefined, version: string): string | undefined {
   const [, name] = /github\.com[:/](.+?)(?:\.git)?\/?$/.exec(repository ?? "") ?? [];

@@ -18,7 +18,7 @@ await main(async () => {
     },
   });
   const registry = parseRegistry(values.registry);
-  const problems = releaseProblems(registry, {
+  const problems = releaseProblems({
     repository: repositoryUrl(),
     hasChanges: (await run("git", ["status", "--porcelain"])) !== "",
     hasChangesets: readdirSync(join(root, ".changeset")).some((name) => name.endsWith(".md")),

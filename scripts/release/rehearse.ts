@@ -1,15 +1,7 @@
-// `npm run release:rehearse -- [--keep]`: releases to a temporary registry on loopback, then
-// installs and uses the result. With --keep, it leaves the registry running instead.
-import assert from "node:assert/strict";
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+// `npm run release:rehearse -- [--keep]`: follows docs/internals/releasing.md in a clone of the
+// last commit, with a temporary registry on loopback, then installs and uses the result.
+// With --keep, it then leaves the registry running, and the clone in place.
+import { chmodSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -26,9 +18,15 @@ import {
   type Runtime,
   withVariables,
 } from "./rehearsal/checks.ts";
+import {
+  checkRefusal,
+  checkTag,
+  cloneForRelease,
+  followFirstRelease,
+} from "./rehearsal/first-release.ts";
+import { examplesOf } from "./rehearsal/readme.ts";
 import { type Registry, startRegistry } from "./rehearsal/registry.ts";
 import { stopServices } from "./rehearsal/services.ts";
-import { packAll } from "./tarballs.ts";
 import { publicWorkspaces, readManifest, root } from "./workspaces.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "mesh-rehearsal-"));
@@ -48,7 +46,11 @@ const env: NodeJS.ProcessEnv = {
   npm_config_audit: "false",
   npm_config_update_notifier: "false",
 };
-const names = publicWorkspaces().map(({ manifest }) => manifest.name);
+/** Longer than the scope in the repository, so that lines wrap, and sorted after most others. */
+const SCOPE = "@the-rehearsal-scope";
+const prefix = `${SCOPE}/`;
+const names = publicWorkspaces().map(({ manifest }) => manifest.name.replace(/.*\//, prefix));
+const cache = { TURBO_CACHE_DIR: join(root, ".turbo/cache") };
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
   process.on(signal, () => cleanUp().finally(() => process.exit(130)));
@@ -57,102 +59,91 @@ await main(async () => {
   const { values } = parseArgs({ options: { keep: { type: "boolean" } } });
   cpSync(join(import.meta.dirname, "tools"), tools, { recursive: true });
   await run("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd: tools, env });
-  const registry = await startRegistry({ cwd: tools, env });
-  await registry.release();
-  console.log(`Published ${names.length} packages to ${registry.url}`);
-  await (values.keep ? keepRunning(registry) : rehearse(registry));
+  const npm12 = await findNpm12();
+  const registry = await startRegistry({ cwd: tools, env }, SCOPE);
+  const clone = await cloneForRelease(withVariables({ cwd: scratch, env }, cache), registry);
+  await step("the steps of releasing.md", () => followFirstRelease(clone, npm12.PATH));
+  if (process.exitCode !== 1) {
+    await step("the tag's workflow finds every package published", () => checkTag(clone, names));
+    await step("a pending changeset is refused", () => checkRefusal(clone));
+    await checkInstalls(clone, registry, npm12);
+  }
+  if (values.keep) await keepRunning(clone, registry);
 });
 await cleanUp();
 
-async function rehearse(registry: Registry): Promise<void> {
+async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.ProcessEnv) {
   const runtimes = findRuntimes();
   const driver = "@photostructure/sqlite";
+  const { version, dependencies } = readManifest(clone.cwd);
   const { devDependencies } = readManifest("packages/nestjs");
   const nest = ["@nestjs/common", "@nestjs/core"].map(
     (name) => `${name}@${devDependencies?.[name]}`,
   );
-  const packages = [...names, ...nest, `${driver}@${readManifest(root).dependencies?.[driver]}`];
-  await step("a repeated release publishes nothing", async () => {
-    assert.equal((await registry.release()).match(/already published/g)?.length, names.length);
-  });
+  const packages = [...names, ...nest, `${driver}@${dependencies?.[driver]}`];
+  for (const example of examplesOf(readFileSync(join(clone.cwd, "README.md"), "utf8"))) {
+    await step(`README: ${example.title}`, () => example.check(createProject(registry)));
+  }
   for (const client of ["npm", "pnpm"]) {
     await step(`${client}: libraries, mesh dev, server and agent`, async () => {
-      const project = createProject(client, registry);
+      const project = createProject(registry);
       await run(client, ["add", ...packages], project);
-      await checkLibraries(project, runtimes);
-      await checkNest(project);
+      await checkLibraries(project, runtimes, prefix);
+      await checkNest(project, prefix);
       await checkDev(project);
-      await checkServerAndAgent(project);
-      checkManual(project);
+      await checkServerAndAgent(project, version);
+      checkManual(project, names);
     });
   }
-  const tarballs = await packAll(scratch);
   await step("the CLI's tarball alone: mesh dev", async () => {
-    const project = createProject("tarball", registry);
-    const cli = tarballs.filter(({ id }) => id.startsWith("@mesh/cli@"));
-    await run("npm", ["install", "--prefer-offline", ...cli.map(({ path }) => path)], project);
+    const project = createProject(registry);
+    await run("npm", ["run", "pack"], clone);
+    const tarball = join(clone.cwd, "tarballs", `${SCOPE.slice(1)}-cli-${version}.tgz`);
+    await run("npm", ["install", "--prefer-offline", tarball], project);
     await checkDev(project);
   });
-  const npm12 = await findNpm12();
   await step("npm 12: libraries and mesh dev", async () => {
-    const project = withVariables(createProject("npm-12", registry), npm12);
+    const project = withVariables(createProject(registry), npm12);
     await run("npm", ["install", ...packages], project);
-    await checkLibraries(project, [[process.execPath]]);
+    await checkLibraries(project, [[process.execPath]], prefix);
     await checkDev(project);
   });
-  await step("git (last commit) with npm 12: libraries, mesh dev, server and agent", async () => {
-    const project = withVariables(createProject("git", registry), npm12);
-    const cached = withVariables(project, { TURBO_CACHE_DIR: join(root, ".turbo/cache") });
-    await run(
-      "npm",
-      ["install", "--prefer-offline", "--allow-git=root", `git+${pathToFileURL(root)}`, ...nest],
-      cached,
-    );
+  await step("git with npm 12: libraries, mesh dev, server and agent", async () => {
+    const project = withVariables(createProject(registry), npm12);
+    const url = `git+${pathToFileURL(clone.cwd)}`;
+    const args = ["install", "--prefer-offline", "--allow-git=root", url, ...nest];
+    await run("npm", args, withVariables(project, cache));
     await checkLibraries(project, [[process.execPath]], "mesh/");
     await checkNest(project, "mesh/");
     await checkDev(project);
-    await checkServerAndAgent(project);
-  });
-  await step("another scope (last commit): libraries and mesh dev", async () => {
-    const clone = { cwd: join(scratch, "clone"), env };
-    const scope = "@renamed-scope";
-    await run("git", ["clone", "--quiet", root, clone.cwd]);
-    const cached = withVariables(clone, { TURBO_CACHE_DIR: join(root, ".turbo/cache") });
-    await run("npm", ["run", "release:scope", "--", scope], cached);
-    await run("npm", ["run", "pack"], clone);
-    const folder = join(clone.cwd, "tarballs");
-    const packed = readdirSync(folder).map((name) => join(folder, name));
-    const project = createProject("scope", registry);
-    await run("npm", ["install", "--prefer-offline", ...packed, ...packages.slice(-1)], project);
-    await checkLibraries(project, [[process.execPath]], `${scope}/`);
-    await checkDev(project);
+    await checkServerAndAgent(project, version);
   });
 }
 
-/** The variables that put npm 12 first on the path, with a Node.js that it supports. */
-async function findNpm12(): Promise<Readonly<Record<string, string>>> {
+/** The variable that puts npm 12 first on the path, with a Node.js that it supports. */
+async function findNpm12(): Promise<{ PATH: string }> {
   const cwd = join(tools, "npm-12");
   await run("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd, env });
   const node = dirname(process.env.MESH_TEST_NODE_24 ?? process.execPath);
   return { PATH: [join(cwd, "node_modules/.bin"), node, env.PATH].join(delimiter) };
 }
 
-function keepRunning({ url }: Registry): Promise<never> {
+function keepRunning(clone: Project, { url }: Registry): Promise<never> {
   console.log(`
-In your project:
-  echo '@mesh:registry=${url}' >> .npmrc
-  npm install @mesh/scheduler @mesh/cli
+The renamed clone is ${clone.cwd}. In your project:
+  echo '${SCOPE}:registry=${url}' >> .npmrc
+  npm install ${prefix}scheduler ${prefix}cli
 
-Ctrl-C stops the registry and deletes its data.`);
+Ctrl-C stops the registry, and deletes its data and the clone.`);
   return new Promise(() => {});
 }
 
 /** An empty project whose scope resolves to the rehearsal registry. */
-function createProject(name: string, { url }: Registry): Project {
-  const cwd = join(scratch, name);
-  mkdirSync(cwd);
+function createProject({ url }: Registry): Project {
+  const cwd = mkdtempSync(join(scratch, "project-"));
+  chmodSync(cwd, 0o755);
   writeFileSync(join(cwd, "package.json"), '{ "private": true }\n');
-  writeFileSync(join(cwd, ".npmrc"), `@mesh:registry=${url}\n`);
+  writeFileSync(join(cwd, ".npmrc"), `${SCOPE}:registry=${url}\n`);
   return { cwd, env };
 }
 

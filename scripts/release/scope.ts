@@ -24,5 +24,5 @@ await main(async () => {
   runNpmAttached(["run", "format"]);
   runNpmAttached(["run", "api:update"]);
   runNpmAttached(["run", "docs", "--workspace", "packages/dashboard"]);
-  console.log(`Replaced ${from} with ${to} in ${count} files. Run npm test, and commit them.`);
+  console.log(`Replaced ${from} with ${to} in ${count} files.`);
 });

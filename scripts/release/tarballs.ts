@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join, resolve, sep } from "node:path";
 import { npmCommand } from "../child-process.mjs";
 import { run } from "./command.ts";
-import { relink, shippedDocuments, webRootOf } from "./manual.ts";
+import { relink, shippedDocuments, webRootOf, withoutUnpublished } from "./manual.ts";
 import { publicWorkspaces, repositoryUrl, root, type Workspace } from "./workspaces.ts";
 
 export interface Tarball {
@@ -73,10 +73,7 @@ export function publishedManifest(
 function stage(workspace: Workspace, staging: string): string {
   const target = join(staging, workspace.folder);
   const patterns = (workspace.manifest.files ?? []).filter((pattern) => !pattern.startsWith("!"));
-  for (const name of [
-    ...patterns.map((pattern) => pattern.replace(/\/.*/, "")),
-    ...STANDARD_FILES,
-  ]) {
+  for (const name of patterns.map((pattern) => pattern.replace(/\/.*/, ""))) {
     cpSync(join(root, workspace.folder, name), join(target, name), { recursive: true });
   }
   stageManual(workspace, target);
@@ -86,14 +83,16 @@ function stage(workspace: Workspace, staging: string): string {
   return target;
 }
 
-function stageManual({ folder, manifest }: Workspace, target: string): void {
+/** Writes the workspace's pages into `target`, as they must read once it is published. */
+export function stageManual({ folder, manifest }: Workspace, target: string): void {
+  for (const name of STANDARD_FILES) cpSync(join(root, folder, name), join(target, name));
   const shipped = shippedDocuments(folder);
   for (const path of shipped) cpSync(join(root, path), join(target, path), { recursive: true });
   const webRoot = webRootOf(repositoryUrl(), manifest.version);
   const pages = readdirSync(target, { recursive: true, encoding: "utf8" }).map(withSlashes);
   for (const page of pages.filter((path) => path.endsWith(".md"))) {
     const source = page.startsWith("docs/") ? page : `${folder}/${page}`;
-    const text = readFileSync(join(target, page), "utf8");
+    const text = withoutUnpublished(readFileSync(join(target, page), "utf8"));
     writeFileSync(join(target, page), relink(text, { source, target: page, shipped, webRoot }));
   }
 }

@@ -1,10 +1,12 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { relink, webRootOf } from "../release/manual.ts";
-import { parseRegistry, releaseProblems } from "../release/preflight.ts";
+import { listFiles } from "../checks/source-tree.mjs";
+import { relink, UNPUBLISHED_PAGES, webRootOf, withoutUnpublished } from "../release/manual.ts";
+import { parseRegistry, parseRepository, releaseProblems } from "../release/preflight.ts";
+import { firstReleaseCommands } from "../release/rehearsal/first-release.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
-import { checkSize, publishedManifest } from "../release/tarballs.ts";
+import { checkSize, publishedManifest, stageManual } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
 import { plant, root as repository } from "./planted-tree.ts";
 
@@ -22,12 +24,28 @@ describe("a release", () => {
     [{ repository: undefined }, "repository address"],
     [{ hasChanges: true }, "commit them"],
     [{ hasChangesets: true }, "release:version"],
-  ])("refuses a checkout with %o, except on loopback", (change, help) => {
+  ])("refuses a checkout with %o", (change, help) => {
     const checkout = { repository: "address", hasChanges: false, hasChangesets: false, ...change };
-    expect(releaseProblems(new URL("https://example.org"), checkout)).toEqual([
-      expect.stringContaining(help),
-    ]);
-    expect(releaseProblems(new URL("http://127.0.0.1:4873"), checkout)).toEqual([]);
+    expect(releaseProblems(checkout)).toEqual([expect.stringContaining(help)]);
+  });
+
+  it.each(["ada/mesh.js", "ada/mesh.js.git"])("takes the repository %j", (text) => {
+    expect(parseRepository(text)).toBe("git+https://github.com/ada/mesh.js.git");
+  });
+
+  it.each([undefined, "", "mesh", "OWNER/NAME", "https://github.com/ada/mesh"])(
+    "refuses the repository %j",
+    (text) => expect(() => parseRepository(text)).toThrow("release:prepare -- ada/mesh"),
+  );
+
+  it("is rehearsed with the page's commands, and only against the given registry", () => {
+    const page = readFileSync(join(repository, "docs/internals/releasing.md"), "utf8");
+    expect(firstReleaseCommands(page)).toContain('npm run release:scope -- "$SCOPE"\n');
+    const elsewhere = page.replace(
+      'release -- --registry "$REGISTRY"',
+      "release -- --registry URL",
+    );
+    expect(() => firstReleaseCommands(elsewhere)).toThrow("--registry URL");
   });
 
   it("publishes dependencies first, and refuses a private one", () => {
@@ -126,7 +144,48 @@ describe("a packed page", () => {
   );
 });
 
+describe("the notice that the packages are unpublished", () => {
+  const NOTICE = /not (yet )?on npm|<!-- \/?unpublished|\/tarballs\//i;
+  const read = (...path: string[]): string => readFileSync(join(...path), "utf8");
+  const passage = "<!-- unpublished -->\nsoon\n\nreally\n<!-- /unpublished -->\n";
+
+  it.each([
+    [`a\n\n${passage}\nb\n\n${passage}\nc\n`, "a\n\nb\n\nc\n"],
+    [`a\n${passage}\nb\n`, "a\n\nb\n"],
+    [`a\n${passage}b\n`, "a\nb\n"],
+    [`a\n\n${passage}\nb\n`.replaceAll("\n", "\r\n"), "a\r\n\r\nb\r\n"],
+  ])("is removed with its passage, and nothing else: %#", (page, expected) => {
+    expect(withoutUnpublished(page)).toBe(expected);
+  });
+
+  it("stands only where release:prepare removes it", () => {
+    const pages: string[] = listFiles(repository).filter((path) => path.endsWith(".md"));
+    const prepared = (page: string): string =>
+      UNPUBLISHED_PAGES.includes(page)
+        ? withoutUnpublished(read(repository, page))
+        : read(repository, page);
+    expect(pages).toEqual(expect.arrayContaining([...UNPUBLISHED_PAGES]));
+    expect(pages.filter((page) => NOTICE.test(prepared(page)))).toEqual([]);
+  });
+
+  it.each(publicWorkspaces())("is on no packed page of $folder", (one) => {
+    const target = plant({});
+    stageManual(one, target);
+    const files = readdirSync(target, { recursive: true, encoding: "utf8" });
+    const pages = files.filter((path) => path.endsWith(".md"));
+    expect(pages).toContain(join("docs", "install.md"));
+    expect(pages.filter((page) => NOTICE.test(read(target, page)))).toEqual([]);
+  });
+});
+
 describe("a change of scope", () => {
+  it("keeps the keys of symbols, which stored errors contain", () => {
+    const symbols = 'Symbol.for("@old/a/Error"); Symbol.for(\n  `@old/a/b`);';
+    const root = plant({ "a.ts": `import "@old/a"; ${symbols}` });
+    renameScope(root, ["a.ts"], { from: "@old", to: "@new" });
+    expect(readFileSync(join(root, "a.ts"), "utf8")).toBe(`import "@new/a"; ${symbols}`);
+  });
+
   it("replaces the scope in names, patterns and tarball paths, and nothing that resembles it", () => {
     const text = (name) => `@${name}/cron /^@${name}\\// @${name}:registry tarballs/${name}-cli é`;
     const others = "@older/cron a@old.example old-agent";

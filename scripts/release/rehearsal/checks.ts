@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type CommandOptions, run } from "../command.ts";
-import { publicWorkspaces, readManifest, root } from "../workspaces.ts";
+import { root } from "../workspaces.ts";
 import { fetchText, freeAddress, type Service, startService } from "./services.ts";
 
 export type Project = Required<CommandOptions>;
@@ -23,7 +23,7 @@ const LOCAL = ["--no", "--offline", "--"];
 export async function checkLibraries(
   project: Project,
   runtimes: readonly Runtime[],
-  prefix = "@mesh/",
+  prefix: string,
 ): Promise<void> {
   const source = readFileSync(join(import.meta.dirname, "consumer.ts"), "utf8");
   writeFileSync(join(project.cwd, "consumer.ts"), source.replaceAll("@mesh/", prefix));
@@ -50,7 +50,7 @@ export async function checkLibraries(
 }
 
 /** The NestJS module provides a scheduler, whether it is imported or required. */
-export async function checkNest(project: Project, prefix = "@mesh/"): Promise<void> {
+export async function checkNest(project: Project, prefix: string): Promise<void> {
   for (const load of ["require", "await import"]) {
     const script = `(async () => {
       const { MeshModule, SCHEDULER } = ${load}("${prefix}nestjs");
@@ -66,9 +66,9 @@ export async function checkNest(project: Project, prefix = "@mesh/"): Promise<vo
 }
 
 /** Every relative link in the pages of an installed package leads to one of its files. */
-export function checkManual(project: Project): void {
-  for (const { manifest } of publicWorkspaces()) {
-    const folder = realpathSync(join(project.cwd, "node_modules", manifest.name));
+export function checkManual(project: Project, names: readonly string[]): void {
+  for (const name of names) {
+    const folder = realpathSync(join(project.cwd, "node_modules", name));
     const pages = readdirSync(join(folder, "docs"), { recursive: true, encoding: "utf8" })
       .filter((path) => path.endsWith(".md"))
       .map((path) => join("docs", path));
@@ -77,7 +77,7 @@ export function checkManual(project: Project): void {
       const links = text.match(/(?<=\]\()(?![a-z]+:)[\w./@-]+(?=[#)])/g) ?? [];
       return links.filter((link) => !existsSync(join(folder, dirname(page), link)));
     });
-    assert.deepEqual(broken, [], `${manifest.name} lacks ${broken.join(", ")}`);
+    assert.deepEqual(broken, [], `${name} lacks ${broken.join(", ")}`);
   }
 }
 
@@ -93,7 +93,7 @@ export async function checkDev(project: Project): Promise<void> {
   await dev.stop();
 }
 
-export async function checkServerAndAgent(project: Project): Promise<void> {
+export async function checkServerAndAgent(project: Project, version: string): Promise<void> {
   const url = await freeAddress();
   const token = randomUUID();
   const settings = {
@@ -115,7 +115,7 @@ export async function checkServerAndAgent(project: Project): Promise<void> {
   writeFileSync(join(project.cwd, "agent.yaml"), JSON.stringify(config), { mode: 0o600 });
   const agent = startService("npx", [...LOCAL, "mesh-agent", "--config", "agent.yaml"], project);
   await checkJob(agent, operator);
-  assert.ok((await mesh(operator, "version")).includes(readManifest(root).version));
+  assert.ok((await mesh(operator, "version")).includes(version));
   // A backup runs in a child process, which has to find the SQLite driver by itself.
   await mesh(operator, "backup", "backup.db");
   assert.match(readFileSync(join(project.cwd, "backup.db"), "latin1"), /^SQLite format 3/);

@@ -1,24 +1,28 @@
-// A temporary Verdaccio on loopback, and the real release command against it.
+// A temporary Verdaccio on loopback, with a user who may publish.
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type CommandOptions, run } from "../command.ts";
+import type { CommandOptions } from "../command.ts";
 import { fetchText, freeAddress, startService } from "./services.ts";
 
 export interface Registry {
   readonly url: URL;
-  /** Runs `npm run release` against this registry, and returns its output. */
-  release(): Promise<string>;
+  readonly scope: string;
+  /** An npm configuration file with the user's token, as `npm login` would leave it. */
+  readonly userconfig: string;
 }
 
 /** The registry has no uplink: it serves only what the rehearsal publishes. */
-export async function startRegistry({ cwd, env }: Required<CommandOptions>): Promise<Registry> {
+export async function startRegistry(
+  { cwd, env }: Required<CommandOptions>,
+  scope: string,
+): Promise<Registry> {
   const url = await freeAddress();
   const config = join(cwd, "verdaccio.yaml");
   const settings = {
     storage: "./storage",
     auth: { htpasswd: { file: "./htpasswd", max_users: 1 } },
-    packages: { "@mesh/*": { access: "$all", publish: "$authenticated" } },
+    packages: { [`${scope}/*`]: { access: "$all", publish: "$authenticated" } },
     web: { enable: false },
     log: { type: "stdout", level: "warn" },
   };
@@ -35,12 +39,9 @@ export async function startRegistry({ cwd, env }: Required<CommandOptions>): Pro
   const token = await createUser(url);
   writeFileSync(
     userconfig,
-    `//${url.host}/:_authToken=${token}\n@mesh:registry=${url}not/this/one/\n`,
+    `//${url.host}/:_authToken=${token}\n${scope}:registry=${url}not/this/one/\n`,
   );
-  const args = ["run", "release", "--", "--registry", url.href];
-  const kept = Object.entries(env).filter(([name]) => !/^npm_config_userconfig$/i.test(name));
-  const publisher = { ...Object.fromEntries(kept), npm_config_userconfig: userconfig };
-  return { url, release: () => run("npm", args, { env: publisher }) };
+  return { url, scope, userconfig };
 }
 
 async function createUser(registry: URL): Promise<string> {

@@ -8,6 +8,8 @@ import type { CommandOptions } from "../command.ts";
 export interface Service {
   /** Polls until `probe` resolves; rejects with the service's output if it exits or times out. */
   waitFor(probe: () => Promise<unknown>): Promise<void>;
+  /** Its stdout and stderr so far. */
+  output(): string;
   stop(): Promise<void>;
 }
 
@@ -44,6 +46,7 @@ export function startService(
       }
       throw new Error(`${command} ${args.join(" ")}: ${lastError}\n${output}`);
     },
+    output: () => output,
     async stop() {
       if (running.delete(service) && child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
       await closed;
