@@ -161,9 +161,11 @@ it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades agai
   expect(await listJobs(current)).toEqual(jobs);
   await expect(listJobs(previous)).rejects.toMatchObject({ code: "newer" });
 
-  const page = readFileSync(new URL("../../../../docs/upgrade.md", import.meta.url), "utf8");
   const connection = new Driver(location);
-  for (const [script] of page.matchAll(/^begin immediate;.*?^commit;/gms)) connection.exec(script);
+  for (const commit of ["9348852", "e67ec33"]) {
+    const script = `../../../../docs/operate/rollback/sqlite-to-${commit}.sql`;
+    connection.exec(readFileSync(new URL(script, import.meta.url), "utf8"));
+  }
   connection.close();
   expect(await listJobs(previous)).toEqual(jobs);
   expect(await listJobs(current)).toEqual(jobs);

@@ -83,10 +83,9 @@ it("the manual's rollback restores the SQLite schema of 9348852", async () => {
   await store.close();
   expect(schemaOf(file)).not.toEqual(released);
 
-  const page = readFileSync(new URL("../../../../docs/upgrade.md", import.meta.url), "utf8");
-  const section = page.slice(page.indexOf("### SQLite, from preview 3"));
+  const script = "../../../../docs/operate/rollback/sqlite-to-9348852.sql";
   const database = new DatabaseSync(file);
-  database.exec(/^begin immediate;.*?^commit;/ms.exec(section)?.[0] as string);
+  database.exec(readFileSync(new URL(script, import.meta.url), "utf8"));
   database.close();
   // The newer view has the same columns, and that release never reads it.
   const withoutView = (schema: typeof released) =>
