@@ -1,7 +1,7 @@
 // Runs each example of the README in an empty project that has only what its install line names.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
@@ -10,20 +10,20 @@ import { run } from "../release/command.ts";
 import { freeAddress, startService } from "../release/rehearsal/services.ts";
 import { packAll, type Tarball } from "../release/tarballs.ts";
 import { publicWorkspaces } from "../release/workspaces.ts";
-import { plant, root } from "./planted-tree.ts";
+import { root } from "./planted-tree.ts";
 
 const TIMEOUT_MS = 300_000;
 const readme = readFileSync(join(root, "README.md"), "utf8");
 const [pure = "", library = "", fleet = ""] = readme.split(/^### /m).slice(1);
-const clone = mkdtempSync(join(tmpdir(), "mesh-readme-"));
+const scratch = mkdtempSync(join(tmpdir(), "mesh-readme-"));
 // `npm run` exports this setting, and an install refuses it as a variable.
 const env = { ...process.env, npm_config_allow_scripts: undefined };
 let tarballs: readonly Tarball[] = [];
 
 beforeAll(async () => {
-  tarballs = await packAll(join(clone, "tarballs"));
+  tarballs = await packAll(join(scratch, "tarballs"));
 }, TIMEOUT_MS);
-afterAll(() => rmSync(clone, { recursive: true, force: true }));
+afterAll(() => rmSync(scratch, { recursive: true, force: true }), TIMEOUT_MS);
 
 it("the README's table lists every public package", () => {
   const listed = readme.match(/(?<=^\| \[`)[^`]+/gm) ?? [];
@@ -83,10 +83,13 @@ async function install(section: string, files: Record<string, string> = {}): Pro
   const wanted = [...new Set(lines.at(-1)?.split(" ").flatMap(withSiblings))].sort();
   for (const line of lines.slice(0, -1)) {
     const script = `printf '%s\\n' ${line.replaceAll("/path/to/mesh", '"$0"')}`;
-    const expanded = await run("bash", ["-c", script, clone]);
+    const expanded = await run("bash", ["-c", script, scratch]);
     expect(expanded.trimEnd().split("\n").sort()).toEqual(wanted);
   }
-  const cwd = plant({ "package.json": "{}", ...files });
+  const cwd = mkdtempSync(join(scratch, "project-"));
+  for (const [name, text] of Object.entries({ "package.json": "{}", ...files })) {
+    writeFileSync(join(cwd, name), text);
+  }
   await run(...npmCommand(["install", "--no-audit", "--prefer-offline", ...wanted]), { cwd, env });
   return cwd;
 }
