@@ -193,6 +193,13 @@ module.exports = {
       to: { path: "^apps/" },
     },
     {
+      name: "no-workspace-imports-a-script",
+      severity: "error",
+      // A launcher explains a missing build, and a benchmark writes its page of the manual.
+      from: { path: "^(packages|apps|docs/examples)/", pathNot: "^[^/]+/[^/]+/(bin|bench)/" },
+      to: { path: "^scripts/" },
+    },
+    {
       name: "apps-do-not-reach-into-each-other",
       severity: "error",
       from: { path: "^apps/([^/]+)/" },
@@ -210,8 +217,14 @@ module.exports = {
       from: { path: "^(packages|apps|docs/examples)/([^/]+)/" },
       to: {
         path: "^packages/",
-        pathNot:
-          "^packages/($2/|config/|fleet/test/support/(harness|receiver)\\.ts$|[^/]+/(src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|deadlines|settings)\\.ts$|package\\.json$|schema/))",
+        pathNot: [
+          "^packages/($2|config)/",
+          "^packages/[^/]+/src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|deadlines|settings)\\.ts$",
+          "^packages/[^/]+/(package\\.json$|schema/)",
+          // Test support that other workspaces share.
+          "^packages/fleet/test/support/(harness|receiver)\\.ts$",
+          "^packages/scheduler/test/support/(link|schema-file)\\.ts$",
+        ],
       },
     },
     {
@@ -223,7 +236,8 @@ module.exports = {
     {
       name: "source-does-not-use-tests",
       severity: "error",
-      from: { path: "^(packages|apps)/[^/]+/src/" },
+      // The lab's source is itself test support.
+      from: { path: "^(packages|apps)/[^/]+/src/", pathNot: "^apps/lab/" },
       to: { path: "^(packages|apps)/[^/]+/(test|system|bench)/|^packages/config/" },
     },
     {

@@ -11,7 +11,7 @@ const projects = {
   "packages/config/tsconfig.pure.json": undefined,
   "packages/dashboard/tsconfig.json": ["packages/dashboard/src"],
   "tsconfig.json": ["packages", "apps", "docs/examples"].map((top) => `${top}/*/src/**/*.ts`),
-  "scripts/tsconfig.json": ["scripts/release", "scripts/checks/*.ts", "scripts/own-database.ts"],
+  "scripts/tsconfig.json": ["scripts/release", "scripts/checks/*.ts"],
 };
 
 const tsgo = toolEntry("@typescript/native-preview", "tsgo");

@@ -6,8 +6,11 @@ export default defineConfig(
   mergeConfig(systemTestOptions("fleet"), {
     test: {
       include: ["test/**/*.test.ts"],
-      exclude: ["test/**/{auth,backup,cost,documented,start,atomic-decisions,whole-input}.test.ts"],
-      setupFiles: ["../../scripts/own-database.ts"],
+      exclude: [
+        "test/**/{auth,backup,cost,documented,start,atomic-decisions,whole-input}.test.ts",
+        "test/schema-file.test.ts",
+      ],
+      setupFiles: ["../scheduler/test/support/own-database.ts"],
       fileParallelism: true,
       maxWorkers: 2,
     },

@@ -34,7 +34,7 @@ const VERSION_DEPENDENT = [
   // Query plans, triggers, session settings and request counts
   /^system\/(plans|queue|job-counts|connections|replication)\.|^system\/exchange\//,
   // Migrations
-  /migration|^system\/released-store\./,
+  /migration|^system\/(released-store|schema-file)\./,
 ];
 
 /** `MESH_SUITE` is `matrix` for only those files, and `rest` for all others. */
@@ -62,7 +62,7 @@ const parallel = project(
   "parallel",
   files.filter((path) => !SERIAL.includes(path)),
   {
-    setupFiles: ["../../scripts/own-database.ts"],
+    setupFiles: ["test/support/own-database.ts"],
     fileParallelism: true,
     maxWorkers: 2,
     sequence: { groupOrder: 2 },

@@ -17,6 +17,8 @@ const entries = {
   "packages/scheduler/src/engine.ts": "export const engine = 1;\n",
   "packages/host/src/index.ts": "export const agent = 1;\n",
   "apps/server/src/settings.ts": "export const settings = 1;\n",
+  "packages/scheduler/test/support/link.ts": "export const link = 1;\n",
+  "scripts/tool.ts": "export const tool = 1;\n",
 };
 
 /** A file, what it imports, and the rule that this breaks. */
@@ -42,11 +44,18 @@ const planted = [
   ["packages/scheduler/src/up.ts", "@mesh/fleet", "scheduler-uses-only-"],
   ["apps/cli/src/app.ts", "../../server/src/settings.ts", "apps-do-not-reach-into-each-other"],
   ["apps/cli/src/deep.ts", "../../../packages/fleet/src/jobs.ts", "only-public-entries"],
+  ["packages/cron/test/tool.test.ts", "../../../scripts/tool.ts", "no-workspace-imports-a-script"],
+  [
+    "packages/fleet/src/link.ts",
+    "../../scheduler/test/support/link.ts",
+    "source-does-not-use-tests",
+  ],
 ] as const;
 
 const allowed = [
   ["apps/cli/src/main.ts", "@mesh/fleet"],
   ["apps/lab/src/main.ts", "@mesh/host"],
+  ["apps/lab/src/node.ts", "../../../packages/scheduler/test/support/link.ts"],
   ["apps/server/src/main.ts", "@mesh/declaration"],
   ["packages/concurrency/src/use.ts", "@mesh/cron"],
   ["packages/declaration/src/use.ts", "valibot"],

@@ -1,4 +1,4 @@
-export { type Link, startLink } from "../../../scripts/link.ts";
+export { type Link, startLink } from "../../../packages/scheduler/test/support/link.ts";
 export { pushBusybox } from "./busybox-image.ts";
 export { type DockerEngine, startDockerEngine } from "./docker-engine.ts";
 export {

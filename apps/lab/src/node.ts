@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type Docker from "dockerode";
-import { type Link, startLink } from "../../../scripts/link.ts";
+import { type Link, startLink } from "../../../packages/scheduler/test/support/link.ts";
 import { type Program, startProgram } from "./program.ts";
 import type { Stoppable } from "./service-process.ts";
 

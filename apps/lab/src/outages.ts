@@ -1,7 +1,7 @@
 import { chmod, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { MeshClient } from "@mesh/protocol";
-import type { Link } from "../../../scripts/link.ts";
+import type { Link } from "../../../packages/scheduler/test/support/link.ts";
 import { eventually } from "./service-process.ts";
 
 // Outages of the chaos run, on nodes that run plain processes. Each returns the laws it saw broken.

@@ -16,7 +16,7 @@ import { chance } from "./random.mjs";
 import { crashServer, cutConnections, dropSchema, lockTable, openTables } from "./store.mjs";
 
 const { createBalance, wrongBalance } = await tsImport("./balance.ts", import.meta.url);
-const { startLinkProcess } = await tsImport("../../../scripts/link-process.ts", import.meta.url);
+const { startLinkProcess } = await tsImport("../test/support/link-process.ts", import.meta.url);
 
 const LEASE_SECONDS = 3;
 /** How long it may take until less is left to do than ever before. */

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { startLink } from "../../../scripts/link.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { failWith, serviceOn } from "../test/support/dashboard.ts";
+import { startLink } from "../test/support/link.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 const KINDS = [

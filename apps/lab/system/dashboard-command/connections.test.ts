@@ -1,7 +1,7 @@
 import { chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startLink } from "../../../../scripts/link.ts";
+import { startLink } from "../../../../packages/scheduler/test/support/link.ts";
 import { findProgram, freePort, startService } from "../../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../../src/temporary-folder.ts";
 import { POLL, seed, startCluster, startDashboard, urlWith } from "./harness.ts";

@@ -2,7 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { startServer } from "@mesh/fleet";
 import { migrate } from "@mesh/scheduler/postgres";
 import { describe, expect, it } from "vitest";
-import { startLink } from "../../../../scripts/link.ts";
+import { startLink } from "../../../../packages/scheduler/test/support/link.ts";
 import { POLL, spawnDashboard, startCluster, startDashboard, urlWith } from "./harness.ts";
 
 const RELEASED_SCHEMA = new URL(

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { createScheduler } from "@mesh/scheduler";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startLink } from "../../../../scripts/link.ts";
+import { startLink } from "../../../../packages/scheduler/test/support/link.ts";
 import { meshCommand } from "../../src/program.ts";
 import { execute } from "../../src/service-process.ts";
 import { removeFolder, temporaryFolder } from "../../src/temporary-folder.ts";

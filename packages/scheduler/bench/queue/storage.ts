@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
-import { type LinkProcess, startLinkProcess } from "../../../../scripts/link-process.ts";
+import { type LinkProcess, startLinkProcess } from "../../test/support/link-process.ts";
 import type { Options } from "./options.ts";
 import { peerLoader } from "./peers.ts";
 

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startLink } from "../../../../scripts/link.ts";
 import type { JobHandlers } from "../../src/index.ts";
 import { grantsSql, migrate, postgresStore } from "../../src/postgres.ts";
 import { driverOf, WAIT } from "../../test/support/exchange.ts";
+import { startLink } from "../../test/support/link.ts";
 import { started } from "../../test/support/started.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";

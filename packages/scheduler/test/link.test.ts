@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, it, onTestFinished } from "vitest";
-import { startLink } from "../link.ts";
-import { startLinkProcess } from "../link-process.ts";
+import { startLink } from "./support/link.ts";
+import { startLinkProcess } from "./support/link-process.ts";
 
 async function serve(onConnection: (socket: Socket) => void): Promise<number> {
   const server = createServer((socket) => onConnection(socket.on("error", () => {})));
