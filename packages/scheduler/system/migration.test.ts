@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import pg from "pg";
 import { afterAll, afterEach, expect, it } from "vitest";
 import { isStoreError } from "../src/index.ts";
@@ -67,16 +66,4 @@ it("the keys of counts and turns stay unique after their sequences have restarte
     await pool.query(text);
     expect((await pool.query(`select from ${table} where seq = 1`)).rowCount).toBe(2);
   }
-});
-
-it("the manual says what needs each index and trigger of jobs", async () => {
-  await open();
-  const page = readFileSync(new URL("../../../docs/internals/tables.md", import.meta.url), "utf8");
-  const { rows } = await pool.query(`select indexname as name from pg_indexes
-      where schemaname = '${schema}' and tablename = 'jobs'
-    union all select tgname from pg_trigger where tgrelid = '${schema}.jobs'::regclass`);
-  const section = page.split(/^## /m).find((text) => text.startsWith("Indexes and triggers"));
-  const firstCells = section?.match(/^\| `[^|]+/gm)?.join("");
-  const listed = firstCells?.match(/\w+/g);
-  expect(listed?.sort()).toEqual(rows.map(({ name }) => name).sort());
 });

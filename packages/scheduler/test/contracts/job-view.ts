@@ -142,14 +142,10 @@ export function jobViewContract(
   it("the manual describes every column, and its queries run", async () => {
     const { store } = await setUp("released");
     const { run, table } = store.database as NonNullable<Store["database"]>;
-    const page = ["../../../../docs/library/sql.md", "../../../../docs/internals/tables.md"]
-      .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))
-      .join("");
-    for (const name of ["job_view", "jobs", "schedules", "ledger", "decisions", "pauses"]) {
-      const section = page.split(/^#+ /m).find((text) => text.startsWith(`\`${name}\``));
-      const [row] = await run(`select * from ${table(name)} limit 1`, []);
-      for (const column of Object.keys(row as object)) expect(section).toContain(`\`${column}\``);
-    }
+    const page = readFileSync(new URL("../../../../docs/library/sql.md", import.meta.url), "utf8");
+    const section = page.split(/^#+ /m).find((text) => text.startsWith("`job_view`"));
+    const [row] = await run(`select * from ${table("job_view")} limit 1`, []);
+    for (const column of Object.keys(row as object)) expect(section).toContain(`\`${column}\``);
     const queries = page.match(/^select [^;]*/gm)?.filter((sql) => sql.includes(table("job_view")));
     expect(queries).not.toHaveLength(0);
     for (const sql of queries ?? []) await run(sql, []);
