@@ -178,6 +178,16 @@ describe("the notice that the packages are unpublished", () => {
   });
 });
 
+it("no guide or README names a preview, which only docs/upgrade.md explains", () => {
+  const guides: string[] = listFiles(repository).filter((path) =>
+    /^docs\/(concepts|fleet|library|pure)\/.*\.md$|README\.md$/.test(path),
+  );
+  const namesOne = (page: string): boolean =>
+    /previews? \d/i.test(readFileSync(join(repository, page), "utf8"));
+  expect(guides).toContain("docs/library/postgres.md");
+  expect(guides.filter(namesOne)).toEqual([]);
+});
+
 describe("a change of scope", () => {
   it("keeps the keys of symbols, which stored errors contain", () => {
     const symbols = 'Symbol.for("@old/a/Error"); Symbol.for(\n  `@old/a/b`);';
