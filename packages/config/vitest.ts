@@ -116,8 +116,6 @@ function selection(name: string): NonNullable<ViteUserConfig["test"]> {
 }
 
 interface Additions {
-  /** Take precedence over the workspace names. */
-  readonly aliases?: readonly Alias[] | undefined;
   /** Run after the shared setup. */
   readonly setupFiles?: readonly string[] | undefined;
   /** Keeps Vite's module runner in `npm test` too. */
@@ -131,10 +129,9 @@ interface Additions {
  * mutation tests need, asks the main process for each import and calls a getter for each use.
  */
 export function testOptions(name: string, additions: Additions = {}): ViteUserConfig {
-  const aliases = [...(additions.aliases ?? []), ...SOURCES];
   const isNative = process.env.MESH_SUITE === "quick" && !additions.needsVite;
   return {
-    resolve: { alias: aliases },
+    resolve: { alias: SOURCES },
     test: {
       name,
       ...selection(name),
@@ -142,7 +139,7 @@ export function testOptions(name: string, additions: Additions = {}): ViteUserCo
       // so shared test code registers no hooks on import.
       isolate: false,
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
-      provide: { aliases },
+      provide: { aliases: SOURCES },
       // Tests allocate quickly, and a larger young generation saves a tenth of their time.
       execArgv: ["--max-semi-space-size=64"],
       setupFiles: [
