@@ -163,6 +163,7 @@ const CONCURRENCY = {
   mayHaveSeconds: { spec },
   nextOccurrenceOf: stateNow,
   occurrenceName: { scheduleName: "report", at: now },
+  overrunAt: { state, options: { startedAt: before, deadlineAt: now } },
   parseEvidence: { evidence },
   parseScheduleState: { schedule: state },
   policyBesideRequestedRun: { "policy?": "Skip" },
