@@ -17,6 +17,7 @@ const DIAGNOSTIC = anyOf(
   /: (cannot|can't|could not|unable to|failed to) |^curl: \(\d+\)|: (command )?not found$/,
   /permission denied|no such file|no space left|read-only file system|input\/output error/,
   /not permitted|quota exceeded|connection (refused|reset|timed out)|out of memory/,
+  /: syntax error/,
 );
 /** Prose that may describe an error. */
 const COMPLAINT = /(^| )(error|failed|cannot|can't|could not|unable to|invalid|denied|not found) /i;
@@ -27,6 +28,8 @@ const SUMMARY = anyOf(
 );
 /** Warnings, and counts of no errors. */
 const HARMLESS = /^\W?warn|: warning:|\b(0|no) errors?\b|errors?: 0$/i;
+/** What Mesh adds to the output, whether or not the run fails. */
+const NOTICE = /^mesh: (cannot enter the home|waiting for the)/;
 /** A file that tar or rsync lists, whose name may contain any word. */
 const PATH = /^(?!.*: )[^\s:]*\//;
 
@@ -37,10 +40,12 @@ const PATH = /^(?!.*: )[^\s:]*\//;
  * the last summary, else the last line.
  */
 export function errorLine(output: string): string | undefined {
-  const all = stripVTControlCharacters(output)
+  const printed = stripVTControlCharacters(output)
     .split(/[\r\n]+/)
     .map((line) => line.replace(/(?!\t)\p{Cc}/gu, "").trimEnd())
     .filter((line) => line !== "");
+  const own = printed.filter((line) => !NOTICE.test(line));
+  const all = own.length > 0 ? own : printed;
   const lines = all.filter((line, index) => !isStack(line, all[index + 1]));
   const summary = lines.findLast((line) => SUMMARY.test(line) && !PATH.test(line));
   const candidates = (summary === undefined ? lines.slice(-RECENT_LINES) : lines).filter(

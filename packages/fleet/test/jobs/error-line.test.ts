@@ -45,6 +45,16 @@ describe("the error line", () => {
     ["far back if a summary follows", `${UNREADABLE}\n${listing(900)}${TAR_SUMMARY}`, UNREADABLE],
     ["not an error that was survived", `error: retrying\n${listing(40)}too small`, "too small"],
     ["not a file's name", `${UNREADABLE}\n./error.log\n./a/error 2.txt\n./a failed`, UNREADABLE],
+    [
+      "not a notice of Mesh",
+      "mesh: cannot enter the home of 7\ndone\nmesh: waiting for the x",
+      "done",
+    ],
+    [
+      "a shell's syntax error",
+      "a.sh: line 2: syntax error near x\nbye",
+      "a.sh: line 2: syntax error near x",
+    ],
     ["not a warning", "warning: cannot set locale\ntoo small", "too small"],
     ["not a count of no errors", "errors: 0\n0 failed\ntoo small", "too small"],
     ["a complaint before a summary", "could not reach db\nbackup failed", "could not reach db"],
