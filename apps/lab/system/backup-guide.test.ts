@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -158,6 +158,20 @@ describe.skipIf(socket === undefined || debian === undefined)("the guide's backu
     expect(readFileSync(join(root, "srv/restored/photos/dog.jpg"), "utf8")).toBe("an older dog");
   });
 
+  it("leaves no lock when it is cancelled", async () => {
+    const locks = () => readdirSync(join(root, "mnt/backup/photos/locks"));
+    await operate("truncate -s 500G srv/photos/film.mov");
+    const [, run] = /job\/(\S+)/.exec(await operate("mesh trigger photo-backup 2>&1")) ?? [];
+    await eventually("the lock", async () => locks().find((name) => /^\w{64}$/.test(name)));
+    await operate(`mesh cancel ${run}`);
+    await eventually("the stop", async () => {
+      const [attempt] = await world.client.tasks("default", { job: run });
+      return attempt?.task.actualStatus === "removed" || undefined;
+    });
+    expect(locks()).toEqual([]);
+    await operate("rm srv/photos/film.mov");
+  });
+
   it("alerts with the name of an unreadable file, and a link to the run", async () => {
     chmodSync(join(root, "srv/photos/owl.jpg"), 0);
     const { code, alert } = await failedBackup("unreadable");
@@ -182,7 +196,7 @@ describe.skipIf(socket === undefined || debian === undefined)("the guide's backu
   it("shows neither password in any view, log or alert", async () => {
     const { client, folder } = world;
     const names = (await client.tasks("default")).map(({ jobName }) => jobName);
-    expect(names).toHaveLength(7);
+    expect(names).toHaveLength(8);
     const views = await operate(`exec 2>&1
       for form in text json; do
         mesh status -o $form
