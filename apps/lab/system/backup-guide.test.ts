@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { parseEnv } from "node:util";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { type CommandResult, eventually, startWorld, type World } from "../src/index.ts";
 import { meshCommand } from "../src/program.ts";
@@ -160,8 +160,12 @@ describe.skipIf(socket === undefined || debian === undefined)("the guide's backu
 
   it("leaves no lock when it is cancelled", async () => {
     const locks = () => readdirSync(join(root, "mnt/backup/photos/locks"));
+    // Restic reads this sparse file until it is cancelled.
     await operate("truncate -s 500G srv/photos/film.mov");
-    const [, run] = /job\/(\S+)/.exec(await operate("mesh trigger photo-backup 2>&1")) ?? [];
+    onTestFinished(async () => {
+      await operate("truncate -s 0 srv/photos/film.mov; rm srv/photos/film.mov");
+    });
+    const [run] = /photo-backup-t\w+/.exec(await operate("mesh trigger photo-backup 2>&1")) ?? [];
     await eventually("the lock", async () => locks().find((name) => /^\w{64}$/.test(name)));
     await operate(`mesh cancel ${run}`);
     await eventually("the stop", async () => {
@@ -169,7 +173,6 @@ describe.skipIf(socket === undefined || debian === undefined)("the guide's backu
       return attempt?.task.actualStatus === "removed" || undefined;
     });
     expect(locks()).toEqual([]);
-    await operate("rm srv/photos/film.mov");
   });
 
   it("alerts with the name of an unreadable file, and a link to the run", async () => {
