@@ -4,7 +4,7 @@
 // Usage: mesh-init standard|custom PROGRAM [ARGUMENT...]
 // The first argument says whether the image has a custom stop signal. If so, any signal is a stop.
 //
-// After a change, run `npm run build:init -w @mesh/host` and commit its output.
+// After a change, run `npm run build:init -w packages/host` and commit its output.
 
 #include <errno.h>
 #include <signal.h>

@@ -7,6 +7,7 @@ import { commandLineOf, initFor, needsInit } from "../../../src/engine/docker/po
 it("the init was built from its current source, by `npm run build:init`", () => {
   const source = readFileSync(new URL("../../../init/mesh-init.c", import.meta.url));
   expect(builds.sourceSha256).toBe(createHash("sha256").update(source).digest("hex"));
+  expect(String(source), "release:scope would change the hash").not.toContain("@mesh");
 });
 
 it("an architecture without an init gets an error that names the others", () => {
