@@ -41,10 +41,21 @@ export async function packAll(destination: string): Promise<readonly Tarball[]> 
       JSON.parse(output),
     );
     for (const { id, size } of packed) checkSize(id, size);
+    const names = packed.map(({ filename }) => filename);
+    for (const name of otherVersions(readdirSync(destination), names))
+      rmSync(join(destination, name));
     return packed.map(({ id, filename }) => ({ id, path: join(destination, filename) }));
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
+}
+
+/** The tarballs of the same packages in other versions, which the install lines would match too. */
+export function otherVersions(files: readonly string[], packed: readonly string[]): string[] {
+  const packageOf = (file: string): string | undefined =>
+    /^(.+?)-\d+\.\d+\.\d.*\.tgz$/.exec(file)?.[1];
+  const packages = new Set(packed.map(packageOf));
+  return files.filter((file) => !packed.includes(file) && packages.has(packageOf(file)));
 }
 
 /** Throws if a package that must stay small has outgrown its limit. */

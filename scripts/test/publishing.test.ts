@@ -6,7 +6,7 @@ import { relink, UNPUBLISHED_PAGES, webRootOf, withoutUnpublished } from "../rel
 import { parseRegistry, parseRepository, releaseProblems } from "../release/preflight.ts";
 import { firstReleaseCommands } from "../release/rehearsal/first-release.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
-import { checkSize, publishedManifest, stageManual } from "../release/tarballs.ts";
+import { checkSize, otherVersions, publishedManifest, stageManual } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
 import { plant, root as repository } from "./planted-tree.ts";
 
@@ -214,4 +214,10 @@ it("refuses a pure package above 150 kB, under any scope", () => {
   expect(() => checkSize("@acme/cron@1.0.0", 150_001)).toThrow(/packs to 150001 bytes/);
   expect(() => checkSize("@acme/cron@1.0.0", 150_000)).not.toThrow();
   expect(() => checkSize("@acme/cli@1.0.0", 150_001)).not.toThrow();
+});
+
+it("packing replaces the tarballs of other versions, and no other file", () => {
+  const packed = ["mesh-cron-0.3.0.tgz"];
+  const files = [...packed, "mesh-cron-0.2.0.tgz", "mesh-cron-x-0.2.0.tgz", "notes.txt"];
+  expect(otherVersions(files, packed)).toEqual(["mesh-cron-0.2.0.tgz"]);
 });
