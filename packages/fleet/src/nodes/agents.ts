@@ -22,7 +22,7 @@ export interface SecondAgent {
 const STOPPED_AFTER_MS = 15_000;
 
 /** Whether the node belongs to this agent. Agents before protocol 5 have no id. */
-export function belongsTo(node: NodeRecord, agentId: string | undefined): boolean {
+function belongsTo(node: NodeRecord, agentId: string | undefined): boolean {
   // An older server registers an older agent without clearing the id.
   return agentId === (node.protocol >= 5 ? node.agentId : undefined);
 }

@@ -9,6 +9,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { readBootId } from "../../runtime/clock.ts";
 import type { ContainerSpec, ContainerState } from "../engine.ts";
 import { isService } from "../labels.ts";
 import { removeCgroup } from "./cgroup.ts";
@@ -165,7 +166,7 @@ export function chownTree(folder: string, owner: { uid: number; gid: number }): 
 
 /** Tells boots of the machine apart: process numbers mean nothing across them. */
 export function bootId(): string {
-  return readText("/proc/sys/kernel/random/boot_id")?.trim() ?? "unknown";
+  return readBootId() ?? "unknown";
 }
 
 /** The record of the last start, unless it is from an earlier boot. */
