@@ -82,7 +82,11 @@ async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.P
   );
   const packages = [...names, ...nest, `${driver}@${dependencies?.[driver]}`];
   for (const example of examplesOf(readFileSync(join(clone.cwd, "README.md"), "utf8"))) {
-    await step(`README: ${example.title}`, () => example.check(createProject(registry)));
+    await step(`README: ${example.title}`, async () => {
+      const project = createProject(registry);
+      await run("bash", ["-ec", example.install], project);
+      await example.check(project);
+    });
   }
   for (const client of ["npm", "pnpm"]) {
     await step(`${client}: libraries, mesh dev, server and agent`, async () => {

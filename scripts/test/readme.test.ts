@@ -1,20 +1,20 @@
 // Runs each example of the README in an empty project that has only what its install line names.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
 import { npmCommand } from "../child-process.mjs";
 import { run } from "../release/command.ts";
-import { freeAddress, startService } from "../release/rehearsal/services.ts";
+import { withoutUnpublished } from "../release/manual.ts";
+import { examplesOf } from "../release/rehearsal/readme.ts";
+import { stopServices } from "../release/rehearsal/services.ts";
 import { packAll, type Tarball } from "../release/tarballs.ts";
 import { publicWorkspaces } from "../release/workspaces.ts";
 import { root } from "./planted-tree.ts";
 
 const TIMEOUT_MS = 300_000;
 const readme = readFileSync(join(root, "README.md"), "utf8");
-const [pure = "", library = "", fleet = ""] = readme.split(/^### /m).slice(1);
+const tarballLines = readme.match(/(?<=^npm install )\/path.*/gm) ?? [];
 const scratch = mkdtempSync(join(tmpdir(), "mesh-readme-"));
 // `npm run` exports this setting, and an install refuses it as a variable.
 const env = { ...process.env, npm_config_allow_scripts: undefined };
@@ -23,6 +23,7 @@ let tarballs: readonly Tarball[] = [];
 beforeAll(async () => {
   tarballs = await packAll(join(scratch, "tarballs"));
 }, TIMEOUT_MS);
+afterEach(stopServices);
 afterAll(() => rmSync(scratch, { recursive: true, force: true }), TIMEOUT_MS);
 
 it("the README's table lists every public package", () => {
@@ -31,67 +32,32 @@ it("the README's table lists every public package", () => {
   expect(listed.toSorted()).toEqual(names.toSorted());
 });
 
-it("the pure example needs one package, and prints what it says", {
-  timeout: TIMEOUT_MS,
-}, async () => {
-  const cwd = await install(pure, { "next.mjs": programOf(pure) });
-  expect(installed(cwd)).toHaveLength(1);
-  const printed = await run(process.execPath, ["next.mjs"], { cwd });
-  expect(printed.trimEnd().split("\n")).toEqual(programOf(pure).match(/(?<=; \/\/ ).*/g));
+it.each([
+  { size: "pure", index: 0, mostPackages: 1 },
+  { size: "library", index: 1, mostPackages: 18 },
+  { size: "fleet", index: 2, mostPackages: Infinity },
+])("the $size example runs", { timeout: TIMEOUT_MS }, async ({ index, mostPackages }) => {
+  const { install, check } = examplesOf(withoutUnpublished(readme))[index];
+  const project = await installTarballs(install, tarballLines[index]);
+  expect(installed(project.cwd).length).toBeLessThanOrEqual(mostPackages);
+  await check(project);
 });
-
-it("the library's example runs, and stops on SIGTERM", { timeout: TIMEOUT_MS }, async () => {
-  const cwd = await install(library, { "jobs.mjs": programOf(library) });
-  expect(installed(cwd).length).toBeLessThanOrEqual(18);
-  const child = spawn(process.execPath, ["jobs.mjs"], {
-    cwd,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  onTestFinished(() => void child.kill("SIGKILL"));
-  expect(String(await once(child.stdout, "data"))).toContain("report for Ada");
-  child.kill("SIGTERM");
-  expect(await once(child, "exit")).toEqual([0, null]);
-});
-
-it("the fleet's example runs its command", { timeout: TIMEOUT_MS }, async () => {
-  const cwd = await install(fleet);
-  const { port, origin } = await freeAddress();
-  // Offline, npx fails rather than download a missing command.
-  const options = { cwd, env: { ...env, MESH_SERVER: origin, npm_config_offline: "true" } };
-  const shell = (script: string): Promise<string> => run("bash", ["-ec", script], options);
-  const [, apply = "", logs = "", why = ""] =
-    /^(npx mesh apply.*?^END)\n(.*?)\n(.*?)\n```/ms.exec(fleet) ?? [];
-  const dev = startService("npx", ["mesh", "dev", "--engine", "raw-exec", "--port", port], options);
-  onTestFinished(() => dev.stop());
-  await dev.waitFor(() => shell(apply));
-  // Instead of waiting for the next full minute.
-  await shell("npx mesh trigger hello --wait");
-  await dev.waitFor(async () => expect(await shell(logs)).toMatch(/^hello$/m));
-  expect(await shell(why)).toContain("hello");
-});
-
-function programOf(section: string): string {
-  return /^```js\n(.*?)^```/ms.exec(section)?.[1] ?? "";
-}
 
 /**
- * A new project with what the section installs by name, for which tarballs stand in. A line of the
- * section that names tarballs must expand to the same ones.
+ * A new project with what the command installs by name, for which tarballs stand in. The README's
+ * line with tarballs, which the first release removes, must expand to the same ones.
  */
-async function install(section: string, files: Record<string, string> = {}): Promise<string> {
-  const lines = section.match(/(?<=^npm install ).*/gm) ?? [];
-  const wanted = [...new Set(lines.at(-1)?.split(" ").flatMap(withSiblings))].sort();
-  for (const line of lines.slice(0, -1)) {
-    const script = `printf '%s\\n' ${line.replaceAll("/path/to/mesh", '"$0"')}`;
+async function installTarballs(command: string, tarballLine: string | undefined) {
+  const wanted = [...new Set(command.split(" ").slice(2).flatMap(withSiblings))].sort();
+  if (tarballLine !== undefined) {
+    const script = `printf '%s\\n' ${tarballLine.replaceAll("/path/to/mesh", '"$0"')}`;
     const expanded = await run("bash", ["-c", script, scratch]);
     expect(expanded.trimEnd().split("\n").sort()).toEqual(wanted);
   }
-  const cwd = mkdtempSync(join(scratch, "project-"));
-  for (const [name, text] of Object.entries({ "package.json": "{}", ...files })) {
-    writeFileSync(join(cwd, name), text);
-  }
-  await run(...npmCommand(["install", "--no-audit", "--prefer-offline", ...wanted]), { cwd, env });
-  return cwd;
+  const project = { cwd: mkdtempSync(join(scratch, "project-")), env };
+  writeFileSync(join(project.cwd, "package.json"), "{}");
+  await run(...npmCommand(["install", "--no-audit", "--prefer-offline", ...wanted]), project);
+  return project;
 }
 
 /** The tarballs of a public package and of those that it depends on; any other name as it is. */

@@ -8,6 +8,9 @@ import { fetchText, freeAddress, startService } from "./services.ts";
 
 export interface Example {
   readonly title: string;
+  /** Its `npm install` command. */
+  readonly install: string;
+  /** Runs it in a project that has what `install` names. */
   check(project: Project): Promise<void>;
 }
 
@@ -23,10 +26,8 @@ export function examplesOf(readme: string): readonly Example[] {
     assert.match(install, /^npm install @/);
     return {
       title: section.slice(0, section.indexOf("\n")),
-      async check(project) {
-        await shell(install, project);
-        await check(project, code, section);
-      },
+      install: install.trim(),
+      check: (project) => check(project, code, section),
     };
   });
 }
@@ -40,7 +41,7 @@ async function checkPure(project: Project, code: string, section: string): Promi
 async function checkLibrary(project: Project, code: string, section: string): Promise<void> {
   const program = startService("node", [save(project, code, section)], project);
   await program.waitFor(async () => assert.match(program.output(), /report for Ada/));
-  await program.stop();
+  assert.equal(await program.terminate(), 0);
 }
 
 /** Unlike a reader, this takes a free port, and leaves the machine's container engine alone. */

@@ -10,6 +10,8 @@ export interface Service {
   waitFor(probe: () => Promise<unknown>): Promise<void>;
   /** Its stdout and stderr so far. */
   output(): string;
+  /** Sends SIGTERM, and resolves to its exit code, or to null if a signal ended it. */
+  terminate(): Promise<number | null>;
   stop(): Promise<void>;
 }
 
@@ -47,6 +49,12 @@ export function startService(
       throw new Error(`${command} ${args.join(" ")}: ${lastError}\n${output}`);
     },
     output: () => output,
+    async terminate() {
+      child.kill("SIGTERM");
+      await Promise.race([closed, sleep(TIMEOUT_MS, undefined, { ref: false })]);
+      await service.stop();
+      return child.exitCode;
+    },
     async stop() {
       if (running.delete(service) && child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
       await closed;
