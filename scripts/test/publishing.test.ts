@@ -188,6 +188,18 @@ it("no guide or README names a preview, which only docs/upgrade.md explains", ()
   expect(guides.filter(namesOne)).toEqual([]);
 });
 
+it("each row of figures in the README is a row of the benchmarks", () => {
+  // The first four columns of figures, without emphasis and without the figures in parentheses.
+  const rowsOf = (page: string): string[] =>
+    readFileSync(join(repository, page), "utf8")
+      .replace(/\*| \([^)]*\)/g, "")
+      .match(/(?<=^\|[^|]*)(\| [\d–][^|]*){4}/gm) ?? [];
+  const quoted = rowsOf("README.md");
+  const measured = rowsOf("docs/reference/benchmarks/scheduler.md");
+  expect(quoted).toHaveLength(5);
+  expect(quoted.filter((row) => !measured.includes(row))).toEqual([]);
+});
+
 describe("a change of scope", () => {
   it("keeps the keys of symbols, which stored errors contain", () => {
     const symbols = 'Symbol.for("@old/a/Error"); Symbol.for(\n  `@old/a/b`);';
