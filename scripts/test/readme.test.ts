@@ -9,7 +9,7 @@ import { withoutUnpublished } from "../release/manual.ts";
 import { examplesOf } from "../release/rehearsal/readme.ts";
 import { stopServices } from "../release/rehearsal/services.ts";
 import { packAll, type Tarball } from "../release/tarballs.ts";
-import { publicWorkspaces } from "../release/workspaces.ts";
+import { publicWorkspaces, readManifest } from "../release/workspaces.ts";
 import { root } from "./planted-tree.ts";
 
 const TIMEOUT_MS = 300_000;
@@ -41,6 +41,13 @@ it.each([
   const project = await installTarballs(install, tarballLines[index]);
   expect(installed(project.cwd).length).toBeLessThanOrEqual(mostPackages);
   await check(project);
+});
+
+// On Node.js 20, npm would choose a 1.x, the last whose `engines` include it.
+it("the library's example installs the SQLite driver that the tests use", () => {
+  const [, { install }] = examplesOf(withoutUnpublished(readme));
+  const [major] = /\d+/.exec(readManifest(root).dependencies["@photostructure/sqlite"]);
+  expect(install.split(" ")).toContain(`@photostructure/sqlite@${major}`);
 });
 
 /**

@@ -60,7 +60,7 @@ function noDriver(errors: readonly unknown[]): StoreError {
   return new StoreError(
     "noDriver",
     "no SQLite driver is installed, or none can be loaded",
-    "run npm install @photostructure/sqlite, use Node.js 22.13 or newer, or pass { driver }",
+    "run npm install @photostructure/sqlite@2, use Node.js 22.13 or newer, or pass { driver }",
     new AggregateError(errors, "loading each driver failed"),
   );
 }
