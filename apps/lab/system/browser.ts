@@ -71,7 +71,8 @@ export async function doAction(
   const will = (await dialog.locator("p").textContent()) ?? "";
   for (const [label, text] of Object.entries(fields)) await dialog.getByLabel(label).fill(text);
   await dialog.getByRole("button").last().click();
-  const did = (await page.locator(".toasts p").textContent()) ?? "";
+  // An action on a selection sends one request for each Job.
+  const did = (await page.locator(".toasts p").textContent({ timeout: 90_000 })) ?? "";
   await dialog.waitFor({ state: "hidden" });
   await page.getByRole("button", { name: "Close" }).click();
   return { will, did: did.replace(/\s*Close$/, "") };
