@@ -76,6 +76,7 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
 it.each([
   { concurrency: 1, jobs: 1 },
   { concurrency: 2, jobs: 5 },
+  { concurrency: 1, jobs: 1, limits: { rateLimit: { starts: 5, perSeconds: 1 } } },
 ])("a member leaves before it fills its slots, and returns once: %j", async (row) => {
   const { enqueue, finish, log } = await member(row);
   await enqueue(row.jobs);

@@ -108,7 +108,6 @@ it.each([
   { concurrency: 1, length: 12, limits: { concurrency: { perGroup: 2 } } },
   { concurrency: 1, length: 12, limits: { concurrency: { global: 6 } } },
   { concurrency: 2, length: 12, limits: { concurrency: { global: 6 } } },
-  { concurrency: 1, length: 12, limits: { rateLimit: { starts: 9, perSeconds: 60 } } },
 ])("a backlog reaches all workers: %j", async ({ length, ...options }) => {
   const { producer, blocked } = await cluster(options);
   await producer.enqueueMany(jobs((i) => ({ group: `g${i % 3}` }), length));
