@@ -14,6 +14,7 @@ import { root } from "./planted-tree.ts";
 
 const TIMEOUT_MS = 300_000;
 const readme = readFileSync(join(root, "README.md"), "utf8");
+const examples = examplesOf(withoutUnpublished(readme));
 const tarballLines = readme.match(/(?<=^npm install )\/path.*/gm) ?? [];
 const scratch = mkdtempSync(join(tmpdir(), "mesh-readme-"));
 // `npm run` exports this setting, and an install refuses it as a variable.
@@ -37,7 +38,7 @@ it.each([
   { size: "library", index: 1, mostPackages: 18 },
   { size: "fleet", index: 2, mostPackages: Infinity },
 ])("the $size example runs", { timeout: TIMEOUT_MS }, async ({ index, mostPackages }) => {
-  const { install, check } = examplesOf(withoutUnpublished(readme))[index];
+  const { install, check } = examples[index] ?? expect.unreachable();
   const project = await installTarballs(install, tarballLines[index]);
   expect(installed(project.cwd).length).toBeLessThanOrEqual(mostPackages);
   await check(project);
@@ -45,9 +46,8 @@ it.each([
 
 // On Node.js 20, npm would choose a 1.x, the last whose `engines` include it.
 it("the library's example installs the SQLite driver that the tests use", () => {
-  const [, { install }] = examplesOf(withoutUnpublished(readme));
-  const [major] = /\d+/.exec(readManifest(root).dependencies["@photostructure/sqlite"]);
-  expect(install.split(" ")).toContain(`@photostructure/sqlite@${major}`);
+  const major = readManifest(root).dependencies?.["@photostructure/sqlite"]?.match(/\d+/)?.[0];
+  expect(examples[1]?.install.split(" ")).toContain(`@photostructure/sqlite@${major}`);
 });
 
 /**
