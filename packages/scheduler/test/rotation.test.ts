@@ -49,6 +49,10 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
     messages.emit([kind, team, ...fields]);
     await settle();
   };
+  const notify = async (ticket?: number): Promise<void> => {
+    news.emit("jobs", ["render"], ticket);
+    await settle();
+  };
   for (const peer of peers) await hear("available", peer);
   log.length = 0;
   onTestFinished(held.open);
@@ -56,12 +60,12 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
     scheduler,
     log,
     hear,
+    notify,
     finish: () => Promise.all([held.open(), settle()]),
     /** The peers sort before the worker, so the last index is its own. */
     async enqueue(count: number, ticket?: number): Promise<void> {
       await scheduler.enqueueMany(Array(count).fill({ work: "render" }));
-      news.emit("jobs", ["render"], ticket);
-      await settle();
+      await notify(ticket);
     },
     /** Announcements wait until the returned function is called. */
     stall(): () => void {
@@ -141,4 +145,39 @@ it.each([
   await enqueue(1, 3);
   await hear("unavailable", "!b", ...row.fields);
   expect(log).toEqual(row.starts);
+});
+
+type Member = Awaited<ReturnType<typeof member>>;
+
+it.each([
+  { after: "a notification", wake: ({ notify }: Member) => notify(2) },
+  { after: "taking over", wake: ({ hear }: Member) => hear("unavailable", "!b") },
+])("a member waits for a delayed Job that it finds after $after", async ({ wake }) => {
+  const worker = await member({ concurrency: 10, peers: ["!a", "!b"] });
+  const { scheduler, notify, log } = worker;
+  // The last Job that this worker has seen is gone, and its time has passed.
+  const { id } = await scheduler.enqueue({ work: "render", delaySeconds: 5 });
+  await notify(2);
+  await scheduler.cancel(id);
+  vi.setSystemTime(START + 6_000);
+  await scheduler.enqueue({ work: "render", delaySeconds: 0.1 });
+  await wake(worker);
+  await vi.advanceTimersByTimeAsync(100);
+  await settle();
+  expect(log).toEqual(["start"]);
+});
+
+it("a member that has lost the race for a delayed Job leaves the next to the winner", async () => {
+  const { scheduler, notify, log } = await member({ concurrency: 10 });
+  const { id } = await scheduler.enqueue({ work: "render", delaySeconds: 0.1 });
+  await scheduler.enqueue({ work: "render", delaySeconds: 0.2 });
+  await notify(1);
+  await scheduler.cancel(id);
+  for (const ms of [100, 100]) {
+    await vi.advanceTimersByTimeAsync(ms);
+    await settle();
+  }
+  expect(log).toEqual([]);
+  await notify(1);
+  expect(log).toEqual(["start"]);
 });

@@ -20,8 +20,11 @@ export interface Queue extends ServedQueue {
   asked: number;
   /** When a wake-up or a poll makes it due. With a backlog it is always due. */
   dueAt: number;
-  /** A claim came at the time that its last report gave, and took nothing. */
-  hasLostRace: boolean;
+  /**
+   * When its next delayed Job is due, on the store's clock, unless a notification or a poll has
+   * come since. A claim that takes nothing after that time has lost a race to another worker.
+   */
+  awaitedAt: Instant;
   /** Undefined before the first claim. */
   report: QueueReport | undefined;
   reportedAt: number;
@@ -109,7 +112,7 @@ function newQueue({ name, works }: ServedQueue): Queue {
     successors: { jobs: [], awaiting: undefined, slots: 0, restsUntil: 0 },
     asked: 0,
     dueAt: -Infinity,
-    hasLostRace: false,
+    awaitedAt: Infinity,
     report: undefined,
     reportedAt: -Infinity,
     fullClaims: 0,
@@ -183,7 +186,7 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   const blockedWakeMs = spaced(BLOCKED_WAKE_MS, woken.filter(isBlocked).length);
   for (const queue of woken) {
     queue.dueAt = Math.min(queue.dueAt, isBlocked(queue) ? queue.reportedAt + blockedWakeMs : now);
-    queue.hasLostRace = false;
+    queue.awaitedAt = Infinity;
   }
 }
 
@@ -194,7 +197,7 @@ export function poll({ all, clock }: Queues): void {
   for (const queue of all.values()) {
     if (isPaused(queue) && clock.elapsed() < queue.reportedAt + pausedMs) continue;
     queue.dueAt = Math.min(queue.dueAt, clock.elapsed());
-    queue.hasLostRace = false;
+    queue.awaitedAt = Infinity;
   }
 }
 
@@ -220,8 +223,6 @@ export function endClaim(
     const queue = all.get(report.name) as Queue;
     // A queue that the claim did not reach is as it was, unless its limits have changed.
     const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
-    if (count > 0) queue.hasLostRace = false;
-    else if ((queue.report?.nextAt ?? Infinity) <= sentAt) queue.hasLostRace = true;
     if (!isUnread) queue.report = report;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
   }
@@ -242,13 +243,15 @@ export function endClaim(
     queue.reportedAt = now;
     queue.lockedClaims = isLocked && count === 0 ? queue.lockedClaims + 1 : 0;
     if (state !== "locked") queue.fullClaims = state === "backlog" ? queue.fullClaims + 1 : 0;
+    const hasLostRace = count === 0 && queue.awaitedAt <= sentAt;
+    if (!hasLostRace) queue.awaitedAt = nextAt;
     // One worker is enough to wait for a delayed Job: one that polls shortly before, or that got
     // the previous one.
     const leavesTimer =
       rotation.hasPeers() &&
       !report.hasProcessLimit &&
       state !== "full" &&
-      (queue.hasLostRace || (state !== "paused" && nextAt - receivedAt > 2 * POLL_TURN_MS));
+      (hasLostRace || (state !== "paused" && nextAt - receivedAt > 2 * POLL_TURN_MS));
     if (leavesTimer && !isLocked) continue;
     const pollMs = rotation.isShared ? undefined : POLL_MS[state];
     const waitMs = isLocked
