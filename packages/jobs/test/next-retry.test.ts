@@ -27,6 +27,44 @@ describe("nextRetry", () => {
     expect(nextRetry({ name: "mail", handler: "send" }, first).retry).toBe(false);
   });
 
+  it.each([
+    { delayMs: 1000 },
+    { delay: 1000 },
+    { delay: "5s", queue: "mail" },
+    { delaySeconds: 5, queue: "mail" },
+    { delays: [1, 5, 30] },
+    { minTimeout: 1000, factor: 2 },
+    { initialInterval: "1s", backoffCoefficient: 2 },
+    { retry_after: 5 },
+    { RETRY_WAIT: 5 },
+    { backoffMs: 1000 },
+    { waitSeconds: 5 },
+    { sleep: 5 },
+    { cooldown: 5 },
+    { baseMs: 100 },
+    { seconds: 5 },
+    { maxDelay: 60, backoff: tenSeconds },
+    { maxTimeout: 60, backoff: tenSeconds },
+    { multiplier: 3, backoff: tenSeconds },
+  ])("refuses the misnamed delay in %j", (fields) => {
+    const policy = { backoffLimit: 5, ...fields };
+    expect(() => nextRetry(policy, first)).toThrow(`/${Object.keys(fields)[0]}`);
+    expect(() => nextRetry(policy, first)).toThrow(TypeError);
+  });
+
+  it.each([
+    { name: "mail", delayMs: 1000 },
+    { work: "mail", delaySeconds: 5 },
+    { image: "busybox", waitForBackground: true, disconnectToleranceSeconds: 60 },
+    { priority: 5, url: "https://example.org", database: "main", items: 3 },
+    { attemptDeadlineSeconds: 30, ttlSecondsAfterFailed: 60 },
+    { delayMs: undefined },
+    { requestTimeoutMs: 5000, backoff: { kind: "None" } as const },
+  ])("leaves the fields of %j to the caller", (fields) => {
+    const policy = { backoffLimit: 5, ...fields };
+    expect(nextRetry(policy, first)).toEqual({ retry: true, at: 0, delaySeconds: 0 });
+  });
+
   it("does not compile with a misspelled field in a literal", () => {
     // @ts-expect-error: the field is backoffLimit
     expect(() => nextRetry({ backofLimit: 5, backoff: tenSeconds }, first)).toThrow("backoffLimit");
@@ -75,6 +113,9 @@ describe("nextRetry", () => {
     [{}, { ...first, seed: 0.5 }, "/seed"],
     [{}, { ...first, retryAfter: 1 }, "write retryAfterMs"],
     [{}, { ...first, retryAfterSeconds: 1 }, "write retryAfterMs"],
+    [{}, { ...first, delayMs: 1 }, "write retryAfterMs"],
+    [{}, { ...first, retryDelay: 1 }, "write retryAfterMs"],
+    [{ backoffLimit: 3, delayMs: 1000 }, first, 'write backoff: { kind: "Constant", delaySeconds'],
     [{ backoffLimit: 3, kind: "Exponential", delaySeconds: 9 }, first, "move it into backoff"],
     [{ backoff: tenSeconds, jitter: 0.5 }, first, "/jitter"],
     [{ backoffLimit: 3, retryAfterMs: 5 }, first, "move it into the options"],

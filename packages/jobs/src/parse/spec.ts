@@ -51,6 +51,8 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
   return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
 }
 
+export const isPolicyField = (name: string): boolean => Object.hasOwn(policyFields, name);
+
 /** The checks for the fields that decide a retry. */
 export function shapesOfRetries(): Readonly<Record<string, Check>> & { failurePolicy: Check } {
   const count = wholeNumber(0, MAX_RETRIES);
@@ -131,7 +133,7 @@ function jobName(value: unknown, pointer: string, problems: Diagnostic[]): void 
  */
 export function findMisspelled(spec: object, problems: Diagnostic[]): void {
   for (const name of Object.keys(spec)) {
-    if (Object.hasOwn(policyFields, name) || customFields.has(name)) continue;
+    if (isPolicyField(name) || customFields.has(name)) continue;
     if (Reflect.get(spec, name) === undefined) continue;
     const suggestion = nearestName(name, policyNames, { sure: true });
     if (suggestion === undefined) {

@@ -29,7 +29,10 @@ export type RetryPolicy = Pick<JobPolicy, "backoffLimit" | "backoff" | "activeDe
 /** When the next attempt may start, or why there is none. */
 export type NextRetry =
   | { readonly retry: true; readonly at: Instant; readonly delaySeconds: number }
-  | { readonly retry: false; readonly reason: "backoffLimit" | "deadlineExceeded" };
+  | {
+      readonly retry: false;
+      readonly reason: "backoffLimit" | "deadlineExceeded" | "failurePolicy";
+    };
 
 /** What to do after a failure: retry and count it, retry and ignore it, or end the Job. */
 export type RetryDecision =

@@ -19,7 +19,7 @@ import {
 import type { Job } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { fitDelayMs, floorTime } from "../parse/bounds.ts";
-import { findMisspelled, shapesOfRetries } from "../parse/spec.ts";
+import { findMisspelled, isPolicyField, shapesOfRetries } from "../parse/spec.ts";
 import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
 
 /** The failure that `nextRetry` decides about. */
@@ -41,6 +41,17 @@ export interface NextRetryOptions {
 const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
 const BACKOFF_FIELDS = ["kind", "delaySeconds", "factor", "maxSeconds", "jitter"];
 
+/** A spec or template has one of these fields, and any further ones that its owner likes. */
+const SPEC_FIELDS = ["name", "work", "image"];
+
+/** Matches the snake-case names that retry libraries give to a delay and its growth. */
+const DELAY_NAME =
+  /delay|backoff|retry_?(after|wait|time|interval)|(min|max)_?(timeout|interval)|multiplier|jitter/;
+
+/** Matches the snake-case names of other durations, which beside no `backoff` stand for one. */
+const DURATION_NAME =
+  /(^|_)(after|base|cooldown|duration|exponential|factor|interval|pause|period|retry|sleep|timeout|wait|ms|millis|milliseconds|sec|second|minute)s?(_|$)/;
+
 const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
 const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
 
@@ -52,17 +63,22 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
  *
  * The policy may be a whole spec or template. Unlike in a Job, `backoffLimit` may be `Infinity` and
  * `activeDeadlineSeconds` may have a fraction. Throws a `TypeError` that names each invalid,
- * missing or misspelled field.
+ * missing or misspelled field. Unless the policy has a `name`, `work` or `image`, that includes a
+ * delay under another name, such as `delayMs`.
  */
-export function nextRetry(
+export function nextRetry<_Spec extends JobPolicy, InStub extends "failurePolicy" = never>(
   policy: Partial<JobPolicy> & { readonly failurePolicy?: undefined },
   options: NextRetryOptions & { readonly isPermanent?: undefined },
-): NextRetry;
+):
+  | Extract<NextRetry, { readonly retry: true }>
+  | { readonly retry: false; readonly reason: "backoffLimit" | "deadlineExceeded" | InStub };
+// A stub or wrapper of type `typeof nextRetry` compiles only if both signatures have the same type
+// parameters. `InStub` lets such a function return any `NextRetry`, and is `never` in a call.
 /** The same where a rule or a permanent failure can be the reason why there is no retry. */
-export function nextRetry<Spec extends JobPolicy>(
+export function nextRetry<Spec extends JobPolicy, _InStub extends "failurePolicy" = never>(
   policy: Spec | Partial<JobPolicy>,
   options: NextRetryOptions,
-): NextRetry | { readonly retry: false; readonly reason: "failurePolicy" };
+): NextRetry;
 export function nextRetry(
   policy: Partial<JobPolicy>,
   options: NextRetryOptions,
@@ -109,15 +125,34 @@ function shapeOfPolicy(): Check {
   });
 }
 
-/** In a spec or template, which has further fields, these names may be the caller's own. */
+/** Finds a delay that a policy gives outside `backoff`, where it would be ignored. */
 function findMisplaced(policy: object, known: readonly string[], problems: Diagnostic[]): void {
-  const others = Object.keys(policy).filter((name) => !known.includes(name));
-  if (!others.every((name) => BACKOFF_FIELDS.includes(name) || OPTIONS.includes(name))) return;
+  const others = namesIn(policy).filter((name) => !known.includes(name));
+  if (others.some((name) => SPEC_FIELDS.includes(name))) return;
+  const hasOwnFields = others.some((name) => !BACKOFF_FIELDS.includes(name) && !isOption(name));
+  const patterns = namesIn(policy).includes("backoff") ? [DELAY_NAME] : [DELAY_NAME, DURATION_NAME];
   for (const name of others) {
-    const help = `move it into ${OPTIONS.includes(name) ? "the options" : "backoff"}`;
-    problems.push(problem("shape.unknown-key", `/${name}`, "has no effect here", { help }));
+    const namesDelay = !isPolicyField(name) && patterns.some((one) => one.test(snakeCase(name)));
+    if (hasOwnFields && !namesDelay) continue;
+    const unknown = unknownName(name, "", known);
+    if (problems.some((misspelled) => misspelled.pointer === unknown.pointer)) continue;
+    problems.push({ ...unknown, message: "has no effect here", help: helpFor(name) });
   }
 }
+
+function helpFor(misplaced: string): string {
+  if (isOption(misplaced)) return "move it into the options";
+  if (BACKOFF_FIELDS.includes(misplaced)) return "move it into backoff";
+  return 'write backoff: { kind: "Constant", delaySeconds: 1 }, or use the kind "Exponential"';
+}
+
+const isOption = (name: string): boolean => OPTIONS.includes(name);
+
+const namesIn = (map: object): readonly string[] =>
+  Object.keys(map).filter((name) => Reflect.get(map, name) !== undefined);
+
+const snakeCase = (name: string): string =>
+  name.replace(/(?<=[a-z])(?=[A-Z])|-/g, "_").toLowerCase();
 
 function shapeOfOptions(): Check {
   const time: Check = (value, pointer, problems) =>
@@ -130,8 +165,12 @@ function shapeOfOptions(): Check {
     { open: true },
   );
   return openMapOf(fields, (options, problems) => {
+    // Beside unrelated fields, the options are a row of the caller's, whose delay may be its own.
+    const others = namesIn(options).filter((name) => !isOption(name));
+    const givesDelay = others.every((name) => DELAY_NAME.test(snakeCase(name)));
     for (const name of Object.keys(options)) {
-      const meant = nearestName(name.replace(/Seconds$/, "Ms"), OPTIONS, { sure: true });
+      const nearest = nearestName(name.replace(/Seconds$/, "Ms"), OPTIONS, { sure: true });
+      const meant = givesDelay && others.includes(name) ? "retryAfterMs" : nearest;
       if (meant !== undefined && !(meant in options)) {
         problems.push(unknownName(name, "", OPTIONS, meant));
       }
