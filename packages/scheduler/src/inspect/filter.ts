@@ -27,7 +27,10 @@ export interface JobsFilter {
   /** Inclusive bounds on the creation time, or on the failure time if the status is `failed`. */
   readonly since?: When | undefined;
   readonly until?: When | undefined;
-  /** A substring of the id, the group, the input or an attempt's error, in any letter case. */
+  /**
+   * A substring of the id, the group, the input or an attempt's error, in any letter case. In
+   * `retryMany`, `cancelMany`, `promoteMany` and `deleteMany`, a group's name must match whole.
+   */
   readonly search?: string | undefined;
 }
 
@@ -39,6 +42,8 @@ export interface DashboardFilter extends JobsFilter {
   readonly waiting?: string | undefined;
   /** Excludes Jobs that did not exist then, or had another status. */
   readonly asOf?: Instant | undefined;
+  /** `search` matches a group only by its whole name. No route takes this field. */
+  readonly needsWholeGroup?: boolean | undefined;
 }
 
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
@@ -138,10 +143,11 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
   const search = filter.search?.toLowerCase();
   const usesFailureTime = status === "failed" && (since ?? until) !== undefined;
   const isInSpan = (at: Instant): boolean => at >= (since ?? at) && at <= (until ?? at);
+  const hasText = (record: JobRecord): boolean =>
+    search === undefined || contains(record, search, filter.needsWholeGroup);
   // Redacting is slower than searching, so it comes second.
   const showsText = (record: JobRecord): boolean =>
-    search === undefined ||
-    (contains(record, search) && (!redactor || contains(redactor.job(record), search)));
+    search === undefined || (hasText(record) && (!redactor || hasText(redactor.job(record))));
   const hasError = (record: JobRecord): boolean =>
     error === undefined ||
     lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
@@ -181,14 +187,16 @@ function hintOf(search: string): string | undefined {
   return parts.sort((a, b) => b.length - a.length)[0]?.toLowerCase();
 }
 
-function contains(record: JobRecord, search: string): boolean {
+function contains(record: JobRecord, search: string, needsWholeGroup = false): boolean {
   const spec = JSON.parse(record.spec) as WorkSpec;
   const input = JSON.stringify(spec.input)?.toLowerCase() ?? "";
   // Text may be copied from indented JSON, or need escaping in it.
   const spellings = [search, search.replaceAll('": ', '":'), JSON.stringify(search).slice(1, -1)];
   if (spellings.some((text) => input.includes(text))) return true;
+  const group = spec.group?.toLowerCase();
+  if (needsWholeGroup ? group === search : group?.includes(search)) return true;
   const errors = storedState(record).tasks?.map(({ message }) => message) ?? [];
-  return [record.id, spec.group, ...errors].some((value) => value?.toLowerCase().includes(search));
+  return [record.id, ...errors].some((value) => value?.toLowerCase().includes(search));
 }
 
 export function formatCursor({ createdAt, namespace, id }: JobPosition): string {

@@ -119,10 +119,12 @@ async function changeMatching(
   const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
   if (newest === undefined) return 0;
   const bounds = { order, createdUntil: newest.createdAt };
+  // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
+  const query = { ...filter, needsWholeGroup: true, limit: BATCH };
   let count = 0;
   let after: JobPosition | undefined;
   do {
-    const page = await findJobs(runtime, { ...filter, limit: BATCH }, { ...bounds, after });
+    const page = await findJobs(runtime, query, { ...bounds, after });
     count += await change(page.records);
     after = page.next;
   } while (after !== undefined);

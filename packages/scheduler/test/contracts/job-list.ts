@@ -42,6 +42,35 @@ function listing(make: MakeStore): void {
     });
   });
 
+  it.each([
+    ["cancel", "pending"],
+    ["promote", "pending"],
+    ["retry", "failed"],
+    ["delete", "failed"],
+  ] as const)(
+    "%sMany takes a group by its whole name, the list by a part",
+    async (verb, status) => {
+      const { scheduler, enqueue, get, post } = await withSteps(make);
+      const groups = ["shop", "Demo", "academo-hub", "demo-2", "new-demo"];
+      await enqueue(groups.length, (i) => ({
+        ...failing(i === 0 ? "no demo@example.org" : "down"),
+        group: groups[i],
+        delaySeconds: status === "pending" ? 60 : 0,
+      }));
+      await scheduler.runDue();
+      const filter = { status, search: "DEMO" };
+      const dryRun = { ...filter, dryRun: "true" };
+      expect((await get("queue/jobs", filter)).items).toHaveLength(5);
+      expect((await post(`queue/${verb}`, dryRun)).count).toBe(5);
+      expect((await post(`${verb}-many`, dryRun)).count).toBe(2);
+      expect(await scheduler[`${verb}Many`](filter)).toEqual({ count: 2 });
+      expect(await scheduler[`${verb}Many`]({ ...filter, search: "academo" })).toEqual({
+        count: 0,
+      });
+      expect((await post(`queue/${verb}`, filter)).count).toBe(3);
+    },
+  );
+
   it("cancels no Job that was retried or has started since the confirmation", async () => {
     const { scheduler, connect, enqueue, steps, clock } = await withSteps(make);
     await enqueue(3, () => failing("down"));
