@@ -89,31 +89,36 @@ function setUp({ keepDays }: Pick<Scenario, "keepDays">) {
       from pg_class where relnamespace = '${schema}'::regnamespace`;
     return (await admin.query(text)).rows[0].read;
   };
-  async function inProcess(at: number, use: (scheduler: Scheduler) => Promise<unknown>) {
+  /** The server reports a connection's reads up to seconds late, but at the latest when it ends. */
+  async function withOwnPool(use: (pool: pg.Pool) => Promise<void>): Promise<void> {
     const pool = new pg.Pool({ connectionString: serverUrl, application_name: name });
     onTestFinished(() => (pool.ending ? undefined : pool.end()));
-    const store = postgresStore(pool, { schema, now: () => at });
-    const scheduler = createScheduler({ store, work, keepDays, onEvent() {} });
-    await use(scheduler);
-    expect(await scheduler.runDue()).toMatchObject({ timedOut: false });
-    await scheduler.stop();
-    // The server counts what a connection did when that ends.
+    await use(pool);
     await pool.end();
     const open = `select from pg_stat_activity where application_name = '${name}'`;
     await expect.poll(async () => (await admin.query(open)).rowCount, WAIT).toBe(0);
   }
+  const inProcess = (at: number, use: (scheduler: Scheduler) => Promise<unknown>) =>
+    withOwnPool(async (pool) => {
+      const store = postgresStore(pool, { schema, now: () => at });
+      const scheduler = createScheduler({ store, work, keepDays, onEvent() {} });
+      await use(scheduler);
+      expect(await scheduler.runDue()).toMatchObject({ timedOut: false });
+      await scheduler.stop();
+    });
   return {
     inProcess,
-    async multiply(table: string, changes: string, count: number): Promise<void> {
-      const { fields } = await admin.query(`select * from ${schema}.${table} limit 0`);
-      const columns = fields.map(({ name }) => name).filter((column) => column !== "seq");
-      await admin.query(`create temp table copies as
-          select * from ${schema}.${table}, generate_series(1, ${count}) n;
-        update copies set ${changes};
-        insert into ${schema}.${table} (${columns}) select ${columns} from copies;
-        drop table copies`);
-      await admin.query(`vacuum analyze ${schema}.${table}`);
-    },
+    multiply: (table: string, changes: string, count: number) =>
+      withOwnPool(async (pool) => {
+        const { fields } = await pool.query(`select * from ${schema}.${table} limit 0`);
+        const columns = fields.map(({ name }) => name).filter((column) => column !== "seq");
+        await pool.query(`create temp table copies as
+            select * from ${schema}.${table}, generate_series(1, ${count}) n;
+          update copies set ${changes};
+          insert into ${schema}.${table} (${columns}) select ${columns} from copies;
+          drop table copies`);
+        await pool.query(`vacuum analyze ${schema}.${table}`);
+      }),
     async readsOfProcess(): Promise<number> {
       const before = await readSoFar();
       await inProcess(START + 10 * DAY, async () => {});
