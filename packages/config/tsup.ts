@@ -1,5 +1,5 @@
-import { fileURLToPath } from "node:url";
 import type { Options } from "tsup";
+import { buildDeclarations } from "./declarations.ts";
 import { inlineSql } from "./inline-sql.ts";
 
 /**
@@ -11,19 +11,8 @@ export function packageBuild(entry: string[]): Options {
   return {
     entry,
     format: ["esm", "cjs"],
-    // Most of a build's time, and nobody needs them to start something.
-    dts: process.env.MESH_BUILD !== "run" && {
-      compilerOptions: {
-        paths: {
-          "@mesh/input": [sourceOf("input")],
-          "@mesh/jobs/deadlines": [sourceOf("jobs", "deadlines")],
-          "@mesh/concurrency/settings": [sourceOf("concurrency", "settings")],
-          "@mesh/views": [sourceOf("views")],
-          "@mesh/dashboard": [sourceOf("dashboard")],
-        },
-        ignoreDeprecations: "5.0",
-      },
-    },
+    // Declarations are most of a build's time, and nobody needs them to start something.
+    ...(process.env.MESH_BUILD !== "run" && { onSuccess: () => buildDeclarations(entry) }),
     clean: true,
     target: "es2022",
     platform: "neutral",
@@ -32,9 +21,6 @@ export function packageBuild(entry: string[]): Options {
     tsconfig: "tsconfig.src.json",
   };
 }
-
-const sourceOf = (name: string, entry = "index"): string =>
-  fileURLToPath(new URL(`../${name}/src/${entry}.ts`, import.meta.url));
 
 /** An app: ESM for Node.js, its dependencies resolved at run time. */
 export function appBuild(entry: string[]): Options {

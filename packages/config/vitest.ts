@@ -34,6 +34,7 @@ const SOURCES: readonly Alias[] = [
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: [
     "releases",
+    "declarations",
     "boundaries",
     "examples",
     "not-built",

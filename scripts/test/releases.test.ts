@@ -41,6 +41,7 @@ beforeAll(() => {
     types: ["node"],
     typeRoots: [join(project, "node_modules/@types")],
     strict: true,
+    declaration: true,
     exactOptionalPropertyTypes: true,
     experimentalDecorators: true,
   });

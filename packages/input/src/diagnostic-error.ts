@@ -1,11 +1,11 @@
 import type { Diagnostic } from "./diagnostic.ts";
 
 /** An error with diagnostics, in JSON. */
-export interface DiagnosticData {
+export type DiagnosticData = {
   readonly name: string;
   readonly message: string;
   readonly diagnostics: readonly Diagnostic[];
-}
+};
 
 /** An error that lists all problems, as data in `diagnostics` and in words in its message. */
 export class DiagnosticError extends Error {

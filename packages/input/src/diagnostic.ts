@@ -3,11 +3,11 @@ import { classNameOf, isPlainMap } from "./value-kind.ts";
 /**
  * A position in the source. `offset` counts UTF-16 units from 0; `line` and `column` count from 1.
  */
-export interface Position {
+export type Position = {
   readonly offset: number;
   readonly line: number;
   readonly column: number;
-}
+};
 
 /** An error or a warning about an input. */
 export interface Diagnostic {

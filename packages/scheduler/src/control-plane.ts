@@ -33,7 +33,8 @@ export type {
 export type { Naming } from "./inspect/job-page.ts";
 export type { RunFacts, WorkSpec, WorkState } from "./model/job-state.ts";
 export { factsOf, readJob } from "./model/job-state.ts";
-export { type JobKey, keyText, type LedgerRecord, type ScheduleRecord } from "./model/records.ts";
+export type { JobKey, JobRecord, LedgerRecord, ScheduleRecord } from "./model/records.ts";
+export { keyText } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
 export type { Columns, Row, Run } from "./stores/database.ts";

@@ -17,7 +17,7 @@ export type {
 export type { QueueCalls } from "./api/queues.ts";
 export type { RegisterCalls, Registered } from "./api/register.ts";
 export type { BackfillQuery, RunsQuery, ScheduleCalls } from "./api/schedules.ts";
-export type { MessageCalls, SendOptions } from "./api/send.ts";
+export type { MessageCalls, SendOptions, Sent } from "./api/send.ts";
 export type { SyncCalls, Synced, SyncOptions } from "./api/sync.ts";
 export type { FinishedJob, WaitCalls, WaitOptions } from "./api/wait-for.ts";
 export { RateLimitError } from "./handlers/rate-limit.ts";

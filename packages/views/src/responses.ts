@@ -8,7 +8,7 @@
 export type At = string;
 
 /** `GET about` */
-export interface About {
+export type About = {
   readonly title: string;
   readonly now: At;
   /** Whether this caller may only read. */
@@ -19,14 +19,14 @@ export interface About {
   readonly hasQueue?: boolean | undefined;
   /** Set while all schedules are paused. */
   readonly pause?: Pause | undefined;
-}
+};
 
-export interface Pause {
+export type Pause = {
   /** Thousands of years ahead if the pause has no end of its own. */
   readonly until: At;
   readonly reason?: string | undefined;
   readonly because?: string | undefined;
-}
+};
 
 /** `GET schedules`: in the order of namespace and name; `after` is the last `namespace/name`. */
 export interface ScheduleRow {
@@ -96,7 +96,7 @@ export interface Mark {
 export type Strips = Readonly<Record<string, readonly Mark[]>>;
 
 /** `GET attention`: what needs attention, the newest first. */
-export interface Attention {
+export type Attention = {
   readonly kind: "failed" | "missed" | "waiting" | "problem" | "node" | "container";
   /** Narrows `kind`, which gains no values because released clients depend on them. */
   readonly condition?:
@@ -145,15 +145,15 @@ export interface Attention {
   readonly message: string;
   /** The Jobs that wait for these failed Jobs. */
   readonly dependents?: Dependents | undefined;
-}
+};
 
 /** Queued Jobs that name a Job in `after`, and so wait for it. They are in its namespace. */
-export interface Dependents {
+export type Dependents = {
   readonly count: number;
   readonly countIsExact: boolean;
   /** Up to 20 of them. */
   readonly ids: readonly string[];
-}
+};
 
 /** One attempt of a Job. */
 export interface Attempt {

@@ -15,7 +15,7 @@ import {
   boundOf,
   dayOfDate,
   type Timing,
-  type TimingInput,
+  type TimingArgument,
   timeZoneOf,
   withTextBounds,
 } from "./timing.ts";
@@ -29,8 +29,8 @@ const MAX_EXCLUDED_DATES = 1000;
  * occurrence later than `after` (since 1970 if absent). The fields must have their declared types,
  * and the expression and zone must have passed `admitSchedule` and `admitTimeZone`.
  */
-export function checkTiming(
-  timing: TimingInput,
+export function checkTiming<InCall = true>(
+  timing: TimingArgument<InCall>,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
   timeZoneOf(timing, checkOptions(options, "after"));

@@ -2,7 +2,7 @@ import { checkList, checkNumber, checkObject, checkString } from "@mesh/input";
 import { parseSchedule } from "../dialects/recurrence.ts";
 import { describeCron } from "../format/describe.ts";
 import { count, duration, every, ordinal } from "../format/describe-words.ts";
-import { type TimingInput, withTextBounds } from "./timing.ts";
+import { type TimingArgument, type TimingInput, withTextBounds } from "./timing.ts";
 
 /**
  * A timing in English, without its time zone. With `keepExpression`, a cron expression is shown as
@@ -11,8 +11,8 @@ import { type TimingInput, withTextBounds } from "./timing.ts";
  *
  * @example describeTiming({ everySeconds: 90 }) // "every 90 seconds"
  */
-export function describeTiming(
-  timing: TimingInput & { readonly spreadSeconds?: number | undefined },
+export function describeTiming<InCall = true>(
+  timing: TimingArgument<InCall> & { readonly spreadSeconds?: number | undefined },
   options: { readonly keepExpression?: boolean | undefined } = {},
 ): string {
   checkTypes(timing);

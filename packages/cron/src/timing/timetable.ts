@@ -20,7 +20,7 @@ import {
   dayOfDate,
   type Sequence,
   type Timing,
-  type TimingInput,
+  type TimingArgument,
   timeZoneOf,
   withTextBounds,
 } from "./timing.ts";
@@ -58,8 +58,8 @@ const SELECTION_HORIZON_MS = 50 * 366 * DAY_MS;
  *
  * @example timetable({ schedule: "0 9 * * 1-5", monthlyPosition: -1 }).first(1791882000000)
  */
-export function timetable(
-  timing: TimingInput & { readonly timeZone?: string | undefined },
+export function timetable<InCall = true>(
+  timing: TimingArgument<InCall> & { readonly timeZone?: string | undefined },
   options?: { readonly zones?: ZoneSource | undefined },
 ): Timetable {
   const timeZone = timeZoneOf(timing, options);

@@ -55,6 +55,18 @@ export interface TimingInput extends Omit<Timing, "startAt" | "endAt"> {
   readonly endAt?: When | string | undefined;
 }
 
+/**
+ * The type of a function's timing parameter. In a call, `InCall` has its default, and this is
+ * `TimingInput`. `Parameters<typeof checkTiming>` sets it to `unknown`. Programs use that type as a
+ * `Timing` or as a `TimingInput`, and only untyped bounds allow both.
+ */
+export type TimingArgument<InCall> = unknown extends InCall
+  ? Omit<Timing, "startAt" | "endAt"> & { readonly startAt?: AnyBound; readonly endAt?: AnyBound }
+  : TimingInput;
+
+// biome-ignore lint/suspicious/noExplicitAny: it must fit both a string and a `When`
+type AnyBound = any;
+
 /** Ascending instants. `after` is exclusive and `through` inclusive. */
 export interface Sequence {
   /** The first one in the range, which has no end if `through` is absent. */

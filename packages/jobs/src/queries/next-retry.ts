@@ -48,9 +48,29 @@ const SPEC_FIELDS = ["name", "work", "image"];
 const DELAY_NAME =
   /delay|backoff|retry_?(after|wait|time|interval)|(min|max)_?(timeout|interval)|multiplier|jitter/;
 
-/** Matches the snake-case names of other durations, which beside no `backoff` stand for one. */
-const DURATION_NAME =
-  /(^|_)(after|base|cooldown|duration|exponential|factor|interval|pause|period|retry|sleep|timeout|wait|ms|millis|milliseconds|sec|second|minute)s?(_|$)/;
+/** In a policy without a `backoff`, a name with one of these words is meant as the delay too. */
+const DURATION_WORDS = [
+  "after",
+  "base",
+  "cooldown",
+  "duration",
+  "exponential",
+  "factor",
+  "interval",
+  "intervals",
+  "millis",
+  "milliseconds",
+  "minutes",
+  "ms",
+  "pause",
+  "period",
+  "retry",
+  "seconds",
+  "secs",
+  "sleep",
+  "timeout",
+  "wait",
+];
 
 const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
 const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
@@ -130,10 +150,10 @@ function findMisplaced(policy: object, known: readonly string[], problems: Diagn
   const others = namesIn(policy).filter((name) => !known.includes(name));
   if (others.some((name) => SPEC_FIELDS.includes(name))) return;
   const hasOwnFields = others.some((name) => !BACKOFF_FIELDS.includes(name) && !isOption(name));
-  const patterns = namesIn(policy).includes("backoff") ? [DELAY_NAME] : [DELAY_NAME, DURATION_NAME];
+  const hasBackoff = namesIn(policy).includes("backoff");
   for (const name of others) {
-    const namesDelay = !isPolicyField(name) && patterns.some((one) => one.test(snakeCase(name)));
-    if (hasOwnFields && !namesDelay) continue;
+    const isDelay = namesDelay(name) || (!hasBackoff && namesDuration(name));
+    if (isPolicyField(name) || (hasOwnFields && !isDelay)) continue;
     const unknown = unknownName(name, "", known);
     if (problems.some((misspelled) => misspelled.pointer === unknown.pointer)) continue;
     problems.push({ ...unknown, message: "has no effect here", help: helpFor(name) });
@@ -151,6 +171,13 @@ const isOption = (name: string): boolean => OPTIONS.includes(name);
 const namesIn = (map: object): readonly string[] =>
   Object.keys(map).filter((name) => Reflect.get(map, name) !== undefined);
 
+const namesDelay = (name: string): boolean => DELAY_NAME.test(snakeCase(name));
+
+const namesDuration = (name: string): boolean =>
+  snakeCase(name)
+    .split("_")
+    .some((word) => DURATION_WORDS.includes(word));
+
 const snakeCase = (name: string): string =>
   name.replace(/(?<=[a-z])(?=[A-Z])|-/g, "_").toLowerCase();
 
@@ -167,7 +194,7 @@ function shapeOfOptions(): Check {
   return openMapOf(fields, (options, problems) => {
     // Beside unrelated fields, the options are a row of the caller's, whose delay may be its own.
     const others = namesIn(options).filter((name) => !isOption(name));
-    const givesDelay = others.every((name) => DELAY_NAME.test(snakeCase(name)));
+    const givesDelay = others.every(namesDelay);
     for (const name of Object.keys(options)) {
       const nearest = nearestName(name.replace(/Seconds$/, "Ms"), OPTIONS, { sure: true });
       const meant = givesDelay && others.includes(name) ? "retryAfterMs" : nearest;

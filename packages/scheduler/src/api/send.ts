@@ -41,7 +41,8 @@ export interface MessageCalls {
   ): Promise<Sent>;
 }
 
-interface Sent {
+/** The result of `send`. */
+export interface Sent {
   /** False if the `idempotencyKey` repeats. */
   readonly isNew: boolean;
   /**

@@ -269,7 +269,7 @@ export interface InputSchema<Input = unknown, Output = Input> {
   };
 }
 
-export interface SchemaResult {
+export type SchemaResult = {
   readonly value?: unknown;
   readonly issues?:
     | readonly {
@@ -277,4 +277,4 @@ export interface SchemaResult {
         readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
       }[]
     | undefined;
-}
+};

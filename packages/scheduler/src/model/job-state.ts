@@ -59,17 +59,17 @@ export interface RunFacts {
 }
 
 /** Which call of `children` has created a Job. The parent is in the same namespace. */
-export interface ParentLink {
+export type ParentLink = {
   readonly id: string;
   readonly call: string;
   /** Its position in the list of that call. */
   readonly index: number;
   /** 1 if the parent has none. */
   readonly depth: number;
-}
+};
 
 /** What `onFailed` is told. It is a copy, because the failed Job may be deleted or retried. */
-export interface FailureReport {
+export type FailureReport = {
   readonly id: string;
   readonly attempts: number;
   readonly reason: JobReason;
@@ -77,12 +77,12 @@ export interface FailureReport {
   readonly error: string;
   /** The error's own, which that text leaves out. */
   readonly exitCode?: number | undefined;
-}
+};
 
-export interface RunHistory {
+export type RunHistory = {
   readonly succeeded?: number | undefined;
   readonly failed?: number | undefined;
-}
+};
 
 /** The schedule's history limits, if it has any. */
 export function historyOf({ spec }: ScheduleState): RunHistory | undefined {

@@ -11,13 +11,13 @@ export const DEFAULT_NAMESPACE = "default";
 export const keyText = ({ namespace, id }: JobKey): string => `${namespace}/${id}`;
 
 /** What a schedule is found by. */
-export interface ScheduleKey {
+export type ScheduleKey = {
   readonly namespace: string;
   /** Unique in the namespace. With a `declaredName`, it is derived from that and the key. */
   readonly name: string;
   readonly declaredName?: string | undefined;
   readonly key?: string | undefined;
-}
+};
 
 /**
  * A Job as a store keeps it. Only `job-state.ts` reads it as a state. Most Jobs are one plain
@@ -53,14 +53,14 @@ export interface JobRecord extends JobKey {
 }
 
 /** What flow control finds a Job by. Keys include the namespace, and are unique per handler. */
-export interface FlowColumns {
+export type FlowColumns = {
   readonly groupKey: string;
   readonly priority: number;
   /** While the Job holds this key, an enqueue with the same key resolves to it. */
   readonly uniqueKey?: string | undefined;
   /** Jobs with the same key run one after the other. */
   readonly debounceKey?: string | undefined;
-}
+};
 
 /** A change of a Job that was read before. Without `next` its record is removed. */
 export interface JobWrite {
@@ -152,10 +152,10 @@ export interface ScheduleChange {
 }
 
 /** A handler, and the earliest due time of its waiting Jobs. */
-export interface WaitingWork {
+export type WaitingWork = {
   readonly work: string;
   readonly since: Instant;
-}
+};
 
 /** Nothing that comes due is decided until then. */
 export interface Pause {

@@ -50,7 +50,7 @@ export interface RunCount extends Pick<LedgerRecord, "outcome" | "firstAt" | "la
   readonly endedAt?: Instant | undefined;
 }
 
-export interface ScheduleFilter {
+export type ScheduleFilter = {
   readonly uid?: string | undefined;
   readonly namespace?: string | undefined;
   readonly name?: string | undefined;
@@ -63,12 +63,12 @@ export interface ScheduleFilter {
   /** Those that were removed, as long as something is known of them, and no others. */
   readonly isRemoved?: boolean | undefined;
   readonly limit: number;
-}
+};
 
 /** A run that failed, or an occurrence that came due and was not started in time. */
 export type Trouble = "failed" | "missed";
 
-export interface RunFilter {
+export type RunFilter = {
   readonly scheduleUid?: string | undefined;
   readonly schedule?: string | undefined;
   readonly origin?: string | undefined;
@@ -82,7 +82,7 @@ export interface RunFilter {
   /** Rows after this one, in descending order of these fields. Otherwise ties are unsorted. */
   readonly after?: Pick<LedgerRecord, "lastAt" | "scheduleUid" | "origin"> | undefined;
   readonly limit: number;
-}
+};
 
 /** The finished runs of a schedule with one outcome, after the newest `keep` of them. */
 export interface OldRunFilter {

@@ -277,8 +277,8 @@ export interface Placement {
 }
 
 /** How many Jobs of a kind of work a remote worker has. */
-export interface PlacedWork {
+export type PlacedWork = {
   readonly worker: string;
   readonly work: string;
   readonly count: number;
-}
+};
