@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { temporaryFolder } from "./support/mesh.ts";
 import { fixture, unpackServer } from "./support/released-data.ts";
 
-it.each(["938587e", "e67ec33", "9348852", "2726143"] as const)(
+it.each(["938587e", "e67ec33", "9348852", "2726143", "531be66c"] as const)(
   "an agent continues the journal of %s",
   async (release) => {
     const { path, remove } = temporaryFolder();

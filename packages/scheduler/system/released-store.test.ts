@@ -4,6 +4,7 @@ import { describe, onTestFinished } from "vitest";
 import { postgresStore } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
+import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
 import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
 import {
@@ -85,5 +86,12 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
   "the PostgreSQL dump of c91b7496, with children and messages",
   () => {
     releasedWaitsContract(storeIn("c91b7496"));
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of 531be66c, with stored errors and calls from SQL",
+  () => {
+    releasedErrorsContract(storeIn("531be66c"));
   },
 );

@@ -7,10 +7,11 @@ import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.t
 import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
-import { buildReleases, type Release } from "./releases.ts";
+import { buildReleases, type Release, ROLLING_RELEASES } from "./releases.ts";
 
-const releases = await buildReleases("c91b7496");
-const { previous, current } = releases;
+const builds = await Promise.all(
+  ROLLING_RELEASES.map(async (commit) => ({ commit, ...(await buildReleases(commit)) })),
+);
 type Name = "previous" | "current";
 
 const STEP = fc.record({
@@ -23,7 +24,11 @@ const STEP = fc.record({
   mayReserve: fc.boolean(),
 });
 
-describe.each<Name>(["previous", "current"])("on a schema of the %s release", (creator) => {
+const schemas = builds.flatMap((build) =>
+  (["previous", "current"] as const).map((creator) => [build.commit, creator, build] as const),
+);
+
+describe.each(schemas)("beside %s, on a schema of the %s release", (_, creator, releases) => {
   it.each<FlowLimits>([
     { ordered: true },
     { concurrency: { perGroup: 2 } },
@@ -72,8 +77,8 @@ describe.each<Name>(["previous", "current"])("on a schema of the %s release", (c
   });
 });
 
-/** A schema that c91b7496 has created. */
-async function previousSchema() {
+/** A schema that a release has created. */
+async function schemaOf(previous: Release) {
   const fixture = postgresFixture();
   const { admin, schema, newPool } = fixture;
   await previous.migrate(admin, { schema });
@@ -102,40 +107,61 @@ async function previousSchema() {
   };
 }
 
-it("a restricted role of c91b7496 keeps working and restarts, without new grants", async () => {
-  const { admin, schema, newPool, start, problems } = await previousSchema();
-  const role = `${schema}_app`;
-  await admin.query(`create role ${role} login; ${previous.grantsSql({ schema, role })}`);
-  onTestFinished(async () => void (await admin.query(`drop owned by ${role}; drop role ${role}`)));
-  const url = new URL(serverUrl);
-  url.username = role;
-  const pool = newPool({ connectionString: url.href });
-  const old = await start(previous, pool);
-  await migrate(admin, { schema, onWarning() {} });
-  await admin.query(`revoke execute on all functions in schema ${schema} from public`);
-  await old.runJob();
-  await old.stop();
-  for (const release of [previous, current]) await (await start(release, pool)).stop();
-  expect(problems).toEqual([]);
+describe.each(builds)("beside $commit", ({ previous, current }) => {
+  it("a restricted role keeps working and restarts, without new grants", async () => {
+    const { admin, schema, newPool, start, problems } = await schemaOf(previous);
+    const role = `${schema}_app`;
+    await admin.query(`create role ${role} login; ${previous.grantsSql({ schema, role })}`);
+    onTestFinished(
+      async () => void (await admin.query(`drop owned by ${role}; drop role ${role}`)),
+    );
+    const url = new URL(serverUrl);
+    url.username = role;
+    const pool = newPool({ connectionString: url.href });
+    const old = await start(previous, pool);
+    await migrate(admin, { schema, onWarning() {} });
+    await admin.query(`revoke execute on all functions in schema ${schema} from public`);
+    await old.runJob();
+    await old.stop();
+    for (const release of [previous, current]) await (await start(release, pool)).stop();
+    expect(problems).toEqual([]);
+  });
+
+  it("the migration gets its locks between the calls of busy workers, and fails none", async () => {
+    const { admin, schema, start, problems } = await schemaOf(previous);
+    const workers = await Promise.all(Array.from({ length: 8 }, () => start(previous)));
+    let isMigrated = false;
+    const load = workers.map(async ({ runJob }, i) => {
+      while (!isMigrated) await runJob(`tenant-${i}`);
+      await runJob();
+    });
+    await migrate(admin, { schema, onWarning() {} }).finally(() => {
+      isMigrated = true;
+    });
+    await Promise.all(load);
+    expect(problems).toEqual([]);
+  });
+
+  it("the finishing step of either release changes nothing, and raises no warning", async () => {
+    const { admin, schema, start, lock, problems } = await schemaOf(previous);
+    const workers = [await start(previous), await start(current)];
+    const client = await admin.connect();
+    onTestFinished(() => client.release(true));
+    client.on("notice", ({ message }) => problems.push(String(message)));
+    const unlock = await lock("jobs", "access share");
+    for (const release of [previous, current]) {
+      await client.query(release.finishUpgradeSql({ schema }));
+    }
+    await unlock();
+    for (const worker of workers) await worker.runJob();
+    await start(previous);
+    expect(problems).toEqual([]);
+  });
 });
 
-it("the migration gets its locks between the calls of busy workers, and fails none", async () => {
-  const { admin, schema, start, problems } = await previousSchema();
-  const workers = await Promise.all(Array.from({ length: 8 }, () => start(previous)));
-  let isMigrated = false;
-  const load = workers.map(async ({ runJob }, i) => {
-    while (!isMigrated) await runJob(`tenant-${i}`);
-    await runJob();
-  });
-  await migrate(admin, { schema, onWarning() {} }).finally(() => {
-    isMigrated = true;
-  });
-  await Promise.all(load);
-  expect(problems).toEqual([]);
-});
-
-it("the migration scans no Jobs", async () => {
-  const { admin, schema, start } = await previousSchema();
+it("the migration from c91b7496 scans no Jobs", async () => {
+  const { previous } = builds.find(({ commit }) => commit === "c91b7496") ?? expect.fail();
+  const { admin, schema, start } = await schemaOf(previous);
   await (await start(previous)).stop();
   await admin.query(`insert into ${schema}.jobs (namespace, id, version, work, status, spec, created_at)
     select 'old', n, 1, 'mail', 'succeeded', repeat(' ', 1700), 0 from generate_series(1, 10000) n`);
@@ -147,20 +173,4 @@ it("the migration scans no Jobs", async () => {
   expect(rows).toEqual([{ scans: "0" }]);
   await client.query("commit");
   await (await start(previous)).stop();
-});
-
-it("the finishing step of either release changes nothing, and raises no warning", async () => {
-  const { admin, schema, start, lock, problems } = await previousSchema();
-  const workers = [await start(previous), await start(current)];
-  const client = await admin.connect();
-  onTestFinished(() => client.release(true));
-  client.on("notice", ({ message }) => problems.push(String(message)));
-  const unlock = await lock("jobs", "access share");
-  for (const release of [previous, current]) {
-    await client.query(release.finishUpgradeSql({ schema }));
-  }
-  await unlock();
-  for (const worker of workers) await worker.runJob();
-  await start(previous);
-  expect(problems).toEqual([]);
 });

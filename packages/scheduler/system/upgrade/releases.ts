@@ -15,6 +15,9 @@ type Program = "open-store" | "flow-service" | "idle-worker";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
+/** The releases whose processes may share a database with those of the work tree. */
+export const ROLLING_RELEASES = ["c91b7496", "531be66c"] as const;
+
 /** Builds a release from the Git history, which a shallow clone lacks, and the work tree. */
 export async function buildReleases(commit: string, programs: readonly Program[] = []) {
   const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));

@@ -1,45 +1,54 @@
-// Calls from SQL beside a worker of release c91b7496, across SIGKILL, and in large numbers.
+// Calls from SQL beside a worker of a release, across SIGKILL, and in large numbers.
 
 import type { HandlerContext } from "@mesh/scheduler";
 import { expect, it, onTestFinished } from "vitest";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { sqlCallsFixture, WAIT } from "../sql-calls-fixture.ts";
-import { buildReleases, type Release } from "./releases.ts";
+import { buildReleases, type Release, ROLLING_RELEASES } from "./releases.ts";
 
-const { previous, current } = await buildReleases("c91b7496", ["idle-worker"]);
+const builds = await Promise.all(
+  ROLLING_RELEASES.map(async (commit) => ({
+    commit,
+    ...(await buildReleases(commit, ["idle-worker"])),
+  })),
+);
+const { current } = builds[0] ?? expect.fail();
 
-it("a worker of c91b7496 runs what a new process converts, and can restart", async () => {
-  const { admin, newPool, schema } = postgresFixture();
-  const problems: string[] = [];
-  const approve = {
-    handler: ({ receive }: HandlerContext) => receive("approval", { timeoutSeconds: 600 }),
-  };
-  const start = async (release: Release, work: object) => {
-    const scheduler = release.createScheduler({
-      store: release.postgresStore(newPool(), { schema }),
-      work: work as { approve: typeof approve },
-      onEvent: ({ type, message }) => /problem|unreachable/.test(type) && problems.push(message),
-    });
-    onTestFinished(() => scheduler.stop());
-    await scheduler.start();
-    return scheduler;
-  };
-  const request = (id: string) =>
-    admin.query(
-      `select ${schema}.send(${schema}.enqueue('approve', null, $1), 'approval', to_jsonb($2::text))`,
-      [{ id }, id],
-    );
-  const old = await start(previous, { approve });
-  await current.migrate(admin, { schema });
-  await request("before");
-  const fresh = await start(current, { other() {} });
-  expect(await fresh.waitFor("before")).toMatchObject({ result: "before" });
-  await old.stop();
-  await start(previous, { approve });
-  await request("after");
-  expect(await fresh.waitFor("after")).toMatchObject({ result: "after" });
-  expect(problems).toEqual([]);
-});
+it.each(builds)(
+  "a worker of $commit runs calls from SQL, and can restart",
+  async ({ previous }) => {
+    const { admin, newPool, schema } = postgresFixture();
+    const problems: string[] = [];
+    const approve = {
+      handler: ({ receive }: HandlerContext) => receive("approval", { timeoutSeconds: 600 }),
+    };
+    const start = async (release: Release, work: object) => {
+      const scheduler = release.createScheduler({
+        store: release.postgresStore(newPool(), { schema }),
+        work: work as { approve: typeof approve },
+        onEvent: ({ type, message }) => /problem|unreachable/.test(type) && problems.push(message),
+      });
+      onTestFinished(() => scheduler.stop());
+      await scheduler.start();
+      return scheduler;
+    };
+    const request = (id: string) =>
+      admin.query(
+        `select ${schema}.send(${schema}.enqueue('approve', null, $1), 'approval', to_jsonb($2::text))`,
+        [{ id }, id],
+      );
+    const old = await start(previous, { approve });
+    await current.migrate(admin, { schema });
+    await request("before");
+    const fresh = await start(current, { other() {} });
+    expect(await fresh.waitFor("before")).toMatchObject({ result: "before" });
+    await old.stop();
+    await start(previous, { approve });
+    await request("after");
+    expect(await fresh.waitFor("after")).toMatchObject({ result: "after" });
+    expect(problems).toEqual([]);
+  },
+);
 
 it("a SIGKILL between a page's Jobs and its messages loses and repeats nothing", async () => {
   const { sql, count, schema, lock, admin } = await sqlCallsFixture();

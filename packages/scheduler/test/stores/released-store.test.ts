@@ -5,6 +5,7 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
+import { releasedErrorsContract } from "../contracts/released-errors.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
 import { releasedSharedQueuesContract } from "../contracts/released-shared-queues.ts";
 import {
@@ -72,6 +73,10 @@ describe("the SQLite file of 2726143, with shared queues", () => {
 
 describe("the SQLite file of c91b7496, with children and messages", () => {
   releasedWaitsContract(storeIn("c91b7496"));
+});
+
+describe("the SQLite file of 531be66c, with stored errors", () => {
+  releasedErrorsContract(storeIn("531be66c"));
 });
 
 it("the manual's rollback restores the SQLite schema of 9348852", async () => {

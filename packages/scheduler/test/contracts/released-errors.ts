@@ -1,0 +1,137 @@
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler } from "../../src/index.ts";
+import { at, workOf } from "../fixtures/531be66c/handlers.ts";
+import { readStore } from "../fixtures/531be66c/read.ts";
+import { eventually } from "../support/time.ts";
+import { type ReleasedStore, releasedStoreContract } from "./released-store.ts";
+
+const INVOICE = "invoiced by release";
+
+/** What must hold for the stored errors, races and calls from SQL of `531be66c/write.ts`. */
+export function releasedErrorsContract(released: ReleasedStore): void {
+  releasedStoreContract(released, readStore);
+  const hasRequests = released.kind === "postgres";
+
+  async function setUp() {
+    const database = await released.create("released");
+    let now = at("11:30");
+    const problems: string[] = [];
+    onTestFinished(() => expect(problems).toEqual([]));
+    function connect() {
+      const scheduler = createScheduler({
+        store: database.store(() => now),
+        work: workOf("test"),
+        onEvent({ type, message }) {
+          if (/problem|worker.warning/.test(type)) problems.push(message);
+        },
+      });
+      onTestFinished(() => scheduler.stop());
+      return scheduler;
+    }
+    const scheduler = connect();
+    return {
+      database,
+      scheduler,
+      connect,
+      runAt(time: string) {
+        now = at(time);
+        return scheduler.runDue();
+      },
+      /** The Job's result if it has one, and otherwise its status. */
+      async outcome(id: string) {
+        const job = await scheduler.job(id);
+        return job?.result ?? job?.status;
+      },
+    };
+  }
+
+  it("throws a stored error again with its class and fields, and repeats no step", async () => {
+    const { scheduler, runAt, outcome } = await setUp();
+    if (!hasRequests) await scheduler.send("own-error", "paid", { by: "SQL" });
+    await scheduler.send("built-in-error", "paid", "yes");
+    await runAt("11:30");
+    expect(await outcome("own-error")).toEqual({
+      isOwnClass: true,
+      error: "declined ✗",
+      decline: { code: "insufficient_funds", cents: 1200 },
+      invoice: INVOICE,
+      message: { by: "SQL" },
+    });
+    expect(await outcome("built-in-error")).toEqual({
+      isOwnClass: true,
+      error: "fetch failed",
+      code: "ECONNRESET",
+      invoice: INVOICE,
+      message: "yes",
+    });
+  });
+
+  it("keeps a caught failure of a keyed call of children", async () => {
+    const { runAt, outcome } = await setUp();
+    await runAt("11:40");
+    expect(await outcome("regions")).toEqual(["north", "south by test"]);
+    expect(await outcome("north")).toBe("failed");
+  });
+
+  it("creates a child when the unique key that it waited for is free", async () => {
+    const { runAt, outcome } = await setUp();
+    await runAt("11:39:59");
+    expect([await outcome("remind"), await outcome("reminder")]).toEqual(["pending", undefined]);
+    await runAt("11:40");
+    await runAt("11:45");
+    expect(await outcome("remind")).toBe("reminder by test");
+  });
+
+  it("starts a delayed step at its stored time, unless it has lost its race", async () => {
+    const { scheduler, runAt, outcome } = await setUp();
+    for (const id of ["paid", "unpaid"]) await scheduler.send(id, "close", "closed");
+    await runAt("11:39:59");
+    expect([await outcome("paid"), await outcome("unpaid")]).toEqual([[990, "closed"], "pending"]);
+    await runAt("11:40");
+    expect(await outcome("unpaid")).toEqual(["cancelled by test", "closed"]);
+  });
+
+  it("keeps the pause of a RateLimitError, which has used no attempt", async () => {
+    const { runAt, outcome } = await setUp();
+    await runAt("11:39:59");
+    expect(await outcome("refused")).toBe("pending");
+    await runAt("11:40");
+    expect(await outcome("refused")).toBe("attempt 1");
+  });
+
+  it("continues the cycles and dialects of its schedules", async () => {
+    const { scheduler } = await setUp();
+    const next = (await scheduler.schedules()).map(({ name, nextAt }) => [name, nextAt]);
+    expect(Object.fromEntries(next)).toEqual({
+      cloudflare: new Date("2026-03-08T09:00Z"),
+      "every-fifth-day": new Date("2026-03-06T09:00+01:00"),
+      fortnightly: new Date("2026-03-10T10:30+01:00"),
+      spring: new Date("2026-03-16T09:00:15Z"),
+    });
+  });
+
+  it.runIf(hasRequests)("two workers convert each call from SQL once, in order", async () => {
+    const { database, scheduler, connect, outcome } = await setUp();
+    const requests = () => database.query("select id from mesh.requests");
+    expect(await requests()).toHaveLength(6);
+    await Promise.all([scheduler.start(), connect().start()]);
+    await eventually(requests).toEqual([]);
+    await eventually(() => outcome("refund-7")).toEqual([
+      { to: "Žarko", cents: 12.5 },
+      "first",
+      "second",
+    ]);
+    expect(await scheduler.job("refund-7")).toMatchObject({ group: "acme" });
+    const billing = { namespace: "billing" };
+    expect(await scheduler.job("delayed", billing)).toMatchObject({ priority: 4 });
+    expect(await scheduler.whyJob("delayed", billing)).toMatchObject({
+      until: new Date(at("11:40")),
+    });
+  });
+
+  it.runIf(hasRequests)("finds and cancels a Job from SQL without a worker", async () => {
+    const { scheduler, outcome } = await setUp();
+    expect(await outcome("refund-7")).toBe("pending");
+    expect(await scheduler.cancel("delayed", { namespace: "billing" })).toBe(true);
+  });
+}
