@@ -69,7 +69,7 @@ describe("purity of packages", () => {
     expect(checkPurity(folder)).toEqual([]);
   });
 
-  it("[C31-87] no package reads a clock", () => {
+  it("no package reads a clock", () => {
     expect(checkPurity(root)).toEqual([]);
   });
 });

@@ -116,7 +116,7 @@ describe("the host's own file", () => {
     expect(readHostConfig(joining, { MESH_JOIN_TOKEN: "j" }).joinToken).toBe("j");
   });
 
-  it("[A53-53] chooses raw-exec only where it says so (R7)", () => {
+  it("chooses raw-exec only where it says so (R7)", () => {
     expect(readHostConfig(file(LEAST), {}).engine).toBeUndefined();
     const raw = readHostConfig(file(`${LEAST}engine: {kind: raw-exec}\n`), {});
     expect(raw.engine).toEqual({ kind: "raw-exec" });

@@ -37,7 +37,7 @@ onEngine("an agent that was killed finds its tasks again", () => {
     await release(world, await eventually("the container", () => containerOf(taskId)));
   }
 
-  it("[C31-55] one that exits 5 meanwhile is reported once, then removed (A7, A8)", async () => {
+  it("one that exits 5 meanwhile is reported once, then removed (A7, A8)", async () => {
     const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
     const taskId = await start("exits-5", "exit 5");
     await node.agent.kill();
@@ -62,7 +62,7 @@ onEngine("an agent that was killed finds its tasks again", () => {
     await watch.stop();
   });
 
-  it("[C31-55] one that still runs is adopted, not started again (A7)", async () => {
+  it("one that still runs is adopted, not started again (A7)", async () => {
     const watch = await watchEngine(world.docker, { "mesh.kind": "task" });
     const taskId = await start("still-runs", "exit 0");
     await node.agent.kill();

@@ -54,7 +54,7 @@ onEngine("a node is cut off from its server", () => {
     });
   }
 
-  it("[C31-51][C31-52] work is done twice under one key when its report is lost (J12)", async () => {
+  it("work is done twice under one key when its report is lost (J12)", async () => {
     await world.apply(template("twice"));
     const { tasks } = await running("twice");
     await cutUntilLost("twice", tasks[0]?.id ?? "", "twice");
@@ -66,7 +66,7 @@ onEngine("a node is cut off from its server", () => {
     expect(folders).toHaveLength(1);
   });
 
-  it("[C31-123][C31-52] one scheduled run is created once and attempted twice (J12)", async () => {
+  it("one scheduled run is created once and attempted twice (J12)", async () => {
     await world.apply(`{ name: minutely, schedule: "* * * * *", missedScheduleLimit: 1,
       concurrencyPolicy: Forbid, jobTemplate: ${body("scheduled")} }`);
     const name = await eventually("the run of a minute", () => firstRun("minutely"), {
@@ -87,7 +87,7 @@ onEngine("a node is cut off from its server", () => {
     expect(created).toHaveLength(1);
   });
 
-  it("[C31-126] tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
+  it("tasks end before the lease does, are lost and retried; late reports are ignored (S4)", async () => {
     await world.apply(`{ name: long, image: "${world.image}", backoffLimit: 1,
       command: ${shell('[ "$MESH_ATTEMPT" = 2 ] || { trap "exit 9" TERM; sleep 120 & wait; }')} }`);
     const { tasks } = await running("long");

@@ -28,7 +28,7 @@ async function processesOf(pattern: RegExp): Promise<string[]> {
 }
 
 describe("the services of the system tests", () => {
-  it("[C31-141] leave no file, process, mount or bridge behind", async () => {
+  it("leave no file, process, mount or bridge behind", async () => {
     const services = await startServices();
     expect(services.missing).toEqual([]);
     expect(await leftovers(process.pid)).not.toEqual([]);

@@ -66,7 +66,7 @@ onEngine("a Job is executed, not only reported", () => {
     return record;
   };
 
-  it("[C31-33][C31-34] exit 3 of the container is exit 3 of the task, and the Job failed", async () => {
+  it("exit 3 of the container is exit 3 of the task, and the Job failed", async () => {
     const line = `${untilReleased}; exit 3`;
     expect(recordOf(await execute("exits-3", line))).toEqual({
       image: world.image,
@@ -77,7 +77,7 @@ onEngine("a Job is executed, not only reported", () => {
     });
   });
 
-  it("[C31-33][C31-34] exit 0 succeeded, and what it printed is in the log (A8)", async () => {
+  it("exit 0 succeeded, and what it printed is in the log (A8)", async () => {
     const line = `${untilReleased}; printf 'atlas report\\n'`;
     const executed = await execute("prints", line);
     expect(recordOf(executed)).toEqual({
@@ -90,7 +90,7 @@ onEngine("a Job is executed, not only reported", () => {
     expect(executed[2].output).toContain("atlas report");
   });
 
-  it("[C31-60] history is taken before cleanup, and only own containers go (A7)", async () => {
+  it("history is taken before cleanup, and only own containers go (A7)", async () => {
     const foreign = await foreignContainers(world);
     const line = '[ "$MESH_ATTEMPT" = 2 ] || exit 3; sleep 300';
     await world.apply(job("cleaned", line).replace("backoffLimit: 0", "backoffLimit: 1"));
@@ -111,7 +111,7 @@ onEngine("a Job is executed, not only reported", () => {
     }
   });
 
-  it("[C31-124] a server as delivered creates a run within the schedule's minute (S8)", async () => {
+  it("a server as delivered creates a run within the schedule's minute (S8)", async () => {
     await world.apply(`{ name: minutely, schedule: "* * * * *", jobTemplate:
       { image: "${world.image}", command: ${shell("exit 0")} } }`);
     const run = await eventually("the run", () => scheduledRun(world, "minutely"), {

@@ -26,7 +26,7 @@ onEngine("a host keeps time by itself", () => {
 
   afterAll(() => world?.stop());
 
-  it("[A53-21] it fires without its server, and reports each run once (A2, A8)", async () => {
+  it("it fires without its server, and reports each run once (A2, A8)", async () => {
     await eventually("a current node", async () => {
       const { status, generation } = await world.client.node("ams");
       return status?.current && status.generation === generation ? true : undefined;

@@ -49,7 +49,7 @@ onEngine("a registry that wants a password", () => {
     });
   }
 
-  it("[C31-16] Jobs, services and schedules pull with the host's credentials (S6)", async () => {
+  it("Jobs, services and schedules pull with the host's credentials (S6)", async () => {
     const [forJob, forService, forSchedule] = await Promise.all(
       ["for-job", "for-service", "for-schedule"].map(privateImage),
     );
@@ -75,7 +75,7 @@ resources:
     expect(run.outcome).toBe("succeeded");
   });
 
-  it("[C31-16] without them it is a failed start that reports it (S6, A8)", async () => {
+  it("without them it is a failed start that reports it (S6, A8)", async () => {
     await world.apply(job("without-login", await privateImage("refused"), "ber"));
     const { job: failed, tasks } = await endOf("without-login");
     expect(failed.status).toBe("failed");

@@ -97,7 +97,7 @@ onEngine("a real module recurs on a real engine", () => {
       ({ Config }) => Config.Labels["mesh.container"] === name,
     );
 
-  it("[A53-61] it fires on its minutes, and the node is current before the first (A1–A3)", () => {
+  it("it fires on its minutes, and the node is current before the first (A1–A3)", () => {
     const [first, second] = endsOf("sync");
     expect([first?.outcome, second?.outcome]).toEqual(["succeeded", "succeeded"]);
     expect((second?.occurrenceAt ?? 0) - (first?.occurrenceAt ?? 0)).toBe(60_000);
@@ -116,7 +116,7 @@ onEngine("a real module recurs on a real engine", () => {
     expect(recordsOf("never-due")).toEqual([]);
   });
 
-  it("[A53-62] a run has the account and exactly the volumes of its module (R3, R8)", async () => {
+  it("a run has the account and exactly the volumes of its module (R3, R8)", async () => {
     const [service] = containersOf("web");
     expect(containersOf("sync").length).toBeGreaterThanOrEqual(2);
     for (const run of containersOf("sync")) {
@@ -130,7 +130,7 @@ onEngine("a real module recurs on a real engine", () => {
     expect(seen.trim().split("\n").length).toBeGreaterThanOrEqual(2);
   });
 
-  it("[A53-50] a run is a pinned image under a scoped account, and nothing more (R7)", async () => {
+  it("a run is a pinned image under a scoped account, and nothing more (R7)", async () => {
     const pinned = await world.docker.getImage(world.image).inspect();
     expect(containersOf("sync").length).toBeGreaterThanOrEqual(2);
     for (const { Image, Config, HostConfig, Mounts } of containersOf("sync")) {
@@ -147,7 +147,7 @@ onEngine("a real module recurs on a real engine", () => {
     }
   });
 
-  it("[A53-44] two runs share all but their identity, and only volumes pass between (A3)", async () => {
+  it("two runs share all but their identity, and only volumes pass between (A3)", async () => {
     const [first, second] = containersOf("sync") as [Container, Container];
     expect(first.Id).not.toBe(second.Id);
     expect(variable(first, "MESH_RUN_ID")).not.toBe(variable(second, "MESH_RUN_ID"));
@@ -164,7 +164,7 @@ onEngine("a real module recurs on a real engine", () => {
     await expect(readInside(world, service as Container, "/data/stale")).rejects.toThrow();
   });
 
-  it("[A53-45] after a run that was killed the next one starts as usual (A3)", async () => {
+  it("after a run that was killed the next one starts as usual (A3)", async () => {
     const [killed, next] = recordsOf("victim").filter(({ outcome }) => outcome !== "started");
     expect(killed).toMatchObject({ outcome: "failed", exitCode: 137 });
     expect(next?.outcome === "failed" ? next.exitCode : undefined).not.toBe(137);

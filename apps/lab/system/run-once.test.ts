@@ -26,7 +26,7 @@ onEngine("a run-once step gates what stands behind it", () => {
 
   const queues = () => world.containers({ "mesh.module": "broker", "mesh.container": "queue" });
 
-  it("[A53-63] exit 1 holds the service back; corrected, it runs, then the service (A5)", async () => {
+  it("exit 1 holds the service back; corrected, it runs, then the service (A5)", async () => {
     await world.apply(broker(world.image, "exit 1"));
     await world.mesh("assign", "broker", "--node", "ams");
     const failed = await eventually("the failure of the gate", async () => {

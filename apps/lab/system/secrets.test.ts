@@ -24,7 +24,7 @@ onEngine("a Job's environment and secrets", () => {
     });
   }
 
-  it("[C31-15] its process sees both (J1, S6)", async () => {
+  it("its process sees both (J1, S6)", async () => {
     await world.client.setSecret("default", "token", { value: "of-gold" });
     await world.apply(job("equipped", "token"));
     expect((await endOf("equipped")).job.status).toBe("succeeded");
@@ -32,7 +32,7 @@ onEngine("a Job's environment and secrets", () => {
     expect(tasks.find(({ jobName }) => jobName === "equipped")?.output).toBe("green of-gold\n");
   });
 
-  it("[C31-15] a missing secret is a failed start with a reason that names it (S6)", async () => {
+  it("a missing secret is a failed start with a reason that names it (S6)", async () => {
     await world.apply(job("unequipped", "nowhere"));
     const { job: failed, tasks } = await endOf("unequipped");
     expect(failed.status).toBe("failed");

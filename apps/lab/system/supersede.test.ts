@@ -24,7 +24,7 @@ onEngine("a schedule whose newest occurrence wins", () => {
     await world?.stop();
   });
 
-  it("[C31-114] Supersede starts the new run after the old one's end only (D7, S4)", async () => {
+  it("Supersede starts the new run after the old one's end only (D7, S4)", async () => {
     const stubborn = 'trap "" TERM; i=0; while [ $i -lt 80 ]; do sleep 1; i=$((i+1)); done';
     await world.apply(`{ name: shared, schedule: "* * * * *", concurrencyPolicy: Supersede,
       jobTemplate: { image: "${world.image}", command: ${shell(stubborn)} } }`);

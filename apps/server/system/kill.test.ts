@@ -86,7 +86,7 @@ function addBacklog(dataDir: string): void {
 }
 
 describe("a killed server (S1)", () => {
-  it("[C31-125] SIGKILL and start: schedules, Jobs, tasks, history and ledger are all there", async () => {
+  it("SIGKILL and start: schedules, Jobs, tasks, history and ledger are all there", async () => {
     expect(existsSync(MAIN), "npm run build comes first").toBe(true);
     const dataDir = newFolder();
     const first = await launch(dataDir);

@@ -144,7 +144,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     return state.exit;
   };
 
-  it("[C31-31] a child killed for memory hides behind exit 0: failed, outOfMemory (A8)", async () => {
+  it("a child killed for memory hides behind exit 0: failed, outOfMemory (A8)", async () => {
     const exit = await endOf(
       specOf(["sh", "-c", "tail /dev/zero; exit 0"], { memoryBytes: 16 * MiB }),
     );
@@ -152,7 +152,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     expect(taskEndOf(exit)).toMatchObject({ status: "failed", reason: "outOfMemory" });
   });
 
-  it("[C31-31] the engine goes away during a wait: reconnected, and the code is reported (A8)", async () => {
+  it("the engine goes away during a wait: reconnected, and the code is reported (A8)", async () => {
     const line = await cuttable();
     const clock = countingClock();
     const far = connect(line.path, clock);
@@ -214,7 +214,7 @@ describe.runIf(isThere)("the Docker adapter", () => {
     ]);
   });
 
-  it("the memory of the seed's example, 1Mi, is raised to what the engine takes", async () => {
+  it("a memory limit of 1Mi is raised to what the engine takes", async () => {
     const exit = await endOf(
       specOf(["sh", "-c", "printf 'atlas report\\n'"], { memoryBytes: MiB }),
     );

@@ -181,7 +181,7 @@ describe.runIf(isThere)("a registry with a password (S6)", () => {
     server.close();
   });
 
-  it("[C31-16] without the host's credentials each kind is a failed start that says so", async () => {
+  it("without the host's credentials each kind is a failed start that says so", async () => {
     const { status, run, task } = await runEachKind({}, guarded);
     const text = /credentials for 127\.0\.0\.1/;
     expect(status).toMatchObject({
@@ -201,7 +201,7 @@ describe.runIf(isThere)("a registry with a password (S6)", () => {
     });
   });
 
-  it("[C31-16] with them a service, a schedule and a Job's task all start", async () => {
+  it("with them a service, a schedule and a Job's task all start", async () => {
     const { status, run, task } = await runEachKind({ [address]: LOGIN }, guarded);
     expect(status).toMatchObject({ applied: true, current: true });
     expect(run).toMatchObject({ outcome: "succeeded", exitCode: 0 });

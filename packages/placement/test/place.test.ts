@@ -36,7 +36,7 @@ function placed(pending: readonly PendingTask[], nodes: readonly NodeState[]): s
 }
 
 describe("placeTasks", () => {
-  it("[C31-12] takes a Job's task as any other work, by its constraint, or says why not (S3)", () => {
+  it("takes a Job's task as any other work, by its constraint, or says why not (S3)", () => {
     const ams = node("a", { labels: { zone: "ams" } });
     const ber = node("b", { labels: { zone: "ber" } });
     const t1 = task("t1", { placement: inZone("ams") });

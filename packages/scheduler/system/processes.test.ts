@@ -27,7 +27,7 @@ async function startProcess(schema: string, journal: string): Promise<ChildProce
 }
 
 it.skipIf(url === undefined)(
-  "[C31-120] two processes on one PostgreSQL create each due occurrence once",
+  "two processes on one PostgreSQL create each due occurrence once",
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-processes-"));
     const schema = `processes_${process.pid}`;

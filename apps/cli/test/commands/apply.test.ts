@@ -45,7 +45,7 @@ describe("mesh apply", () => {
     expect(again.out.match(/unchanged/g)).toHaveLength(3);
   });
 
-  it("[C31-17] a Job's own retry limit goes through to the stored Job (J1, R5)", async () => {
+  it("a Job's own retry limit goes through to the stored Job (J1, R5)", async () => {
     const ran = await apply(job("limited", "backoffLimit: 2\n"));
     expect(ran.exitCode).toBe(0);
     const { state } = await server.client.job("default", "limited");
@@ -53,7 +53,7 @@ describe("mesh apply", () => {
     expect((await server.mesh(["get", "jobs"])).out).toMatch(/^limited +pending +1\/3 /m);
   });
 
-  it("[C31-127] a CronJob that has only warnings is stored unchanged (R5)", async () => {
+  it("a CronJob that has only warnings is stored unchanged (R5)", async () => {
     const path = join(import.meta.dirname, "../cases/cronjob-with-warnings.yaml");
     const ran = await server.mesh(["apply", "-f", path]);
     expect(ran.exitCode).toBe(0);
@@ -68,7 +68,7 @@ describe("mesh apply", () => {
     expect(jobTemplate.command?.[2]).toBe(String.raw`printf 'atlas report\n'`);
   });
 
-  it("[C31-130] missedScheduleLimit goes through to the stored schedule (D1, R5)", async () => {
+  it("missedScheduleLimit goes through to the stored schedule (D1, R5)", async () => {
     const ran = await apply(cronJob("late", "missedScheduleLimit: 2\n"));
     expect(ran.exitCode).toBe(0);
     const { schedule } = await server.client.cronJob("default", "late");
@@ -110,7 +110,7 @@ describe("mesh apply", () => {
 });
 
 describe("mesh apply: what is wrong is refused, and nothing is stored", () => {
-  it("[C31-133] unknown fields: place, nearest name, exit code 2, nothing stored (R4, S5)", async () => {
+  it("unknown fields: place, nearest name, exit code 2, nothing stored (R4, S5)", async () => {
     const path = file("bad.yaml", cronJob("nothing", "missedschedulelimit: 2\n", "  retries: 1\n"));
     const ran = await server.mesh(["apply", "-f", path]);
     expect(ran).toMatchObject({ exitCode: 2, out: "" });
@@ -136,22 +136,19 @@ describe("mesh apply: what is wrong is refused, and nothing is stored", () => {
     ["0 24 * * *", "cron.range"],
     ["@daily", "cron.macro"],
     ["0 0 3 * * *", "cron.fields"],
-  ])(
-    "[A53-56] schedule %j: %s, 4xx, and the old manifest stays (R2, S5)",
-    async (schedule, code) => {
-      await apply(module("kometa"));
-      const typed = await apply(module("kometa", schedule));
-      expect(typed.exitCode).toBe(2);
-      expect(typed.err).toContain(`error[${code}]`);
-      expect(typed.err).toContain("at /resources/0/schedule");
-      const { manifest } = await server.client.module("kometa");
-      const [container] = manifest.resources;
-      const changed = { ...manifest, resources: [{ ...container, schedule }] };
-      const sent = server.client.applyModule(changed as typeof manifest);
-      await expect(sent).rejects.toMatchObject({ status: 400, error: { code } });
-      expect((await server.client.module("kometa")).manifest).toEqual(manifest);
-    },
-  );
+  ])("schedule %j: %s, 4xx, and the old manifest stays (R2, S5)", async (schedule, code) => {
+    await apply(module("kometa"));
+    const typed = await apply(module("kometa", schedule));
+    expect(typed.exitCode).toBe(2);
+    expect(typed.err).toContain(`error[${code}]`);
+    expect(typed.err).toContain("at /resources/0/schedule");
+    const { manifest } = await server.client.module("kometa");
+    const [container] = manifest.resources;
+    const changed = { ...manifest, resources: [{ ...container, schedule }] };
+    const sent = server.client.applyModule(changed as typeof manifest);
+    await expect(sent).rejects.toMatchObject({ status: 400, error: { code } });
+    expect((await server.client.module("kometa")).manifest).toEqual(manifest);
+  });
 
   it("a namespace that does not exist: exit code 1, and how to create it", async () => {
     const ran = await apply(job("nowhere"), "--namespace", "team-a");

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { mesh } from "../support/mesh.ts";
 
 describe("mesh cron next", () => {
-  it("[C31-136] prints local times with offset and half of a repeated hour (C8)", async () => {
+  it("prints local times with offset and half of a repeated hour (C8)", async () => {
     const ran = await mesh([
       "cron",
       "next",
@@ -26,7 +26,7 @@ describe("mesh cron next", () => {
     });
   });
 
-  it("[C31-136] tells two instants of one wall clock apart by their offset (C8)", async () => {
+  it("tells two instants of one wall clock apart by their offset (C8)", async () => {
     const ran = await mesh([
       "cron",
       "next",
@@ -103,7 +103,7 @@ describe("mesh cron next", () => {
 });
 
 describe("mesh cron: bad input has exit code 2, the place and the cure", () => {
-  it("[A53-56] 0 24 * * * is out of range (C2)", async () => {
+  it("0 24 * * * is out of range (C2)", async () => {
     const ran = await mesh(["cron", "next", "0 24 * * *"]);
     expect(ran.exitCode).toBe(2);
     expect(ran.out).toBe("");
@@ -127,7 +127,7 @@ describe("mesh cron: bad input has exit code 2, the place and the cure", () => {
     ["0 0 30 2 *", "error[cron.never]"],
     ["CRON_TZ=UTC 0 9 * * *", "error[cron.timezone-prefix]"],
     ["", "error[cron.fields]"],
-  ])("[A53-56] %j is refused with %s (C2, C12)", async (expression, code) => {
+  ])("%j is refused with %s (C2, C12)", async (expression, code) => {
     const ran = await mesh(["cron", "next", expression]);
     expect(ran.exitCode).toBe(2);
     expect(ran.err.startsWith(code)).toBe(true);

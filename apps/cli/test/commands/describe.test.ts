@@ -33,7 +33,7 @@ const endNext = (exitCode: number, output?: string): Promise<string> => {
 const local = /\w{3} \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+0[12]:00/;
 
 describe("mesh describe job", () => {
-  it("[C31-50] one line an attempt with number, node, exit code, times (J4)", async () => {
+  it("one line an attempt with number, node, exit code, times (J4)", async () => {
     await apply(job("flaky", "backoffLimit: 1\n"));
     const first = await endNext(3, "no luck\n");
     const second = await endNext(0, "done\n");
@@ -66,7 +66,7 @@ describe("mesh describe job", () => {
     expect(out).toMatch(/^attempts +2\/2$/m);
   });
 
-  it("[C31-50] mesh get tasks lists the attempts of all Jobs, one a line (J4)", async () => {
+  it("mesh get tasks lists the attempts of all Jobs, one a line (J4)", async () => {
     const { out } = await server.mesh(["get", "tasks"]);
     const [titles = "", ...rows] = out.split("\n");
     expect(titles).toMatch(/^JOB +ATTEMPT +NODE +STATUS +EXIT +REASON +STARTED +FINISHED +TASK$/);
@@ -162,7 +162,7 @@ describe("mesh describe job", () => {
 });
 
 describe("mesh and schedules", () => {
-  it("[C31-131] the template's backoffLimit goes through: two attempts at most (R5, J1)", async () => {
+  it("the template's backoffLimit goes through: two attempts at most (R5, J1)", async () => {
     await apply(
       `name: report\nschedule: "0 0 1 1 *"\njobTemplate:\n  image: ${image}\n  backoffLimit: 1\n`,
     );
@@ -229,7 +229,7 @@ describe("mesh and schedules", () => {
     expect(resumed.out).toMatch(/^cronjob\/report resumed; next \d{4}-01-01T00:00:00Z$/);
   });
 
-  it("[C31-136] lists the next occurrence in UTC and local time with its offset (C8)", async () => {
+  it("lists the next occurrence in UTC and local time with its offset (C8)", async () => {
     const { out } = await server.mesh(["get", "cronjobs"]);
     expect(out).toMatch(/ NEXT \(UTC\) +NEXT \(Europe\/Belgrade\)$/m);
     expect(out).toMatch(/\d{4}-01-01T00:00:00Z {2}\w{3} \d{4}-01-01 01:00:00 \+01:00$/m);

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { pruner } from "../../../../packages/fleet/src/server/retention.ts";
+import { pruner } from "../../../../packages/fleet/test/support/harness.ts";
 import {
   IMAGE,
   MINUTE,

@@ -18,7 +18,7 @@ describe("a schedule that fell behind", () => {
   });
   afterAll(() => server.stop());
 
-  it("[C31-130] limit 2 from a manifest: at 12:03 the runs of 12:01 and 12:02 (D2, D1)", async () => {
+  it("limit 2 from a manifest: at 12:03 the runs of 12:01 and 12:02 (D2, D1)", async () => {
     const text = `name: late\nschedule: "* * * * *"\nmissedScheduleLimit: 2\njobTemplate:\n  image: ${image}\n`;
     const applied = await server.mesh(["apply", "-f", "-"], text);
     expect(applied).toMatchObject({ exitCode: 0, err: "" });
@@ -50,7 +50,7 @@ describe("runs that a host reported", () => {
   });
   afterAll(() => server.stop());
 
-  it("[A53-26] a run of 03:00 with exit 17 is shown, also after a restart (A3, A8)", async () => {
+  it("a run of 03:00 with exit 17 is shown, also after a restart (A3, A8)", async () => {
     const container = { type: "container", name: "kometa-sync", image, schedule: "0 3 * * *" };
     const manifest = { module: "kometa", version: 1, resources: [container] };
     await server.mesh(["apply", "-f", "-"], JSON.stringify(manifest));

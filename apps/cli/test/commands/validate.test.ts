@@ -21,7 +21,7 @@ command: ["sh", "-c", "echo hi"]
 `;
 
 describe("mesh validate", () => {
-  it("[C31-127] takes a CronJob manifest that has only warnings (R5)", async () => {
+  it("takes a CronJob manifest that has only warnings (R5)", async () => {
     const path = join(cases, "cronjob-with-warnings.yaml");
     const ran = await validate(path);
     expect(ran.exitCode).toBe(0);
@@ -34,7 +34,7 @@ describe("mesh validate", () => {
     expect((await validate("--strict", path)).exitCode).toBe(2);
   });
 
-  it("[C31-133] refuses unknown fields with place and nearest name (R4)", async () => {
+  it("refuses unknown fields with place and nearest name (R4)", async () => {
     const path = file(
       "typo.yaml",
       `name: report
@@ -59,7 +59,7 @@ jobTemplate:
     ["0 24 * * *", "cron.range"],
     ["@daily", "cron.macro"],
     ["0 0 3 * * *", "cron.fields"],
-  ])("[A53-56] a schedule %j: %s at its place (R2)", async (schedule, code) => {
+  ])("a schedule %j: %s at its place (R2)", async (schedule, code) => {
     const path = file(
       "module.yaml",
       `module: kometa

@@ -68,7 +68,7 @@ describe("mesh dev", { timeout: 60_000 }, () => {
     expect((await mesh(["get", "nodes", "--server", url])).exitCode).toBe(1);
   });
 
-  it("[C31-136] prints every time of day with its offset (C8)", async () => {
+  it("prints every time of day with its offset (C8)", async () => {
     const one = dev("times");
     await one.line(/Ctrl-C stops everything/);
     const next = await one.line(/^ {2}next at /);

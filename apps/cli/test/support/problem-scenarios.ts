@@ -1,8 +1,8 @@
 import type { RunRecord, TaskReport } from "@mesh/protocol";
-import type { FleetSettings } from "../../../../packages/fleet/src/model/settings.ts";
 import {
   advanceWith,
   createVirtualClock,
+  type FleetSettings,
   hostOf,
   IMAGE,
   MINUTE,

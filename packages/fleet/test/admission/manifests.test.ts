@@ -55,7 +55,7 @@ async function diagnosticsOf(call: Promise<unknown>): Promise<(string | undefine
 const shared = await sharedBench();
 
 describe("bad Jobs are refused and nothing is stored (S5)", () => {
-  it("[C31-04] a Job without an image, or with a negative limit, is refused (J2)", async () => {
+  it("a Job without an image, or with a negative limit, is refused (J2)", async () => {
     const { mesh } = shared;
     expect(await diagnosticsOf(mesh.createJob("default", without(job, "image")))).toEqual([
       ["shape.missing", "/image"],
@@ -69,7 +69,7 @@ describe("bad Jobs are refused and nothing is stored (S5)", () => {
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
 
-  it("[C31-06] a namespace that does not exist, or cannot, is refused (J2)", async () => {
+  it("a namespace that does not exist, or cannot, is refused (J2)", async () => {
     const { mesh } = await startBench();
     const unknown = await refusalOf(mesh.createJob("nope", job));
     expect([unknown.status, unknown.error.code]).toEqual([404, "namespace.unknown"]);
@@ -104,7 +104,7 @@ describe("bad Jobs are refused and nothing is stored (S5)", () => {
 
 describe("bad CronJobs are refused and nothing is stored (S5)", () => {
   it.each(["allow", "Never"])(
-    "[C31-63] the policy %s is refused with the allowed ones (D1)",
+    "the policy %s is refused with the allowed ones (D1)",
     async (policy) => {
       const { mesh } = shared;
       const call = mesh.createCronJob("default", wrong(cronJob, { concurrencyPolicy: policy }));
@@ -128,7 +128,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     ["name.invalid", "/secrets/0/name", { secrets: [{ name: ".." }] }],
     ["path.relative", "/volumeClaims/0/target", { volumeClaims: [{ claim: "a", target: "a" }] }],
     ["shape.unknown-key", "/retries", { retries: 1 }],
-  ])("[C31-64] the template is checked at creation: %s %s (D1)", async (code, pointer, change) => {
+  ])("the template is checked at creation: %s %s (D1)", async (code, pointer, change) => {
     const { mesh } = shared;
     const bad = wrong(cronJob, { jobTemplate: { image: IMAGE, ...change } });
     const expected = [[code, `/jobTemplate${pointer}`]];
@@ -141,7 +141,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     ["0 24 * * *", "cron.range"],
     ["* * * * * *", "cron.fields"],
     ["0 0 30 2 *", "cron.never"],
-  ])("[C31-65] the expression %s is refused at creation: %s (D1)", async (schedule, code) => {
+  ])("the expression %s is refused at creation: %s (D1)", async (schedule, code) => {
     const { mesh } = shared;
     const bad = { ...cronJob, schedule };
     expect(await diagnosticsOf(mesh.createCronJob("default", bad))).toEqual([[code, "/schedule"]]);
@@ -149,7 +149,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
 
-  it("[C31-66] the zone is checked at creation, with the nearest known name (C7)", async () => {
+  it("the zone is checked at creation, with the nearest known name (C7)", async () => {
     const { mesh } = shared;
     const belgrad = { ...cronJob, timezone: "Europe/Belgrad" };
     const { error } = await refusalOf(mesh.createCronJob("default", belgrad));
@@ -164,7 +164,7 @@ describe("bad CronJobs are refused and nothing is stored (S5)", () => {
     expect(await everything(mesh)).toEqual([[], [], []]);
   });
 
-  it("[C31-133] unknown fields are refused with the nearest name, never ignored (R4)", async () => {
+  it("unknown fields are refused with the nearest name, never ignored (R4)", async () => {
     const { mesh } = shared;
     const typo = wrong(cronJob, { missedschedulelimit: 2 });
     const { status, error } = await refusalOf(mesh.createCronJob("default", typo));
@@ -187,7 +187,7 @@ describe("bad modules are refused and the old one stays (S5)", () => {
     ["0 24 * * *", "cron.range"],
     ["@daily", "cron.macro"],
     ["0 0 3 * * *", "cron.fields"],
-  ])("[A53-56] the schedule %s is refused: %s (R2)", async (schedule, code) => {
+  ])("the schedule %s is refused: %s (R2)", async (schedule, code) => {
     const bench = await startBench();
     const { mesh } = bench;
     const host = hostOf(bench);
@@ -208,13 +208,13 @@ describe("bad modules are refused and the old one stays (S5)", () => {
 });
 
 describe("what is accepted arrives whole (R5)", () => {
-  it("[C31-17] a Job's own retry limit is stored", async () => {
+  it("a Job's own retry limit is stored", async () => {
     const { mesh } = await startBench();
     await mesh.createJob("default", { ...job, backoffLimit: 2 });
     expect((await mesh.job("default", "atlas-report")).state.job.spec.backoffLimit).toBe(2);
   });
 
-  it("[C31-130] missedScheduleLimit 2 is stored, and cuts a backlog end to end (D1)", async () => {
+  it("missedScheduleLimit 2 is stored, and cuts a backlog end to end (D1)", async () => {
     const { mesh, clock, settle } = await startBench();
     await mesh.createCronJob("default", {
       ...cronJob,
@@ -232,7 +232,7 @@ describe("what is accepted arrives whole (R5)", () => {
     ).toEqual([[NOON + 3 * MINUTE], [NOON + MINUTE, NOON + 2 * MINUTE]]);
   });
 
-  it("[C31-131] the template's limit becomes the run's: two attempts at most (J4)", async () => {
+  it("the template's limit becomes the run's: two attempts at most (J4)", async () => {
     const bench = await startBench();
     const { mesh, advance } = bench;
     const host = hostOf(bench);
@@ -252,7 +252,7 @@ describe("what is accepted arrives whole (R5)", () => {
     expect(await host.tasks()).toEqual([]);
   });
 
-  it("[C31-132] every field of a Job's and a schedule's type is read back as it was set", async () => {
+  it("every field of a Job's and a schedule's type is read back as it was set", async () => {
     const { mesh } = await startBench();
     const work = {
       image: IMAGE,

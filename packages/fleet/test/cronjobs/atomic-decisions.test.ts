@@ -41,7 +41,7 @@ async function endAt(write: string, options: { now: number; schedule: object; un
 }
 
 describe.each(WRITES)("a server that ends at the %s of a decision", (write) => {
-  it("[C31-119] leaves nothing of it, and the next one makes one run", async () => {
+  it("leaves nothing of it, and the next one makes one run", async () => {
     const due = NOON + MINUTE;
     const found = await endAt(write, { now: NOON, schedule: {}, until: due });
     expect([found.left, found.decided]).toEqual([[], []]);
@@ -49,7 +49,7 @@ describe.each(WRITES)("a server that ends at the %s of a decision", (write) => {
     expect(found.state.lastScheduleAt).toBe(due);
   });
 
-  it("[C31-145] between the two 02:30s of an autumn night: two runs, each once", async () => {
+  it("between the two 02:30s of an autumn night: two runs, each once", async () => {
     const [early, late] = [Date.UTC(2026, 9, 25, 0, 30), Date.UTC(2026, 9, 25, 1, 30)];
     const schedule = { schedule: "30 2 * * *", timezone: "Europe/Belgrade" };
     const found = await endAt(write, { now: early - MINUTE, schedule, until: late });

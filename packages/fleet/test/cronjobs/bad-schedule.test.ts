@@ -54,37 +54,34 @@ describe("one bad schedule never stops another (D1)", () => {
     ],
   ];
 
-  it.each(damages)(
-    "[C31-67] %s: the ten others fire, and an event says why",
-    async (_, damage, why) => {
-      const bench = await startBench();
-      const { mesh, advance } = bench;
-      for (const name of [...good.slice(0, 5), "bad", ...good.slice(5)]) {
-        await mesh.createCronJob("default", minutely(name));
-      }
-      await bench.settle();
-      await spoil(bench, "bad", damage);
-      await advance(MINUTE);
-      const made = (await mesh.jobs("default")).map(({ state }) => state.job.spec.name).sort();
-      expect(made).toEqual(good.map((name) => `${name}-202610131201`).sort());
-      const problems = (await mesh.events({ after: 0, limit: 1000 })).filter(
-        ({ type }) => type === "cronjob.problem",
-      );
-      expect(problems).toHaveLength(1);
-      expect(problems[0]?.subject).toEqual({ kind: "cronjob", namespace: "default", name: "bad" });
-      expect(problems[0]?.message).toMatch(why);
-      const shown = await mesh.cronJobs("default");
-      expect(shown).toHaveLength(11);
-      expect(shown.filter(({ problem }) => problem !== undefined)).toHaveLength(1);
-      // It is reported once, and the others go on.
-      for (const _ of [1, 2]) await late(bench, 5 * MINUTE);
-      expect(await mesh.jobs("default")).toHaveLength(110);
-      const again = (await mesh.events({ after: problems[0]?.id ?? 0, limit: 1000 })).filter(
-        ({ type }) => type === "cronjob.problem",
-      );
-      expect(again).toEqual([]);
-    },
-  );
+  it.each(damages)("%s: the ten others fire, and an event says why", async (_, damage, why) => {
+    const bench = await startBench();
+    const { mesh, advance } = bench;
+    for (const name of [...good.slice(0, 5), "bad", ...good.slice(5)]) {
+      await mesh.createCronJob("default", minutely(name));
+    }
+    await bench.settle();
+    await spoil(bench, "bad", damage);
+    await advance(MINUTE);
+    const made = (await mesh.jobs("default")).map(({ state }) => state.job.spec.name).sort();
+    expect(made).toEqual(good.map((name) => `${name}-202610131201`).sort());
+    const problems = (await mesh.events({ after: 0, limit: 1000 })).filter(
+      ({ type }) => type === "cronjob.problem",
+    );
+    expect(problems).toHaveLength(1);
+    expect(problems[0]?.subject).toEqual({ kind: "cronjob", namespace: "default", name: "bad" });
+    expect(problems[0]?.message).toMatch(why);
+    const shown = await mesh.cronJobs("default");
+    expect(shown).toHaveLength(11);
+    expect(shown.filter(({ problem }) => problem !== undefined)).toHaveLength(1);
+    // It is reported once, and the others go on.
+    for (const _ of [1, 2]) await late(bench, 5 * MINUTE);
+    expect(await mesh.jobs("default")).toHaveLength(110);
+    const again = (await mesh.events({ after: problems[0]?.id ?? 0, limit: 1000 })).filter(
+      ({ type }) => type === "cronjob.problem",
+    );
+    expect(again).toEqual([]);
+  });
 
   it.each(damages.slice(0, 4))(
     "%s: it is listed with its problem, and can be deleted",

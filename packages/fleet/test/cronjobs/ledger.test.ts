@@ -27,7 +27,7 @@ describe("the ledger (S2)", () => {
     await database.run(text, [JSON.stringify(state), NOON]);
   }
 
-  it("[C31-118] the name is free once the run has ended; the ledger keeps it from a second one", async () => {
+  it("the name is free once the run has ended; the ledger keeps it from a second one", async () => {
     const bench = await withHost();
     const { mesh, host, database, store } = bench;
     await mesh.createCronJob("default", minutely);
@@ -51,7 +51,7 @@ describe("the ledger (S2)", () => {
     expect((await mesh.jobs("default")).map(({ state }) => state.job.spec.name)).toEqual([name]);
   });
 
-  it("[C31-121] finished, failed, deleted or pruned: no run's end reopens its occurrence (D11)", async () => {
+  it("finished, failed, deleted or pruned: no run's end reopens its occurrence (D11)", async () => {
     const file = `${temporaryFolder()}/server.db`;
     const clock = createVirtualClock(NOON);
     const bench = await withHost({ file, clock });
@@ -86,7 +86,7 @@ describe("the ledger (S2)", () => {
     expect(await created(again)).toEqual([1, 2, 3, 4, 5, 6].map((m) => NOON + m * MINUTE));
   });
 
-  it("[C31-121] nor does it free the id of a trigger, once the run was deleted (D10)", async () => {
+  it("nor does it free the id of a trigger, once the run was deleted (D10)", async () => {
     const { mesh, host } = await withHost();
     await mesh.createCronJob("default", { ...minutely, suspended: true });
     await mesh.triggerCronJob("default", "report", { id: "once" });
@@ -96,7 +96,7 @@ describe("the ledger (S2)", () => {
     expect(await mesh.jobs("default")).toEqual([]);
   });
 
-  it("[C31-135] the evidence outlives the runs: it is still served, and replays (D9a)", async () => {
+  it("the evidence outlives the runs: it is still served, and replays (D9a)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     const limits = { successfulJobsHistoryLimit: 0 };
@@ -116,7 +116,7 @@ describe("the ledger (S2)", () => {
     expect(await runOf(bench, NOON + MINUTE)).toMatchObject({ jobStatus: "succeeded" });
   });
 
-  it("[C31-122] a name that another's active Job holds: held, reported, created once free (D10)", async () => {
+  it("a name that another's active Job holds: held, reported, created once free (D10)", async () => {
     const bench = await startBench();
     const { mesh, fleet } = bench;
     await mesh.createCronJob("default", minutely);

@@ -17,7 +17,7 @@ import {
 import { created, decideAgain, late, minutely } from "../support/schedules.ts";
 
 describe("what comes due is created (D2)", () => {
-  it("[C31-89] evaluated in the zone, kept in UTC (C7, D10)", async () => {
+  it("evaluated in the zone, kept in UTC (C7, D10)", async () => {
     const bench = await startBench({ now: Date.UTC(2026, 9, 13, 6, 59) });
     const { mesh, advance } = bench;
     const timezone = "Europe/Belgrade";
@@ -38,7 +38,7 @@ describe("what comes due is created (D2)", () => {
     });
   });
 
-  it("[C31-102] a late controller works off the backlog, every minute once (D11)", async () => {
+  it("a late controller works off the backlog, every minute once (D11)", async () => {
     const bench = await startBench();
     await bench.mesh.createCronJob("default", { ...minutely, missedScheduleLimit: 2 });
     await bench.settle();
@@ -55,7 +55,7 @@ describe("what comes due is created (D2)", () => {
     );
   });
 
-  it("[C31-103] a server that was stopped is only late: each run exists once (S2)", async () => {
+  it("a server that was stopped is only late: each run exists once (S2)", async () => {
     const file = `${temporaryFolder()}/server.db`;
     const before = await startBench({ file });
     await before.mesh.createCronJob("default", minutely);
@@ -100,7 +100,7 @@ describe("what comes due is created (D2)", () => {
 });
 
 describe("active runs (D3)", () => {
-  it("[C31-104] those of this schedule that are pending or running, and no others", async () => {
+  it("those of this schedule that are pending or running, and no others", async () => {
     const bench = await withHost();
     const { mesh, host, settle } = bench;
     await mesh.createCronJob("default", { ...minutely, suspended: true });
@@ -142,7 +142,7 @@ describe("active runs (D3)", () => {
 describe("Replace (D6)", () => {
   const replace: CronJobManifest = { ...minutely, concurrencyPolicy: "Replace" };
 
-  it("[C31-111] asks for the removal of the active ones and creates the new one (J9)", async () => {
+  it("asks for the removal of the active ones and creates the new one (J9)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createCronJob("default", replace);
@@ -160,7 +160,7 @@ describe("Replace (D6)", () => {
     }
   });
 
-  it("[C31-113] does not wait: the new run starts while the old one still stops", async () => {
+  it("does not wait: the new run starts while the old one still stops", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createCronJob("default", replace);
@@ -187,10 +187,10 @@ describe("Replace (D6)", () => {
   });
 });
 
-describe("the seed's three policies", () => {
+describe("Allow, Forbid and Replace", () => {
   type Policy = "Allow" | "Forbid" | "Replace";
 
-  /** Ch. 31's loop, transcribed: base, earliest due up to the limit, then the policy. */
+  /** The reference: base, earliest due up to the limit, then the policy. */
   function seedPass(policy: Policy, active: number, due: readonly number[], limit: number) {
     let chosen = due.slice(0, limit > 0 ? limit : 100);
     let deleted = 0;
@@ -206,7 +206,7 @@ describe("the seed's three policies", () => {
   );
 
   it.each(table)(
-    "[C31-116] $policy, $active active, $due due, limit $limit: as ch. 31 has it",
+    "$policy, $active active, $due due, limit $limit: equals the reference",
     async ({ policy, active, due, limit }) => {
       const bench = await startBench();
       const { mesh } = bench;

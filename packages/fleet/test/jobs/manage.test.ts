@@ -19,7 +19,7 @@ import {
 const report = { kind: "Job", name: "atlas-report", image: IMAGE } as const;
 
 describe("creating a Job (J2)", () => {
-  it("[C31-07] a name that an active Job holds is refused, and the first is unchanged", async () => {
+  it("a name that an active Job holds is refused, and the first is unchanged", async () => {
     const { mesh, host, settle } = await withHost();
     await mesh.createJob("default", report);
     const expectRefusalWhile = async (status: string): Promise<void> => {
@@ -38,7 +38,7 @@ describe("creating a Job (J2)", () => {
     expect(await mesh.jobs("default")).toHaveLength(2);
   });
 
-  it("[C31-08] the name is free in another namespace, and once the first has ended", async () => {
+  it("the name is free in another namespace, and once the first has ended", async () => {
     const { mesh, host, settle } = await withHost();
     await mesh.createNamespace("other");
     const first = await mesh.createJob("default", report);
@@ -60,7 +60,7 @@ describe("creating a Job (J2)", () => {
     expect((await mesh.job("default", "atlas-report")).state.job.id).toBe(third.state.job.id);
   });
 
-  it("[C31-10] the node is handed the spec's work, and placement its needs", async () => {
+  it("the node is handed the spec's work, and placement its needs", async () => {
     const bench = await withHost();
     const { mesh, host, settle } = bench;
     await mesh.setSecret("default", "token", { value: "s3cret", other: "no" });
@@ -124,7 +124,7 @@ describe("creating a Job (J2)", () => {
     });
   });
 
-  it("[C31-11] it stays pending, with no node, for as long as none is ready (S3)", async () => {
+  it("it stays pending, with no node, for as long as none is ready (S3)", async () => {
     const { mesh, clock, advance, settle } = await withHost();
     // The one node there is has not been heard of since it joined.
     await advance(MINUTE);
@@ -141,7 +141,7 @@ describe("creating a Job (J2)", () => {
     expect(task?.message).toBe("1 node: 1 is not ready");
   });
 
-  it("[C31-15] a secret that does not exist is a failed start that names it (S6)", async () => {
+  it("a secret that does not exist is a failed start that names it (S6)", async () => {
     const { mesh, host, settle } = await withHost();
     const secrets = [{ name: "token" }, { name: "db", key: "user" }];
     await mesh.createJob("default", { ...report, secrets });
@@ -155,7 +155,7 @@ describe("creating a Job (J2)", () => {
 });
 
 describe("reports and retries (J3, J4)", () => {
-  it("[C31-28] after it succeeded nothing more is started, for a day (J3, J10)", async () => {
+  it("after it succeeded nothing more is started, for a day (J3, J10)", async () => {
     const bench = await withHost({ settings: { leaseSeconds: (2 * DAY) / SECOND } });
     const { mesh, host } = bench;
     await mesh.createJob("default", { ...report, backoffLimit: 3 });
@@ -170,7 +170,7 @@ describe("reports and retries (J3, J4)", () => {
     expect(await host.tasks()).toEqual([]);
   });
 
-  it("[C31-39] by default a retry waits for nothing: it is placed at once (J6)", async () => {
+  it("by default a retry waits for nothing: it is placed at once (J6)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createJob("default", { ...report, backoffLimit: 1 });
@@ -186,7 +186,7 @@ describe("reports and retries (J3, J4)", () => {
     });
   });
 
-  it("[C31-40] a delay is only by asking, and holds back placement (J6)", async () => {
+  it("a delay is only by asking, and holds back placement (J6)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createJob("default", {
@@ -204,7 +204,7 @@ describe("reports and retries (J3, J4)", () => {
     expect((await host.tasks()).map(({ attempt }) => attempt)).toEqual([2]);
   });
 
-  it("[C31-42][C31-46][C31-48] the retry has the work but no node of the attempt before", async () => {
+  it("the retry has the work but no node of the attempt before", async () => {
     const bench = await withHost();
     const { mesh, host, settle } = bench;
     await mesh.setSecret("default", "token", { value: "x" });
@@ -243,7 +243,7 @@ describe("reports and retries (J3, J4)", () => {
     expect(ended.state.tasks[1]?.nodeId).toBe("b");
   });
 
-  it("[C31-50] an operator sees one line a task, with its attempt, node, code and times", async () => {
+  it("an operator sees one line a task, with its attempt, node, code and times", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
     await mesh.createJob("default", { ...report, backoffLimit: 1 });
@@ -293,7 +293,7 @@ describe("reports and retries (J3, J4)", () => {
 });
 
 describe("cancelling and deleting a Job (J8, J9)", () => {
-  it("[C31-56] a Job with nothing live is gone at once; a live one stays until its task ends", async () => {
+  it("a Job with nothing live is gone at once; a live one stays until its task ends", async () => {
     const { mesh, host, settle } = await withHost();
     await mesh.createJob("default", report);
     await settle();
@@ -318,7 +318,7 @@ describe("cancelling and deleting a Job (J8, J9)", () => {
     expect(await mesh.jobs("default")).toHaveLength(1);
   });
 
-  it("[C31-57] the node is asked to remove the live task, and afterwards holds none", async () => {
+  it("the node is asked to remove the live task, and afterwards holds none", async () => {
     const { mesh, fleet, host, settle } = await withHost();
     await mesh.createJob("default", report);
     await settle();
@@ -336,7 +336,7 @@ describe("cancelling and deleting a Job (J8, J9)", () => {
     expect(await mesh.poll({ node: "a" })).toMatchObject({ isWhole: true, tasks: [] });
   });
 
-  it("[C31-58] its volumes are free for another Job once nothing is live; the data stays", async () => {
+  it("its volumes are free for another Job once nothing is live; the data stays", async () => {
     const bench = await withHost();
     const { mesh, settle } = bench;
     const other = hostOf(bench, "b", { zone: "ams" });
@@ -358,7 +358,7 @@ describe("cancelling and deleting a Job (J8, J9)", () => {
     expect([await nodeOf("next"), await nodeOf("without")]).toEqual(["b", "a"]);
   });
 
-  it("[C31-59] until the node says so, nothing claims that the container has stopped (D3)", async () => {
+  it("until the node says so, nothing claims that the container has stopped (D3)", async () => {
     const { mesh, host, settle } = await withHost();
     const { state } = await mesh.createJob("default", report);
     await settle();

@@ -43,7 +43,7 @@ const run = (id: string, record: (Report & { kind: "run" })["record"]): Report =
 });
 
 describe("modules and declarations (R3)", () => {
-  it("[A53-55] the schedule reaches the node as it is written", async () => {
+  it("the schedule reaches the node as it is written", async () => {
     const { mesh } = await withHost();
     await mesh.applyModule(kometa);
     const { nodes } = await mesh.assignModule("kometa", "a");
@@ -245,7 +245,7 @@ describe("the link (A8)", () => {
 describe("runs of scheduled containers (A3, A4)", () => {
   const began = { occurrenceAt: NOON - 9 * 3600 * SECOND, startedAt: NOON };
 
-  it("[A53-26] a non-zero exit is shown to an operator, also after a restart (A3)", async () => {
+  it("a non-zero exit is shown to an operator, also after a restart (A3)", async () => {
     const file = `${temporaryFolder()}/server.db`;
     const clock = createVirtualClock(NOON);
     const bench = await withHost({ file, clock });
@@ -293,7 +293,7 @@ describe("runs of scheduled containers (A3, A4)", () => {
     expect((await again.mesh.events({ after: 0 })).at(-1)).toEqual(event);
   });
 
-  it("[A53-37] each skip is a record of its own, with reason and the active run's id (A4)", async () => {
+  it("each skip is a record of its own, with reason and the active run's id (A4)", async () => {
     const { mesh, host } = await withHost();
     const skip = (minute: number): Report =>
       run(`s${minute}`, {

@@ -37,7 +37,7 @@ async function startFails(config: Partial<ServerConfig>): Promise<[string, strin
 }
 
 describe("starting", () => {
-  it("[C31-124] with nothing configured a schedule has a run within its minute (S8)", async () => {
+  it("with nothing configured a schedule has a run within its minute (S8)", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"], now: NOON + 30 * SECOND });
     try {
       const server = await start();

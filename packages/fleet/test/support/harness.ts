@@ -27,6 +27,9 @@ import { openFleet } from "../../src/server/open-fleet.ts";
 import type { Receiver } from "../../src/webhooks/receivers.ts";
 import { migratedSqliteStore } from "./migrated-store.ts";
 
+export { pruner } from "../../src/server/retention.ts";
+export type { FleetSettings };
+
 /** 2026-10-13T12:00:00Z, a Tuesday: where the cases begin unless they say otherwise. */
 export const NOON = Date.UTC(2026, 9, 13, 12);
 export const SECOND = 1_000;

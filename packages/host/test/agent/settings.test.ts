@@ -18,7 +18,7 @@ const LEAST = { node: "n1", serverUrl: "http://127.0.0.1:7373" };
 const RAW = { kind: "raw-exec" } as const;
 
 describe("the settings of a host", () => {
-  it("[A53-53] allow raw-exec only where it was chosen, also where no engine responds (R7)", async () => {
+  it("allow raw-exec only where it was chosen, also where no engine responds (R7)", async () => {
     const config = { ...LEAST, dataDir: join(folder, "data") };
     const docker = { kind: "docker", socketPath: "/e.sock" } as const;
     expect(settingsOf({ ...config, engine: docker }).bound.rawExec).toBe(false);

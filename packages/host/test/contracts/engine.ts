@@ -81,7 +81,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
     };
 
     for (const code of [0, 3]) {
-      it(`[C31-31] a container that ends with ${code} is reported with that code (A8)`, async () => {
+      it(`a container that ends with ${code} is reported with that code (A8)`, async () => {
         const id = await launch({ does: "exit", code });
         const exit = await endOf(engine.wait(id, forever));
         expect(exit).toEqual({ kind: "code", exitCode: code, outOfMemory: false });
@@ -134,7 +134,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
       await stopping;
     });
 
-    it("[C31-31] one that does not listen is ended by force after the grace: 137", async () => {
+    it("one that does not listen is ended by force after the grace: 137", async () => {
       const id = await launch({ does: "ignoreAsking" });
       await harness.ready(engine, id);
       const stopping = engine.stop(id, 1);
@@ -155,7 +155,7 @@ export function engineContract(name: string, open: () => Promise<EngineHarness>)
       await engine.kill(id);
     });
 
-    it("[C31-31] an unknown command is a start that failed, with its reason (A8)", async () => {
+    it("an unknown command is a start that failed, with its reason (A8)", async () => {
       const id = await engine.create(specOf({ does: "beUnknown" }));
       const error = await engine.start(id).catch((thrown: unknown) => thrown);
       expect(isEngineError(error) && error.code).toBe("neverStarted");

@@ -44,7 +44,7 @@ const hasLabels = (labels: object, wanted: object): boolean =>
   Object.entries(wanted).every(([key, value]) => labels[key as keyof object] === value);
 
 describe("labels", () => {
-  it("[C31-54] reading what was written gives the owner back, for every kind (A7)", () => {
+  it("reading what was written gives the owner back, for every kind (A7)", () => {
     fc.assert(
       fc.property(label, owner, (host, one) => {
         expect(readLabels(host, writeLabels(host, one))).toEqual(one);
@@ -53,7 +53,7 @@ describe("labels", () => {
     );
   });
 
-  it("[C31-54] labels of another kind, module, task or host never match (A7)", () => {
+  it("labels of another kind, module, task or host never match (A7)", () => {
     fc.assert(
       fc.property(label, label, pair, (host, other, [one, two]) => {
         fc.pre(host !== other);

@@ -38,7 +38,7 @@ engineContract("simulated", async () => {
   };
 });
 
-it("[C31-31] memory that ran out is a failure with its reason, whatever the code (A8)", () => {
+it("memory that ran out is a failure with its reason, whatever the code (A8)", () => {
   expect(taskEndOf({ kind: "code", exitCode: 0, outOfMemory: true })).toMatchObject({
     status: "failed",
     reason: "outOfMemory",

@@ -27,14 +27,14 @@ async function nightly(now: string, behave?: () => Behaviour): Promise<World> {
 const nameOf = ({ spec }: SimulatedContainer) => spec.environment.MESH_NAME;
 
 describe("applying installs and runs nothing", () => {
-  it("[A53-13] `0 3 * * *` applied at 02:59:00: no create, no start (A1)", async () => {
+  it("`0 3 * * *` applied at 02:59:00: no create, no start (A1)", async () => {
     const world = await nightly("02:59:00");
     expect(world.journal.schedules()).toHaveLength(1);
     await world.until("02:59:59");
     expect(world.engine.calls).toEqual([]);
   });
 
-  it("[A53-14] the node says applied and current before any run (A1)", async () => {
+  it("the node says applied and current before any run (A1)", async () => {
     const world = await nightly("02:59:00");
     await world.until("02:59:59");
     expect(world.server.lastStatus()).toEqual({
@@ -47,7 +47,7 @@ describe("applying installs and runs nothing", () => {
     expect(world.engine.stretches).toEqual([]);
   });
 
-  it("[A53-15] a schedule converges exactly as a running service does (A1)", async () => {
+  it("a schedule converges exactly as a running service does (A1)", async () => {
     const statusOf = async (resource: ReturnType<typeof service>) => {
       const world = createWorld({ now: "02:59:00", behave: () => ({}) });
       await world.start();
@@ -61,7 +61,7 @@ describe("applying installs and runs nothing", () => {
     expect(ofService.at(-1)?.status).toMatchObject({ applied: true, current: true });
   });
 
-  it("[A53-16] due: it runs to completion, with one record of occurrence, exit and finish (A2, A3)", async () => {
+  it("due: it runs to completion, with one record of occurrence, exit and finish (A2, A3)", async () => {
     const world = await nightly("02:59:00", () => ({ afterMs: 30_000, exitCode: 0 }));
     await world.until("03:10:00");
     expect(world.startsOf("kometa-sync").map(({ startedAt }) => startedAt)).toEqual([at("03:00")]);
@@ -76,7 +76,7 @@ describe("applying installs and runs nothing", () => {
     ]);
   });
 
-  it("[A53-17] not yet due: it has not run (A2)", async () => {
+  it("not yet due: it has not run (A2)", async () => {
     const world = await nightly("02:59:00");
     await world.clock.advanceTo(at("03:00") - 1);
     expect(world.engine.stretches).toEqual([]);
@@ -84,7 +84,7 @@ describe("applying installs and runs nothing", () => {
     expect(world.engine.stretches).toHaveLength(1);
   });
 
-  it("[A53-18] `* * * * *` applied at 12:00:30 runs once at 12:01 (A1, A2)", async () => {
+  it("`* * * * *` applied at 12:00:30 runs once at 12:01 (A1, A2)", async () => {
     const world = createWorld({ now: "12:00:30" });
     await world.start();
     await world.declare(moduleOf("kometa", scheduled("* * * * *")));
@@ -92,7 +92,7 @@ describe("applying installs and runs nothing", () => {
     expect(world.startsOf("kometa-sync").map(({ startedAt }) => startedAt)).toEqual([at("12:01")]);
   });
 
-  it("[A53-19] installed inside its own minute, it fires the next day first (A1, D2)", async () => {
+  it("installed inside its own minute, it fires the next day first (A1, D2)", async () => {
     const world = await nightly("03:00:20");
     await world.until("23:59:59");
     expect(world.engine.stretches).toEqual([]);
@@ -102,7 +102,7 @@ describe("applying installs and runs nothing", () => {
     ]);
   });
 
-  it("[A53-20] goes on for ever: every fifth minute of an hour, twelve runs (A2)", async () => {
+  it("goes on for ever: every fifth minute of an hour, twelve runs (A2)", async () => {
     const world = createWorld({ now: "12:00:30", behave: () => ({ afterMs: 10_000 }) });
     await world.start();
     await world.declare(moduleOf("kometa", scheduled("*/5 * * * *")));
@@ -110,7 +110,7 @@ describe("applying installs and runs nothing", () => {
     expect(world.startsOf("kometa-sync").map(({ startedAt }) => startedAt)).toEqual(TWELVE);
   });
 
-  it("[A53-21] on the host's own clock, with the link cut, and each reported once afterwards (A2, A8)", async () => {
+  it("on the host's own clock, with the link cut, and each reported once afterwards (A2, A8)", async () => {
     const world = createWorld({ now: "12:00:30", behave: () => ({ afterMs: 10_000 }) });
     await world.start();
     await world.declare(moduleOf("kometa", scheduled("*/5 * * * *")));
@@ -132,7 +132,7 @@ describe("applying installs and runs nothing", () => {
 const TWELVE = Array.from({ length: 12 }, (_, index) => at("12:05") + index * 5 * 60_000);
 
 describe("what stands before and behind a schedule", () => {
-  it("[A53-22] a schedule is no precondition: what follows runs with no run made (A1, A3)", async () => {
+  it("a schedule is no precondition: what follows runs with no run made (A1, A3)", async () => {
     const world = createWorld({
       behave: (container) =>
         nameOf(container) === "kometa-web"
@@ -147,7 +147,7 @@ describe("what stands before and behind a schedule", () => {
     expect(world.host().status()).toMatchObject({ applied: true, current: true });
   });
 
-  it("[A53-23] a schedule behind a gate is installed when the gate has succeeded (A1, A5)", async () => {
+  it("a schedule behind a gate is installed when the gate has succeeded (A1, A5)", async () => {
     const opensAt = at("12:05:30");
     const world = createWorld({
       behave: (container) => ({
@@ -189,7 +189,7 @@ describe("what stands before and behind a schedule", () => {
     ]);
   });
 
-  it("[A53-24] applying the same again changes nothing: one run, that of 03:00 (A1)", async () => {
+  it("applying the same again changes nothing: one run, that of 03:00 (A1)", async () => {
     const world = createWorld({ now: "02:58:00", behave: () => ({ afterMs: 5000 }) });
     await world.start();
     const declaration = await world.declare(NIGHTLY);
@@ -202,7 +202,7 @@ describe("what stands before and behind a schedule", () => {
     expect(outcomes(world, "kometa-sync")).toEqual(["03:00 succeeded 0"]);
   });
 
-  it("[A53-24] the same again at the very minute does not take its run away (A1)", async () => {
+  it("the same again at the very minute does not take its run away (A1)", async () => {
     const world = await nightly("02:59:58");
     // The clock jumps over the minute, and the schedule is applied again before it is evaluated.
     world.clock.step(4000);
@@ -211,7 +211,7 @@ describe("what stands before and behind a schedule", () => {
     expect(outcomes(world, "kometa-sync")).toEqual(["03:00 succeeded 0"]);
   });
 
-  it("[A53-25] runs leave the applied state as it is, and are three more records (A1)", async () => {
+  it("runs leave the applied state as it is, and are three more records (A1)", async () => {
     let runs = 0;
     const world = createWorld({
       behave: () => {
@@ -232,7 +232,7 @@ describe("what stands before and behind a schedule", () => {
     ]);
   });
 
-  it("[A53-25] killed between install and record, the next apply installs it: one run each (A1, A7)", async () => {
+  it("killed between install and record, the next apply installs it: one run each (A1, A7)", async () => {
     for (let effect = 1; effect < 30; effect += 1) {
       const world = createWorld({ behave: () => ({ afterMs: 1000 }) });
       await world.start({ killAt: effect });

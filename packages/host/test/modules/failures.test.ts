@@ -40,7 +40,7 @@ function expectCurrentThroughout(world: World): void {
 }
 
 describe("a run that fails", () => {
-  it("[A53-26] is recorded against its module: container, occurrence, exit code (A3, A8)", async () => {
+  it("is recorded against its module: container, occurrence, exit code (A3, A8)", async () => {
     const world = await running("0 3 * * *", () => ({
       afterMs: 2000,
       exitCode: 17,
@@ -59,7 +59,7 @@ describe("a run that fails", () => {
     expect(outcomes(world, "kometa-sync")).toEqual(["03:00 failed 17"]);
   });
 
-  it("[A53-27] does not fail the apply, nor the same apply again (A3)", async () => {
+  it("does not fail the apply, nor the same apply again (A3)", async () => {
     const world = await running("0 3 * * *", () => ({ afterMs: 2000, exitCode: 17 }));
     await world.until("03:01:00");
     expect(world.host().status()).toMatchObject({ applied: true });
@@ -74,7 +74,7 @@ describe("a run that fails", () => {
     expect(world.journal.appliedGeneration()).toBe(2);
   });
 
-  it("[A53-28] does not flip the node's state: every status says current (A3)", async () => {
+  it("does not flip the node's state: every status says current (A3)", async () => {
     const world = createWorld({
       now: "02:58:00",
       leaseSeconds: 8,
@@ -90,7 +90,7 @@ describe("a run that fails", () => {
     expect(outcomes(world, "kometa-sync")).toEqual(["03:00 failed 17"]);
   });
 
-  it("[A53-29] halts no other resource, of its module or of another (A3)", async () => {
+  it("halts no other resource, of its module or of another (A3)", async () => {
     const world = createWorld({
       now: "02:58:30",
       behave: (container) => {
@@ -119,7 +119,7 @@ describe("a run that fails", () => {
     expect(world.engine.calls.filter(({ kind }) => kind === "stop")).toEqual([]);
   });
 
-  it("[A53-30] is followed by the next: two records, 1 then 0, current throughout (A3)", async () => {
+  it("is followed by the next: two records, 1 then 0, current throughout (A3)", async () => {
     const world = await running("*/5 3 * * *", (_, run) => ({
       afterMs: 1000,
       exitCode: run === 1 ? 1 : 0,
@@ -129,7 +129,7 @@ describe("a run that fails", () => {
     expectCurrentThroughout(world);
   });
 
-  it("[A53-31] always: a repeating entry, never a paused schedule (A3)", async () => {
+  it("always: a repeating entry, never a paused schedule (A3)", async () => {
     const world = await running("*/5 3 * * *", () => ({ afterMs: 1000, exitCode: 1 }));
     await world.until("03:50:30");
     expect(outcomes(world, "kometa-sync")).toEqual(
@@ -140,7 +140,7 @@ describe("a run that fails", () => {
     expectCurrentThroughout(world);
   });
 
-  it("[A53-32] is not tried again before its next occurrence (A3)", async () => {
+  it("is not tried again before its next occurrence (A3)", async () => {
     const world = await running("0 3 * * *", () => ({ afterMs: 5000, exitCode: 1 }), {
       leaseSeconds: 3600,
     });
@@ -148,7 +148,7 @@ describe("a run that fails", () => {
     expect(world.startsOf("kometa-sync")).toHaveLength(1);
   });
 
-  it("[A53-34] could not start, its command unknown: one record with a reason, then the next (A1, A3, A8)", async () => {
+  it("could not start, its command unknown: one record with a reason, then the next (A1, A3, A8)", async () => {
     const world = await running("*/5 3 * * *", (_, run) =>
       run === 1 ? { refused: 'exec: "no-such": not found' } : { afterMs: 1000, exitCode: 0 },
     );
@@ -166,7 +166,7 @@ describe("a run that fails", () => {
     expectCurrentThroughout(world);
   });
 
-  it("[A53-34] could not start, its image not to be pulled: likewise (A1, A3, A8)", async () => {
+  it("could not start, its image not to be pulled: likewise (A1, A3, A8)", async () => {
     let pulls = 0;
     const world = createWorld({
       now: "02:59:00",
@@ -201,7 +201,7 @@ describe("a run-once step that fails", () => {
     return world;
   };
 
-  it("[A53-33] halts what follows in its module: broker never created, node not current (A5)", async () => {
+  it("halts what follows in its module: broker never created, node not current (A5)", async () => {
     const world = broker(1);
     await world.start();
     await world.declare(
@@ -220,7 +220,7 @@ describe("a run-once step that fails", () => {
     expect(world.journal.appliedGeneration()).toBe(0);
   });
 
-  it("[A53-33] with exit 0 the broker is created after the seed's exit (A5)", async () => {
+  it("with exit 0 the broker is created after the seed's exit (A5)", async () => {
     const world = broker(0);
     await world.start();
     await world.declare(moduleOf("kometa", runOnce("seed"), service("broker")));

@@ -112,7 +112,7 @@ describe("files and directories of a module (R1, R8)", () => {
     expect(readdirSync(on(KOMETA))).toEqual(["config.yml"]);
   });
 
-  it("[A53-08] after a day of scheduled runs no file exists outside the module's roots (R7, R8)", async () => {
+  it("after a day of scheduled runs no file exists outside the module's roots (R7, R8)", async () => {
     const world = createWorld({
       now: "00:00:30",
       leaseSeconds: 3600,

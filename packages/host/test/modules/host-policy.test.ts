@@ -88,7 +88,7 @@ describe("a declaration that asks for more is refused whole (R7)", () => {
 
   for (const row of rows.filter(({ resource }) => resource?.type === "container")) {
     if (row.where !== "decl") continue;
-    it(`[A53-51] ${row.id} with a schedule added: the same verdict, nothing changed (R7)`, async () => {
+    it(`${row.id} with a schedule added: the same verdict, nothing changed (R7)`, async () => {
       const world = await send(withResource({ ...row.resource, schedule: "* * * * *" }));
       expect(world.server.lastStatus()?.problems[0]?.code).toBe(row.code);
       expectUntouched(world);
@@ -97,14 +97,14 @@ describe("a declaration that asks for more is refused whole (R7)", () => {
 
   const texts = ["0 24 * * *", "0 3 * * *; reboot", "$(id) * * * *", "@reboot"];
   for (const schedule of texts) {
-    it(`[A53-52] the host validates the text itself: ${schedule} is refused whole (R7)`, async () => {
+    it(`the host validates the text itself: ${schedule} is refused whole (R7)`, async () => {
       const world = await send(withResource({ ...CONTAINER, schedule }));
       expect(world.server.lastStatus()?.problems[0]?.code).toMatch(/^cron\./);
       expectUntouched(world);
     });
   }
 
-  it("[A53-52] run-once together with a schedule is refused whole (R7)", async () => {
+  it("run-once together with a schedule is refused whole (R7)", async () => {
     const world = await send(
       withResource({ ...CONTAINER, schedule: "0 3 * * *", "run-once": true }),
     );
@@ -234,7 +234,7 @@ function watchCalls(engine: SimulatedEngine): ReadonlySet<string> {
 }
 
 describe("a schedule says how often, never what", () => {
-  it("[A53-48] a day of scheduled runs asks nothing of the engine that others do not (R2, R7)", async () => {
+  it("a day of scheduled runs asks nothing of the engine that others do not (R2, R7)", async () => {
     const askedFor = async (...resources: readonly ModuleResource[]) => {
       const world = createWorld({
         now: "00:00:30",
@@ -256,7 +256,7 @@ describe("a schedule says how often, never what", () => {
     for (const one of ofSchedules) expect(ofOthers).toContain(one);
   });
 
-  it("[A53-49] the create call of a run has the expression in a label and nowhere else (R2, R7)", async () => {
+  it("the create call of a run has the expression in a label and nowhere else (R2, R7)", async () => {
     const field = (low: number, high: number) =>
       fc
         .tuple(fc.integer({ min: low, max: high }), fc.integer({ min: low, max: high }))
@@ -293,7 +293,7 @@ describe("a schedule says how often, never what", () => {
 });
 
 describe("no host command, by any way", () => {
-  it("[A53-53] only the adapter that the host's own file chooses starts processes (R7)", () => {
+  it("only the adapter that the host's own file chooses starts processes (R7)", () => {
     const sources = readdirSync(new URL("../../src", import.meta.url), {
       recursive: true,
       encoding: "utf8",
@@ -313,7 +313,7 @@ describe("no host command, by any way", () => {
   });
 
   for (const word of ["rawExec", "raw-exec", "engine"]) {
-    it(`[A53-53] ${word} sent over the link is refused, and starts nothing (R7)`, async () => {
+    it(`${word} sent over the link is refused, and starts nothing (R7)`, async () => {
       const world = await send({ ...good(1, scheduled("* * * * *")), [word]: true });
       expect(world.server.lastStatus()?.problems[0]?.code).toMatch(
         /^(bound\.change|bound\.option|shape\.unknown-key)$/,
@@ -322,7 +322,7 @@ describe("no host command, by any way", () => {
     });
   }
 
-  it("[A53-53] without raw-exec no declaration reaches a process: all goes through the engine (R7)", async () => {
+  it("without raw-exec no declaration reaches a process: all goes through the engine (R7)", async () => {
     const world = await send(good(1, service(), scheduled("* * * * *"), runOnce()));
     const run = world.engine.stretches.map(({ spec }) => spec);
     const names = new Set(run.map(({ environment }) => environment.MESH_NAME));

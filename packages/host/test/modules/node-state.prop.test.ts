@@ -42,7 +42,7 @@ async function statusesOf(
   return sent.filter((one, index) => JSON.stringify(one) !== JSON.stringify(sent[index - 1]));
 }
 
-it("[A53-35] the node's state is that of no run at all, whatever becomes of its runs (A3, A4)", async () => {
+it("the node's state is that of no run at all, whatever becomes of its runs (A3, A4)", async () => {
   const without = await statusesOf(["succeeds"], "0 0 1 1 *");
   expect(without.at(-1)).toMatchObject({ applied: true, current: true });
   await fc.assert(

@@ -11,7 +11,7 @@ import {
 
 const MINUTES = 60_000;
 
-/** `*\/5`, and the run of 12:05 lasts twelve minutes: what A53-36 to 41 look at. */
+/** `*\/5`, and the run of 12:05 lasts twelve minutes. */
 async function overrun(leaseSeconds?: number): Promise<World> {
   const world = createWorld({
     behave: () => ({
@@ -30,11 +30,11 @@ const startsOf = (world: World) =>
   world.startsOf("kometa-sync").map(({ startedAt }) => minute(startedAt));
 
 describe("due while the last run goes on", () => {
-  it("[A53-36] skipped, no second copy: starts at 12:05 and 12:20 only (A4)", async () => {
+  it("skipped, no second copy: starts at 12:05 and 12:20 only (A4)", async () => {
     expect(startsOf(await overrun())).toEqual(["12:05", "12:20"]);
   });
 
-  it("[A53-37] each skip is logged with module, container, reason and the active run (A4, D9)", async () => {
+  it("each skip is logged with module, container, reason and the active run (A4, D9)", async () => {
     const world = await overrun();
     const skips = world.server
       .reports()
@@ -56,7 +56,7 @@ describe("due while the last run goes on", () => {
     );
   });
 
-  it("[A53-38] a skipped occurrence is gone: the run ends at 12:17, nothing before 12:20 (D7)", async () => {
+  it("a skipped occurrence is gone: the run ends at 12:17, nothing before 12:20 (D7)", async () => {
     const world = await overrun();
     expect(world.startsOf("kometa-sync")[0]?.endedAt).toBe(at("12:17"));
     expect(startsOf(world)[1]).toBe("12:20");
@@ -68,13 +68,13 @@ describe("due while the last run goes on", () => {
     ]);
   });
 
-  it("[A53-39] the overrunning run is left alone and keeps its own exit code (A3, A4)", async () => {
+  it("the overrunning run is left alone and keeps its own exit code (A3, A4)", async () => {
     const world = await overrun();
     expect(world.engine.calls.filter(({ kind }) => kind === "stop")).toEqual([]);
     expect(world.startsOf("kometa-sync")[0]).toMatchObject({ endedAt: at("12:17"), exitCode: 3 });
   });
 
-  it("[A53-41] a skip is not a problem of the node: applied and current after each (A3, A4)", async () => {
+  it("a skip is not a problem of the node: applied and current after each (A3, A4)", async () => {
     const world = await overrun(8);
     for (const when of ["12:10", "12:15"]) {
       const after = world.server.statuses.find((one) => one.at > at(when));
@@ -82,7 +82,7 @@ describe("due while the last run goes on", () => {
     }
   });
 
-  it("[A53-42] the bound is per step: others of the module start in the same minute or later (A4)", async () => {
+  it("the bound is per step: others of the module start in the same minute or later (A4)", async () => {
     const world = createWorld({ now: "02:59:00", behave: () => ({ afterMs: 10 * MINUTES }) });
     await world.start();
     const minutes = Object.entries({ "kometa-sync": 0, "kometa-backup": 0, "kometa-report": 5 });

@@ -30,7 +30,7 @@ async function send(declaration: unknown) {
   return world;
 }
 
-it("[A53-04] a scheduled image that is not pinned is refused whole, nothing applied (R1, R7)", async () => {
+it("a scheduled image that is not pinned is refused whole, nothing applied (R1, R7)", async () => {
   const directory: ModuleResource = { type: "directory", path: "/var/lib/mesh/kometa" };
   const good = renderDeclaration([moduleOf("kometa", directory, scheduled("* * * * *"))], {
     node: "n1",
@@ -47,7 +47,7 @@ it("[A53-04] a scheduled image that is not pinned is refused whole, nothing appl
   expect(world.journal.appliedModules()).toEqual([]);
 });
 
-it("[A53-05] a service and a scheduled container of one module have one uid (R3)", async () => {
+it("a service and a scheduled container of one module have one uid (R3)", async () => {
   const world = createWorld();
   await world.start();
   await world.declare(
@@ -73,7 +73,7 @@ it("[A53-05] a service and a scheduled container of one module have one uid (R3)
   }
 });
 
-it("[A53-06] a service stays up, a run-once runs once, a scheduled one on its cadence (R1, A3, A5)", async () => {
+it("a service stays up, a run-once runs once, a scheduled one on its cadence (R1, A3, A5)", async () => {
   const world = createWorld({ behave: () => ({ afterMs: 1000, exitCode: 0 }) });
   await world.start();
   await world.declare(moduleOf("kometa", runOnce(), service(), scheduled("*/5 * * * *")));
@@ -89,14 +89,14 @@ it("[A53-06] a service stays up, a run-once runs once, a scheduled one on its ca
 });
 
 for (const type of ["command", "exec", "run"]) {
-  it(`[A53-07] the type ${type} is refused as a shape the host does not have (R2, R7)`, async () => {
+  it(`the type ${type} is refused as a shape the host does not have (R2, R7)`, async () => {
     const world = await send(raw({ type, name: "x", exec: ["sh", "-c", "id"] }));
     expect(world.server.lastStatus()?.problems[0]?.code).toBe("bound.shape");
     expect(world.engine.calls).toEqual([]);
   });
 }
 
-it("[A53-08] a timer is no resource, and no file goes where a system timer would be (R7, R8)", async () => {
+it("a timer is no resource, and no file goes where a system timer would be (R7, R8)", async () => {
   const timer = await send(raw({ type: "timer", name: "x", exec: ["sh"] }));
   expect(timer.server.lastStatus()?.problems[0]?.code).toBe("bound.shape");
   for (const path of ["/etc/cron.d/x", "/etc/systemd/system/x.timer"]) {
@@ -114,12 +114,12 @@ it("[A53-08] a timer is no resource, and no file goes where a system timer would
   }
 });
 
-it("[A53-11] the host's table of appliers has exactly the three types (R1, R2)", () => {
+it("the host's table of appliers has exactly the three types (R1, R2)", () => {
   const { supersede: _, ...table } = createAppliers({} as never);
   expect(Object.keys(table).sort()).toEqual(["container", "directory", "file"]);
 });
 
-it("[A53-11] beside `schedule` the host takes no word of a schedule's (R1, R2)", async () => {
+it("beside `schedule` the host takes no word of a schedule's (R1, R2)", async () => {
   const declared = renderDeclaration([moduleOf("kometa", scheduled("* * * * *"))], {
     node: "n1",
     generation: 1,
@@ -137,7 +137,7 @@ it("[A53-11] beside `schedule` the host takes no word of a schedule's (R1, R2)",
   }
 });
 
-it("[A53-12] three modules each have their own cadence, account and image (R1, R3, A2)", async () => {
+it("three modules each have their own cadence, account and image (R1, R3, A2)", async () => {
   const image = (digit: string) => `ghcr.io/acme/m${digit}@sha256:${digit.repeat(64)}`;
   const world = createWorld({
     now: "2026-10-13T00:00:00",

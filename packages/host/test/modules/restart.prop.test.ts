@@ -90,7 +90,7 @@ function expectNeverTwo(world: World): void {
   });
 }
 
-it("[A53-40] never two at once: kills anywhere, clock steps, engine away (A4, A7, D11)", async () => {
+it("never two at once: kills anywhere, clock steps, engine away (A4, A7, D11)", async () => {
   await fc.assert(
     fc.asyncProperty(story, async (reported) => {
       let nth = 0;

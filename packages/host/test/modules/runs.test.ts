@@ -28,7 +28,7 @@ async function runTwice(behave: Parameters<typeof createWorld>[0] = {}): Promise
 }
 
 describe("each run is a run of its own", () => {
-  it("[A53-44] new container and run id, everything else the same, no file passed on (A3)", async () => {
+  it("new container and run id, everything else the same, no file passed on (A3)", async () => {
     const seen: string[][] = [];
     const world = await runTwice({
       behave: (container) => {
@@ -64,7 +64,7 @@ describe("each run is a run of its own", () => {
     expect(seen).toEqual([[], []]);
   });
 
-  it("[A53-45] after a run that was killed the next starts as usual, its volume untouched (A3)", async () => {
+  it("after a run that was killed the next starts as usual, its volume untouched (A3)", async () => {
     const prefix = mkdtempSync(join(tmpdir(), "mesh-run-"));
     onTestFinished(() => rmSync(prefix, { recursive: true }));
     const found: string[][] = [];
@@ -87,7 +87,7 @@ describe("each run is a run of its own", () => {
     expect(found).toEqual([[], ["half"]]);
   });
 
-  it("[A53-46] a run gets an id of its own and its occurrence, also if it starts late (J12)", async () => {
+  it("a run gets an id of its own and its occurrence, also if it starts late (J12)", async () => {
     const world = createWorld();
     await world.start();
     await world.declare(
@@ -111,7 +111,7 @@ describe("each run is a run of its own", () => {
     }
   });
 
-  it("[A53-47] goes to completion: a run of 25 hours is never stopped (A3)", async () => {
+  it("goes to completion: a run of 25 hours is never stopped (A3)", async () => {
     const world = createWorld({
       now: "02:59:00",
       leaseSeconds: 3600,

@@ -37,7 +37,7 @@ describe("the host's clock", () => {
     ["Asia/Kolkata", -330],
     ["America/New_York", 240],
   ] as const) {
-    it(`[A53-60] every night at 3 is 03:00Z with the process in ${name} (R2, C7)`, async () => {
+    it(`every night at 3 is 03:00Z with the process in ${name} (R2, C7)`, async () => {
       process.env.TZ = name;
       expect(new Date(at("12:00")).getTimezoneOffset()).toBe(offset);
       const world = await withSchedule("0 3 * * *", "00:00:00", { leaseSeconds: 3600 });

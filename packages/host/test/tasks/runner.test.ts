@@ -67,7 +67,7 @@ describe("a task", () => {
     expect(reportsOf(world).at(-1)).toEqual(report);
   });
 
-  it("[C31-15] gets its environment, secrets and volumes as a service does (J1, S6)", async () => {
+  it("gets its environment, secrets and volumes as a service does (J1, S6)", async () => {
     const folder = emptyFolder();
     let secret = "";
     const world = createWorld({
@@ -110,7 +110,7 @@ describe("a task", () => {
     expect(JSON.stringify(world.journal.tasks())).not.toContain("s3cret");
   });
 
-  it("[C31-52] both attempts get the same run id and occurrence (J12)", async () => {
+  it("both attempts get the same run id and occurrence (J12)", async () => {
     const world = await worldWith({ afterMs: 1000, exitCode: 1 });
     const scheduledAt = at("09:00");
     world.server.setTasks([assignment({ scheduledAt })]);
@@ -125,7 +125,7 @@ describe("a task", () => {
     );
   });
 
-  it("[C31-31] that cannot start is failed with a reason, never stopped (A8)", async () => {
+  it("that cannot start is failed with a reason, never stopped (A8)", async () => {
     const world = await worldWith({ refused: "no such command" });
     world.server.setTasks([assignment()]);
     await world.until("09:00:10");
@@ -134,7 +134,7 @@ describe("a task", () => {
     ]);
   });
 
-  it("[C31-31] whose container is gone, or whose memory ran out, is failed with its reason (A8)", async () => {
+  it("whose container is gone, or whose memory ran out, is failed with its reason (A8)", async () => {
     const gone = await worldWith({});
     gone.server.setTasks([assignment()]);
     await gone.until("09:00:01");
@@ -147,7 +147,7 @@ describe("a task", () => {
     expect(reportsOf(full).at(-1)).toMatchObject({ status: "failed", reason: "outOfMemory" });
   });
 
-  it("[C31-31] ended by a restart of the engine is reported with the code it left (A8)", async () => {
+  it("ended by a restart of the engine is reported with the code it left (A8)", async () => {
     const world = await worldWith({});
     world.server.setTasks([assignment()]);
     await world.until("09:00:01");
@@ -157,7 +157,7 @@ describe("a task", () => {
   });
 
   for (const ask of ["marked removed", "listed no more"] as const) {
-    it(`[C31-57] ${ask}: stopped with grace, reported removed, nothing left (J9)`, async () => {
+    it(`${ask}: stopped with grace, reported removed, nothing left (J9)`, async () => {
       const world = await worldWith({ ignoresStop: true });
       world.server.setTasks([assignment()]);
       await world.until("09:00:05");
@@ -177,7 +177,7 @@ describe("a task", () => {
     });
   }
 
-  it("[C31-57] the containers of ended tasks go too (J9, A8)", async () => {
+  it("the containers of ended tasks go too (J9, A8)", async () => {
     const world = await worldWith({ afterMs: 1000, exitCode: 0 });
     world.server.setTasks([assignment(), assignment({ taskId: "t2" })]);
     await world.until("09:00:10");
@@ -306,7 +306,7 @@ describe("the secrets of a task", () => {
 });
 
 describe("a task and a restart", () => {
-  it("[C31-55] killed agent, container ends with 5 meanwhile: one container, 5 reported once, removed (A7, A8)", async () => {
+  it("killed agent, container ends with 5 meanwhile: one container, 5 reported once, removed (A7, A8)", async () => {
     const world = await worldWith({ afterMs: 60_000, exitCode: 5 });
     world.server.setTasks([assignment()]);
     await world.until("09:00:55");
@@ -324,7 +324,7 @@ describe("a task and a restart", () => {
     expect(world.engine.containers.size).toBe(0);
   });
 
-  it("[C31-55] likewise while it still runs: adopted, and its end reported once (A7)", async () => {
+  it("likewise while it still runs: adopted, and its end reported once (A7)", async () => {
     const world = await worldWith({ afterMs: 60_000, exitCode: 5 });
     world.server.setTasks([assignment()]);
     await world.until("09:00:20");

@@ -35,7 +35,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       return { record, state, event };
     };
 
-    it("[C31-13] each Job is assigned to one worker under concurrent requests", async () => {
+    it("each Job is assigned to one worker under concurrent requests", async () => {
       await insert("each", 20);
       const workers = ["a", "b", "c", "d"];
       const results = await Promise.all(workers.map((worker) => assignAll("each", worker)));

@@ -154,7 +154,7 @@ describe("raw-exec", () => {
     await expect.poll(() => isAlive(left), POLL).toBe(false);
   });
 
-  it("[C31-31] killed with its shell while nobody watched: failed as unknown, never success (A8)", async () => {
+  it("killed with its shell while nobody watched: failed as unknown, never success (A8)", async () => {
     const id = await run(specOf("echo ready; sleep 60"));
     await untilPrinted(engine, id);
     const next = connect();
@@ -165,7 +165,7 @@ describe("raw-exec", () => {
     expect(taskEndOf(state.exit)).toMatchObject({ status: "failed", reason: "unknown" });
   });
 
-  it("[C31-31] the machine was booted anew: a number that lives again is not the container (A8)", async () => {
+  it("the machine was booted anew: a number that lives again is not the container (A8)", async () => {
     const id = await run(specOf("echo ready; sleep 60"));
     await untilPrinted(engine, id);
     const started = join(folder, "raw", "one", "started");
