@@ -30,7 +30,7 @@ const SERIAL = [
 /** Files whose result depends on the version of PostgreSQL or Node.js. */
 const VERSION_DEPENDENT = [
   // Store contracts
-  /^system\/(postgres|clocked|dashboard|keys-and-sync)\.|contract\./,
+  /^system\/(postgres|clocked|dashboard|keys-and-sync|handler-law)\.|contract\./,
   // Query plans, triggers, session settings and request counts
   /^system\/(plans|queue|job-counts|connections|replication)\.|^system\/exchange\//,
   // Migrations

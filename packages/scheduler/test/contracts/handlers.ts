@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
 import { describe, expect, expectTypeOf, it, onTestFinished } from "vitest";
-import { z } from "zod";
+import * as z from "zod";
 import {
   createScheduler,
   defineWork,

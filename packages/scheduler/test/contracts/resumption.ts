@@ -9,6 +9,7 @@ import {
   type SchedulerEvent,
 } from "../../src/index.ts";
 import { START } from "../support/exchange.ts";
+import { isBun, itExceptOnBun } from "../support/runtime.ts";
 import type { StoreAt } from "./flow.ts";
 
 /** What a handler sees after a wait. Each run has a new scheduler, so nothing stays in memory. */
@@ -222,37 +223,43 @@ function races(storeAt: StoreAt): void {
     expect((await world.run())?.result).toBe("stop");
   });
 
-  it("of whole branches leaves the loser running, and warns at its delayed step", async () => {
-    const { run, send, done, codes } = await worldOf(storeAt, async ({ step, receive }, note) => {
-      const cancel = async () => [await step("cancel", note("cancel"), { delaySeconds: 7_200 })];
-      await Promise.race([receive("paid", DAY), cancel()]);
-      await receive("delivered", DAY);
-    });
-    await run();
-    await send(1, "paid");
-    await run();
-    await run(2);
-    expect([done, codes()]).toEqual([["cancel at 2"], ["raceOfBranches"]]);
-  });
+  itExceptOnBun(
+    "of whole branches leaves the loser running, and warns at its delayed step",
+    async () => {
+      const { run, send, done, codes } = await worldOf(storeAt, async ({ step, receive }, note) => {
+        const cancel = async () => [await step("cancel", note("cancel"), { delaySeconds: 7_200 })];
+        await Promise.race([receive("paid", DAY), cancel()]);
+        await receive("delivered", DAY);
+      });
+      await run();
+      await send(1, "paid");
+      await run();
+      await run(2);
+      expect([done, codes()]).toEqual([["cancel at 2"], ["raceOfBranches"]]);
+    },
+  );
 
-  it("of whole branches ends the loser with its Job, and runs its finally block", async () => {
-    const { run, send, done } = await worldOf(storeAt, ({ step, receive }, note) => {
-      const cancel = async () => {
-        try {
-          await step("cancel", note("cancel"), { delaySeconds: 7_200 });
-        } finally {
-          note("finally")();
-        }
-      };
-      return Promise.race([receive("paid", DAY), cancel()]);
-    });
-    await run();
-    await send(1, "paid");
-    expect((await run())?.result).toBe("paid");
-    await expect.poll(() => done).toEqual(["finally at 0", "finally at 1"]);
-  });
+  itExceptOnBun(
+    "of whole branches ends the loser with its Job, and runs its finally block",
+    async () => {
+      const { run, send, done } = await worldOf(storeAt, ({ step, receive }, note) => {
+        const cancel = async () => {
+          try {
+            await step("cancel", note("cancel"), { delaySeconds: 7_200 });
+          } finally {
+            note("finally")();
+          }
+        };
+        return Promise.race([receive("paid", DAY), cancel()]);
+      });
+      await run();
+      await send(1, "paid");
+      expect((await run())?.result).toBe("paid");
+      await expect.poll(() => done).toEqual(["finally at 0", "finally at 1"]);
+    },
+  );
 
-  it("that a timer decides is reported", async () => {
+  itExceptOnBun("that a timer decides is reported", async () => {
     const { run, codes } = await worldOf(storeAt, async ({ receive }) => {
       await Promise.race([receive("paid", DAY), setTimeout(20)]);
       await receive("delivered", DAY);
@@ -262,22 +269,25 @@ function races(storeAt: StoreAt): void {
 }
 
 function branches(storeAt: StoreAt): void {
-  it.each(["in a step", "outside a step"])("all ask at once after a lookup %s", async (where) => {
-    const { run, send, done, codes } = await worldOf(storeAt, ({ step, receive }, note) =>
-      Promise.all(
-        [1, 60, 120].map(async (ms) => {
-          const [key, lookUp] = [`${ms}`, () => setTimeout(ms)];
-          await (where === "in a step" ? step("look up", lookUp, { key }) : lookUp());
-          await step("ask", note("ask"), { key });
-          await step("thank", note(`${await receive(key, DAY)}`), { key });
-        }),
-      ),
-    );
-    await run();
-    await send(1, "60");
-    await run();
-    expect([done, codes()]).toEqual([["ask at 0", "ask at 0", "ask at 0", "60 at 1"], []]);
-  });
+  it.each(["in a step", ...(isBun ? [] : ["outside a step"])])(
+    "all ask at once after a lookup %s",
+    async (where) => {
+      const { run, send, done, codes } = await worldOf(storeAt, ({ step, receive }, note) =>
+        Promise.all(
+          [1, 60, 120].map(async (ms) => {
+            const [key, lookUp] = [`${ms}`, () => setTimeout(ms)];
+            await (where === "in a step" ? step("look up", lookUp, { key }) : lookUp());
+            await step("ask", note("ask"), { key });
+            await step("thank", note(`${await receive(key, DAY)}`), { key });
+          }),
+        ),
+      );
+      await run();
+      await send(1, "60");
+      await run();
+      expect([done, codes()]).toEqual([["ask at 0", "ask at 0", "ask at 0", "60 at 1"], []]);
+    },
+  );
 
   it("do not wait for a call whose Promise.all has rejected", async () => {
     const { run, done, client } = await worldOf(storeAt, async ({ step, children }, note) => {
@@ -306,16 +316,19 @@ function branches(storeAt: StoreAt): void {
     expect(done).toEqual(["remind at 1"]);
   });
 
-  it("that nothing awaits yet are suspended without an unhandled rejection", async () => {
-    const { run, send } = await worldOf(storeAt, async ({ receive }) => {
-      const second = (async () => `${await receive("b", DAY)}!`)();
-      return [await receive("a", DAY), await second];
-    });
-    await run();
-    await send(1, "b");
-    await send(1, "a");
-    expect((await run())?.result).toEqual(["a", "b!"]);
-  });
+  itExceptOnBun(
+    "that nothing awaits yet are suspended without an unhandled rejection",
+    async () => {
+      const { run, send } = await worldOf(storeAt, async ({ receive }) => {
+        const second = (async () => `${await receive("b", DAY)}!`)();
+        return [await receive("a", DAY), await second];
+      });
+      await run();
+      await send(1, "b");
+      await send(1, "a");
+      expect((await run())?.result).toEqual(["a", "b!"]);
+    },
+  );
 }
 
 function messages(storeAt: StoreAt): void {

@@ -7,6 +7,7 @@ import { defineWork, type HandlerContext } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 import { resumptionContract } from "../contracts/resumption.ts";
+import { itExceptOnBun } from "../support/runtime.ts";
 
 resumptionContract("memory", memoryStore);
 describe("with async hooks on", () => {
@@ -46,16 +47,19 @@ async function unwatched(handler: (context: HandlerContext) => unknown) {
   return world;
 }
 
-it("a first wait in an unwatched run costs one more run, and stops no branch", async () => {
-  const asked: number[] = [];
-  const { test, run } = await unwatched(async ({ step, receive }) => {
-    const ask = () => step("ask", () => asked.push(test.now.getTime()));
-    await Promise.all([setTimeout(30).then(ask), receive("answer", DAY).then(String)]);
-  });
-  expect([(await run()).status, asked]).toEqual(["succeeded", [0]]);
-  await run();
-  expect(test.events.filter(({ type }) => type === "job.snoozed")).toHaveLength(3);
-});
+itExceptOnBun(
+  "a first wait in an unwatched run costs one more run, and stops no branch",
+  async () => {
+    const asked: number[] = [];
+    const { test, run } = await unwatched(async ({ step, receive }) => {
+      const ask = () => step("ask", () => asked.push(test.now.getTime()));
+      await Promise.all([setTimeout(30).then(ask), receive("answer", DAY).then(String)]);
+    });
+    expect([(await run()).status, asked]).toEqual(["succeeded", [0]]);
+    await run();
+    expect(test.events.filter(({ type }) => type === "job.snoozed")).toHaveLength(3);
+  },
+);
 
 it("a first wait in an unwatched run repeats no step that fails beside it", async () => {
   let charges = 0;
@@ -116,7 +120,7 @@ it("an async step can contain a wait, with work before and after it", async () =
   expect([(await run()).result, warnings()]).toEqual([[null, 1], []]);
 });
 
-it("a step can await a function of the handler that waits", async () => {
+itExceptOnBun("a step can await a function of the handler that waits", async () => {
   const { run } = schedulerOf(({ step, receive }) => {
     const answer = (async () => (await receive("answer", DAY)) ?? "none")();
     return step("use", async () => [await answer]);
@@ -178,26 +182,29 @@ it("an error is replayed without the handler's edits", async () => {
   expect((await run()).result).toBe("charge: no");
 });
 
-it("a long stretch of code without calls is not examined, and a race can follow it", async () => {
-  const { captureStackTrace } = Error;
-  const started: string[] = [];
-  let captures = 0;
-  Error.captureStackTrace = (...values) => {
-    captures += 1;
-    captureStackTrace(...values);
-  };
-  onTestFinished(() => void Object.assign(Error, { captureStackTrace }));
-  const { run, warnings } = schedulerOf(async ({ step, receive }) => {
-    for (let i = 0; i < 50_000; i += 1) await (async () => i)();
-    const ask = async (key: string) => [await receive("a", { ...DAY, key })];
-    const late = () => step("late", () => started.push("late"), { delaySeconds: 100_000 });
-    await Promise.race([Promise.all([..."ab"].map(ask)), late()]);
-    return step("end", () => "end", { delaySeconds: 100_000 });
-  });
-  const { result } = await run();
-  expect([result, started, warnings()]).toEqual(["end", [], []]);
-  expect(captures).toBeLessThan(10_000);
-});
+itExceptOnBun(
+  "a long stretch of code without calls is not examined, and a race can follow it",
+  async () => {
+    const { captureStackTrace } = Error;
+    const started: string[] = [];
+    let captures = 0;
+    Error.captureStackTrace = (...values) => {
+      captures += 1;
+      captureStackTrace(...values);
+    };
+    onTestFinished(() => void Object.assign(Error, { captureStackTrace }));
+    const { run, warnings } = schedulerOf(async ({ step, receive }) => {
+      for (let i = 0; i < 50_000; i += 1) await (async () => i)();
+      const ask = async (key: string) => [await receive("a", { ...DAY, key })];
+      const late = () => step("late", () => started.push("late"), { delaySeconds: 100_000 });
+      await Promise.race([Promise.all([..."ab"].map(ask)), late()]);
+      return step("end", () => "end", { delaySeconds: 100_000 });
+    });
+    const { result } = await run();
+    expect([result, started, warnings()]).toEqual(["end", [], []]);
+    expect(captures).toBeLessThan(10_000);
+  },
+);
 
 /** A package that runs one function at a time, and holds a promise of its own for each. */
 const inTurn = compileFunction(
@@ -229,7 +236,7 @@ it.each<[string, (wait: (key: string) => Promise<unknown>) => Promise<unknown>]>
   expect([(await run()).status, warnings()]).toEqual(["succeeded", []]);
 });
 
-it("a promise that never ends delays the race of a wait, with a warning", async () => {
+itExceptOnBun("a promise that never ends delays the race of a wait, with a warning", async () => {
   const { run, warnings } = schedulerOf(({ receive }) =>
     Promise.race([new Promise(() => {}), receive("answer", DAY)]),
   );

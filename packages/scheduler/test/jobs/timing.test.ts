@@ -9,6 +9,7 @@ import {
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 import { timingContract } from "../contracts/timing.ts";
+import { itExceptOnBun } from "../support/runtime.ts";
 
 timingContract("memory", memoryStore);
 timingContract("SQLite", (now) => sqliteStore(":memory:", { now }));
@@ -36,7 +37,7 @@ describe("waitFor", () => {
   const warningsOf = (events: readonly SchedulerEvent[]) =>
     events.filter(({ type }) => type === "worker.warning");
 
-  it.each(Object.entries(callers))(
+  itExceptOnBun.each(Object.entries(callers))(
     "warns once if handlers fill all slots with it %s",
     async (_, define) => {
       const events: SchedulerEvent[] = [];
@@ -79,7 +80,7 @@ describe("waitFor", () => {
     expect(warningsOf(events)).toEqual([]);
   });
 
-  it("warns on the test scheduler too", async () => {
+  itExceptOnBun("warns on the test scheduler too", async () => {
     const album = later((): Promise<unknown> => scheduler.waitFor("part"));
     const scheduler = createTestScheduler({ now: "2026-01-01T00:00Z", work: { album, part() {} } });
     await scheduler.enqueue({ work: "part", id: "part" });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { z } from "zod";
+import * as z from "zod";
 import { createScheduler, defineWork } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";

@@ -2,10 +2,11 @@ import { syncBuiltinESMExports } from "node:module";
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import timerPromises, { setImmediate } from "node:timers/promises";
-import { afterAll, beforeAll, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { realTimers } from "../../src/stores/sqlite/commits.ts";
 import { memoryStore } from "../../src/testing.ts";
+import { isBun } from "./runtime.ts";
 
 const START = Date.parse("2026-12-01T12:00:10Z");
 /** What a turn of a busy event loop takes, so that time passes for a worker that is never idle. */
@@ -19,6 +20,7 @@ const TURN_MS = 1;
  * Only for memory and SQLite stores: a wait for a socket or a child process counts as idle.
  */
 export function useVirtualTime(): void {
+  if (isBun) return beforeEach(({ skip }) => skip("Bun does not tell whether its loop is idle"));
   let isRunning = true;
   let advancing: Promise<void> | undefined;
   let uninstall: (() => void) | undefined;

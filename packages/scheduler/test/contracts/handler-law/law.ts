@@ -1,8 +1,16 @@
 import fc from "fast-check";
 import { describe, it } from "vitest";
+import { isBun } from "../../support/runtime.ts";
 import { type Deploy, execute } from "./execute.ts";
 import { type AllowedHistory, allowedHistories, type History, type Run } from "./oracle.ts";
-import { messagesOf, type Program, programs, programsWithOutage, STARTS_AT } from "./programs.ts";
+import {
+  messagesOf,
+  nodesOf,
+  type Program,
+  programs,
+  programsWithOutage,
+  STARTS_AT,
+} from "./programs.ts";
 import { sourceOf } from "./source.ts";
 
 /**
@@ -14,7 +22,8 @@ export function handlerLaw(name: string, newDeploy: () => Deploy, defaultRuns: n
   const timeout = 120_000 + numRuns * 1_000;
   const check = async (arbitrary: fc.Arbitrary<Program>, runs: number): Promise<void> => {
     const deploy = newDeploy();
-    const property = fc.asyncProperty(arbitrary.map(printable), async ({ program }) => {
+    const supported = isBun ? arbitrary.filter(awaitsOnlyCalls) : arbitrary;
+    const property = fc.asyncProperty(supported.map(printable), async ({ program }) => {
       const allowed = allowedHistories(program);
       fc.pre(allowed !== undefined);
       const actual = await execute(program, deploy);
@@ -30,6 +39,13 @@ export function handlerLaw(name: string, newDeploy: () => Deploy, defaultRuns: n
     it("follows when things were sent or due, although no worker ran", () =>
       check(programsWithOutage, Math.ceil(numRuns / 3)));
   });
+}
+
+/** Whether the program keeps to the limit for a runtime without promise hooks. */
+function awaitsOnlyCalls(program: Program): boolean {
+  return nodesOf(program).every((node) =>
+    "members" in node ? node.members.every((member) => "name" in member) : node.kind !== "pause",
+  );
 }
 
 function matches(actual: History, { runs, optional, end }: AllowedHistory): boolean {
