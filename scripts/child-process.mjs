@@ -53,6 +53,9 @@ export function childEnvironment(environment) {
  * Runs a command to its end and answers its exit code and all it printed.
  * While it runs, `onAlive` is called with the elapsed seconds: every ten at first, then every
  * thirty. With `output: "inherit"` it prints to this terminal instead.
+ * @type {(command: string, args: readonly string[], options?: { cwd?: string, environment?: object,
+ *   onAlive?: (seconds: number) => void, output?: "pipe" | "inherit" })
+ *   => Promise<{ code: number, isInterrupted: boolean, output: string, seconds: number }>}
  */
 export function capture(
   command,

@@ -1,12 +1,6 @@
 // What the workspaces' last test runs say: `.results/test.json` and `.results/system.json`.
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, relative, sep } from "node:path";
-import { listWorkspaces } from "./checks/source-tree.mjs";
-
-/** The folders that have tests: every workspace, and the scripts themselves. */
-export function testedFolders(root) {
-  return ["scripts", ...listWorkspaces(root).map(({ folder }) => folder)];
-}
 
 const fileOf = (root, folder, suite) => join(root, folder, ".results", `${suite}.json`);
 

@@ -1,6 +1,7 @@
-// `npm run types:src`: type-checks the sources, without the tests, with TypeScript's native
-// compiler. That compiler has no `baseUrl`, which tsup and dependency-cruiser need, so each project
-// is checked through a temporary configuration that extends it.
+// `npm run types:src`: type-checks the sources with TypeScript's native compiler; with `--tests`,
+// as in `npm run types`, the tests too. That compiler has no `baseUrl`, which tsup and
+// dependency-cruiser need, so each project is checked through a temporary configuration that
+// extends it.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,7 +12,7 @@ const projects = {
   "packages/config/tsconfig.pure.json": undefined,
   "packages/dashboard/tsconfig.json": ["packages/dashboard/src"],
   "tsconfig.json": ["packages", "apps", "docs/examples"].map((top) => `${top}/*/src/**/*.ts`),
-  "scripts/tsconfig.json": ["scripts/release", "scripts/checks/*.ts"],
+  "scripts/tsconfig.json": ["scripts/*.ts", "scripts/release*/**/*", "scripts/checks/*.ts"],
 };
 
 const tsgo = toolEntry("@typescript/native-preview", "tsgo");
@@ -35,7 +36,7 @@ const config = join(folder, "tsconfig.json");
 // Projects share files, so the same diagnostic can come from several of them.
 const diagnostics = new Set();
 for (const [project, sources] of Object.entries(projects)) {
-  const include = absolute(sources);
+  const include = process.argv.includes("--tests") ? undefined : absolute(sources);
   writeFileSync(config, JSON.stringify({ extends: resolve(project), compilerOptions, include }));
   // Parallel checkers repeat each other's work, and other steps use the other cores.
   const args = ["--project", config, "--singleThreaded", "--pretty", "false"];

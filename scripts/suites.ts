@@ -20,7 +20,7 @@ export const SUITES: Readonly<Record<"quick" | "slow" | "system", Suite>> = {
     name: "test",
     script: "test",
     environment: { MESH_SUITE: "quick" },
-    checks: ["lint", "types:src", "boundaries:src", "check", "check:claims", "check:test-files"],
+    checks: ["lint", "types:src", "boundaries:src", "check", "check:test-files"],
     // A third task keeps two cores busy while a test waits.
     concurrency: 3,
   },

@@ -1,8 +1,11 @@
 // `npm test`, and with `--slow` or `--system` the other suites: Turborepo runs the tasks, and this
-// adds up their results. Arguments name workspaces or files; `--except=NAME` leaves one out.
+// adds up their results. Arguments name workspaces or files; `--except=NAME` leaves one out,
+// and `--skip-nightly-only` the files of .ci/nightly-only.
 import { join, relative, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
 import { capture, root, toolEntry } from "./child-process.mjs";
+import { describeLeftOut } from "./left-out.ts";
+import { readNightlyOnly } from "./nightly-only.ts";
 import { main } from "./release/command.ts";
 import { forgetResults, summarize } from "./results.mjs";
 import { SUITES, selectTests } from "./suites.ts";
@@ -14,20 +17,35 @@ await main(async () => {
       slow: { type: "boolean" },
       system: { type: "boolean" },
       except: { type: "string", multiple: true },
+      "skip-nightly-only": { type: "boolean" },
     },
   });
   const suite = SUITES[["system", "slow"].find((name) => values[name]) ?? "quick"];
   const names = positionals.map((name) => relative(root, resolve(root, name)).replaceAll(sep, "/"));
-  const selection = selectTests(root, suite, names, values.except);
+  const named = selectTests(root, suite, names, values.except);
+  const selection = values["skip-nightly-only"] ? await withoutNightlyOnly(suite, named) : named;
   for (const folder of selection.folders) forgetResults(root, folder, suite.name);
   const code = await (values.system ? runWithServices : runTasks)(suite, selection);
   const { text, hasPassed } = summarize(root, suite.name, selection, code);
+  if (suite === SUITES.quick) console.log(describeLeftOut(root, names, selection));
   console.log(text);
   process.exitCode = hasPassed ? 0 : 1;
 });
 
 /** @typedef {import("./suites.ts").Suite} Suite */
 /** @typedef {import("./suites.ts").Selection} Selection */
+
+/** @type {(suite: Suite, selection: Selection) => Promise<Selection>} */
+async function withoutNightlyOnly(suite, { folders, files }) {
+  // Loading Vitest takes a second, which other runs do not need.
+  const { filesOfSuite } = await import("./suite-files.ts");
+  const all = files.length > 0 ? files : await filesOfSuite(root, suite, folders);
+  const excluded = readNightlyOnly(root).filter(({ path }) => all.includes(path));
+  for (const { path, reason } of excluded) console.log(`Left out: ${path} (${reason})`);
+  const kept = all.filter((file) => !excluded.some(({ path }) => path === file));
+  if (kept.length === 0) throw new Error("no test is selected\nhelp: omit --skip-nightly-only");
+  return selectTests(root, suite, kept);
+}
 
 /** @type {(suite: Suite, selection: Selection, variables?: object) => Promise<number>} */
 async function runTasks(suite, { tasks, files }, variables = {}) {

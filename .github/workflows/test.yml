@@ -1,5 +1,5 @@
-# Runs .ci/run for every change, with the release rehearsal for a tag or when started by hand.
-# Every test and the Windows job run nightly.
+# Runs .ci/run for every change, with the previous release's tests and the release rehearsal for a
+# tag or when started by hand. Every test and the Windows job run nightly.
 name: Test
 
 on:
@@ -19,7 +19,7 @@ permissions:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 200
+    timeout-minutes: 240
     env:
       IS_NIGHTLY: ${{ inputs.everything || github.event_name == 'schedule' }}
     # The scripts need root on Debian. The Docker Engine that they start needs privileges, the
@@ -38,10 +38,15 @@ jobs:
         run: chown -R root:root .
       - if: env.IS_NIGHTLY == 'false'
         run: bash .ci/run
-      - name: Rehearse the release
+      - name: Run the previous release's tests, and rehearse this one
         if: env.IS_NIGHTLY == 'false' && (github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
         shell: bash
-        run: . .ci/tools && provide_node_24 && provide_bun_and_deno && npm run release:rehearse
+        run: |
+          . .ci/tools
+          provide_node_24
+          provide_bun_and_deno
+          npm run test:released
+          npm run release:rehearse
       - if: env.IS_NIGHTLY == 'true'
         run: npm run test:all
 

@@ -30,6 +30,8 @@ it("each source is checked once, with its own globals, and a pure package has no
     "apps/cli/src/main.ts(2",
     "scripts/release/pack.ts(1",
   ]);
+  const withTests = spawnSync(process.execPath, [script, "--tests"], { cwd, encoding: "utf8" });
+  expect(withTests.stdout).toContain("apps/cli/test/main.test.ts(1");
   for (const name of ["console", "process", "setTimeout"]) {
     expect(stdout).toContain(`Cannot find name '${name}'`);
   }

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { toolEntry } from "../child-process.mjs";
+import { describeLeftOut } from "../left-out.ts";
 import { summarize } from "../results.mjs";
 import { SUITES, selectTests } from "../suites.ts";
 import { plant, root } from "./planted-tree.ts";
@@ -63,6 +64,29 @@ it.each([
   const { text, hasPassed } = summarize(folder, "test", run, run.code);
   expect(text.split("\n").at(-1)).toBe(closingLine);
   expect(hasPassed).toBe(closingLine.endsWith(" 0 failed"));
+});
+
+it("a quick run names what it has left out, with the command for each kind", () => {
+  const files = ["test/quick", "test/slow", "system/one", "system/two"];
+  const folder = plant(Object.fromEntries(files.map((name) => [`packages/a/${name}.test.ts`, ""])));
+  const name = join(folder, "packages/a/test/quick.test.ts");
+  const testResults = [{ name, assertionResults: [{ fullName: "works", status: "passed" }] }];
+  mkdirSync(join(folder, "packages/a/.results"));
+  writeFileSync(join(folder, "packages/a/.results/test.json"), JSON.stringify({ testResults }));
+  const linesFor = (...names) =>
+    describeLeftOut(folder, names, { folders: ["packages/a"], files: [] })
+      .trim()
+      .split("\n");
+  expect(linesFor("a")).toEqual([
+    "Left out: 1 slow file; run npm run test:slow -- a",
+    "       packages/a/test/slow.test.ts",
+    "Left out: 2 system files; run npm run test:system -- a",
+    "Left out: the linter, types and other static checks; run npm test",
+  ]);
+  expect(linesFor()).toEqual([
+    "Left out: 1 slow file; run npm run test:slow",
+    "Left out: 2 system files; run npm run test:system",
+  ]);
 });
 
 it("the check names each test file that no suite runs", () => {
