@@ -1,0 +1,75 @@
+// A checkout of a release in which today's code has replaced the release's own.
+import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
+import { join, posix } from "node:path";
+import { ts } from "../checks/compiler.mjs";
+import { listFiles } from "../checks/source-tree.mjs";
+import { run } from "../release/command.ts";
+import { renameScope } from "../release/rename-scope.ts";
+import { allWorkspaces, root } from "../release/workspaces.ts";
+
+/** What a workspace ships, or builds that from. The rest stays as it was in the release. */
+const CODE = ["src", "schema", "dist", "package.json"];
+
+/**
+ * Fills an empty folder. A source file that has gone since the release stays, because a test's
+ * helper may still import it.
+ */
+export async function checkOutWithCurrentCode(release: string, checkout: string): Promise<void> {
+  await run("git", ["rev-parse", "--verify", `${release}^{commit}`]).catch(() => {
+    throw new Error(`"${release}" is not a commit of this clone\nhelp: fetch the whole history`);
+  });
+  await run("git", ["clone", "--quiet", "--shared", "--no-checkout", root, checkout]);
+  await run("git", ["checkout", "--quiet", "--detach", release], { cwd: checkout });
+  const [from, to] = [scopeOf(checkout), scopeOf(root)];
+  if (from !== to) renameScope(checkout, listFiles(checkout), { from, to });
+  symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
+  for (const { folder } of allWorkspaces()) {
+    const isPresent = (name: string): boolean => existsSync(join(root, folder, name));
+    for (const name of CODE.filter(isPresent)) {
+      cpSync(join(root, folder, name), join(checkout, folder, name), { recursive: true });
+    }
+    if (!isPresent("node_modules")) continue;
+    symlinkSync(join(root, folder, "node_modules"), join(checkout, folder, "node_modules"));
+  }
+}
+
+/** The test files in a folder, and those of them that import no source file but a public entry. */
+export function publicTestsOf(
+  checkout: string,
+  folder: string,
+): { readonly all: readonly string[]; readonly usingEntries: readonly string[] } {
+  const files: string[] = existsSync(join(checkout, folder)) ? listFiles(checkout, folder) : [];
+  const all = files.filter((path) => path.endsWith(".test.ts"));
+  const usingEntries = all.filter((path) =>
+    importsOf(checkout, path).every((imported) => !isInternal(checkout, imported)),
+  );
+  return { all, usingEntries };
+}
+
+/** The paths of the files that a test imports by relative path. Imports of types do not count. */
+function importsOf(checkout: string, path: string): readonly string[] {
+  const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ESNext };
+  const source = readFileSync(join(checkout, path), "utf8");
+  const { outputText } = ts.transpileModule(source, { compilerOptions });
+  return ts
+    .preProcessFile(outputText)
+    .importedFiles.filter(({ fileName }) => fileName.startsWith("."))
+    .map(({ fileName }) => posix.join(posix.dirname(path), fileName));
+}
+
+function isInternal(checkout: string, path: string): boolean {
+  const [, workspace, name] = /^(packages\/[^/]+)\/src\/(.+)\.ts$/.exec(path) ?? [];
+  if (workspace === undefined) return false;
+  const { exports = {}, private: isPrivate } = manifestOf(checkout, workspace);
+  return isPrivate === true || !((name === "index" ? "." : `./${name}`) in exports);
+}
+
+const scopeOf = (checkout: string): string =>
+  manifestOf(checkout, "packages/cron").name.replace(/\/.*/, "");
+
+function manifestOf(
+  checkout: string,
+  folder: string,
+): { readonly name: string; readonly private?: boolean; readonly exports?: object } {
+  return JSON.parse(readFileSync(join(checkout, folder, "package.json"), "utf8"));
+}
