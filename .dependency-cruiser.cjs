@@ -72,6 +72,8 @@ const layers = {
     "inspect",
     "worker schedules",
     "handlers",
+    "handlers/calls",
+    "handlers/attempt",
     "jobs",
     "runtime",
     "stores/postgres stores/sqlite stores/memory",

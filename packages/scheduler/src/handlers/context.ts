@@ -13,18 +13,18 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
-import { completeWithin, SNOOZE } from "./attempt.ts";
-import type { Unmet } from "./call.ts";
-import type { CallHost, WatchedAttempt } from "./call-state.ts";
-import { attemptCalls, type Calls } from "./calls.ts";
-import { childCallsOf, childrenCall } from "./children.ts";
-import { parseNow } from "./contracts.ts";
-import { duringFailover } from "./outage.ts";
-import { reporterOf } from "./progress.ts";
-import type { RateLimit } from "./rate-limit.ts";
-import { receiveCall, receiverOf } from "./receive.ts";
-import { stepCall } from "./steps.ts";
-import { warnerOf } from "./warnings.ts";
+import { completeWithin, SNOOZE } from "./attempt/attempt.ts";
+import { parseNow } from "./attempt/contracts.ts";
+import { duringFailover } from "./attempt/outage.ts";
+import { reporterOf } from "./attempt/progress.ts";
+import type { RateLimit } from "./attempt/rate-limit.ts";
+import { warnerOf } from "./attempt/warnings.ts";
+import type { Unmet } from "./calls/call.ts";
+import type { CallHost, WatchedAttempt } from "./calls/call-state.ts";
+import { attemptCalls, type Calls } from "./calls/calls.ts";
+import { childCallsOf, childrenCall } from "./calls/children.ts";
+import { receiveCall, receiverOf } from "./calls/receive.ts";
+import { stepCall } from "./calls/steps.ts";
 
 /** What an attempt's context is made of. */
 export interface AttemptSource extends WatchedAttempt {

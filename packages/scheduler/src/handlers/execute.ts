@@ -8,12 +8,12 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { encodeOutcome } from "../model/values.ts";
 import { parseValue } from "../validation/schema.ts";
-import { SNOOZE } from "./attempt.ts";
-import { profileOf, watchAwaits } from "./awaits.ts";
+import { SNOOZE } from "./attempt/attempt.ts";
+import { encodeResult } from "./attempt/contracts.ts";
+import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
+import { retryAfterMsOf } from "./attempt/retry-after.ts";
+import { profileOf, watchAwaits } from "./calls/awaits.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
-import { encodeResult } from "./contracts.ts";
-import { type RateLimit, rateLimitOf } from "./rate-limit.ts";
-import { retryAfterMsOf } from "./retry-after.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 

@@ -7,7 +7,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
-import { logOf } from "../handlers/progress.ts";
+import { logOf } from "../handlers/attempt/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";

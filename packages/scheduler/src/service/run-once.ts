@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
+import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { runHandler } from "../handlers/execute.ts";
-import type { RateLimit } from "../handlers/rate-limit.ts";
 import { storeLateDefaults } from "../jobs/late-defaults.ts";
 import { passTime } from "../jobs/maintenance.ts";
 import { followNotices } from "../jobs/notices.ts";

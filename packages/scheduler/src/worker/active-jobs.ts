@@ -1,7 +1,7 @@
 import { crashIsolationMs, currentTask } from "@mesh/jobs";
 import { attemptLimits, startWindowMs, ttlSecondsOf } from "@mesh/jobs/deadlines";
+import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { runHandler } from "../handlers/execute.ts";
-import type { RateLimit } from "../handlers/rate-limit.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { endOf, isSameJob, isStartedAnew, sendEvents } from "../jobs/transitions.ts";
 import { firstSuccessEvent, jobEvent } from "../model/events.ts";

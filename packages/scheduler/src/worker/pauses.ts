@@ -1,7 +1,7 @@
 // A stored pause stops later claims. This file stops the Jobs that a worker already has, or that
 // are on their way to it.
 
-import type { RateLimit } from "../handlers/rate-limit.ts";
+import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { refusalOf } from "../jobs/rate-limits.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";

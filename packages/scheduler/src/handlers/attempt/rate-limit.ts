@@ -1,6 +1,6 @@
 import { hasBrand, mapOf, oneOf, setBrand } from "@mesh/input";
-import { durationMs } from "../validation/durations.ts";
-import { anyValue, check, satisfying } from "../validation/input.ts";
+import { durationMs } from "../../validation/durations.ts";
+import { anyValue, check, satisfying } from "../../validation/input.ts";
 
 const RATE_LIMIT_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/RateLimitError");
 

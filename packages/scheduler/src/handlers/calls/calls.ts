@@ -1,11 +1,12 @@
 // The calls of one attempt, from when the handler makes one until it has its outcome.
 
 import { quote } from "@mesh/input";
-import { isPermanentError, PermanentError } from "../model/errors.ts";
-import { asMeshHandler } from "../model/handler-frame.ts";
-import { inScope } from "../model/neutral-context.ts";
-import { waitAtMost } from "../runtime/clock.ts";
-import { SNOOZE } from "./attempt.ts";
+import { isPermanentError, PermanentError } from "../../model/errors.ts";
+import { asMeshHandler } from "../../model/handler-frame.ts";
+import { inScope } from "../../model/neutral-context.ts";
+import { waitAtMost } from "../../runtime/clock.ts";
+import { SNOOZE } from "../attempt/attempt.ts";
+import { rateLimitOf } from "../attempt/rate-limit.ts";
 import { awaitsOf, unseen } from "./awaits.ts";
 import type { Call, CallControl, Condition, Ready, Unmet } from "./call.ts";
 import { changed, interrupt, interruptAll, MAX_ABANDONED_MS } from "./call-loop.ts";
@@ -21,7 +22,6 @@ import {
 } from "./call-state.ts";
 import { failuresOf } from "./failures.ts";
 import { type Journal, loadJournal } from "./journal.ts";
-import { rateLimitOf } from "./rate-limit.ts";
 
 /** A handler that catches this many suspensions and goes on is in an endless loop. */
 const MAX_CAUGHT_SNOOZES = 200;

@@ -8,9 +8,11 @@ import {
   encodeError,
   errorClasses,
   unknownClassOf,
-} from "../model/replayed-error.ts";
-import type { AttemptHandle } from "./attempt.ts";
-import type { Call, Replayed, Warn } from "./call.ts";
+} from "../../model/replayed-error.ts";
+import type { AttemptHandle } from "../attempt/attempt.ts";
+import { RetryAfterError } from "../attempt/retry-after.ts";
+import type { Warn } from "../attempt/warnings.ts";
+import type { Call, Replayed } from "./call.ts";
 import {
   isCurrentRound,
   type Journal,
@@ -19,7 +21,6 @@ import {
   roundOf,
   storedName,
 } from "./journal.ts";
-import { RetryAfterError } from "./retry-after.ts";
 
 const MAX_ERROR_BYTES = 256 * 1024;
 /** Of one run. A handler can repeat a failed step without end. */

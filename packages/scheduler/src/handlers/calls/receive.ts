@@ -1,15 +1,17 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { unreadWithRequested } from "../jobs/requests.ts";
-import { isPermanentError } from "../model/errors.ts";
-import { jobEvent } from "../model/events.ts";
-import type { ReceiveOptions } from "../model/handler-context.ts";
-import { decodeOutcome } from "../model/values.ts";
-import { NO_TIMEOUT } from "../model/waits.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { deadlineNameOf, type Message } from "../stores/waits.ts";
-import { duration, durationMs } from "../validation/durations.ts";
-import { anyValue, check } from "../validation/input.ts";
-import { type AttemptHandle, asPermanent } from "./attempt.ts";
+import { unreadWithRequested } from "../../jobs/requests.ts";
+import { isPermanentError } from "../../model/errors.ts";
+import { jobEvent } from "../../model/events.ts";
+import type { ReceiveOptions } from "../../model/handler-context.ts";
+import { decodeOutcome } from "../../model/values.ts";
+import { NO_TIMEOUT } from "../../model/waits.ts";
+import { partsOf } from "../../stores/custom/fallbacks.ts";
+import { deadlineNameOf, type Message } from "../../stores/waits.ts";
+import { duration, durationMs } from "../../validation/durations.ts";
+import { anyValue, check } from "../../validation/input.ts";
+import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
+import { messageParser, type ParseMessage } from "../attempt/contracts.ts";
+import { currentTime, duringOutage } from "../attempt/outage.ts";
 import {
   type Call,
   type CallControl,
@@ -20,9 +22,7 @@ import {
   perPoll,
   RANK,
 } from "./call.ts";
-import { messageParser, type ParseMessage } from "./contracts.ts";
 import { dueTime, type Journal, keyedName, saveEntry, storedName } from "./journal.ts";
-import { currentTime, duringOutage } from "./outage.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 

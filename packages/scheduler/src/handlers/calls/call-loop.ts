@@ -7,9 +7,10 @@ import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { setImmediate } from "node:timers/promises";
 import { type Instant, quote } from "@mesh/input";
-import { inNeutralContext } from "../model/neutral-context.ts";
-import { NO_TIMEOUT } from "../model/waits.ts";
-import { SNOOZE } from "./attempt.ts";
+import { inNeutralContext } from "../../model/neutral-context.ts";
+import { NO_TIMEOUT } from "../../model/waits.ts";
+import { SNOOZE } from "../attempt/attempt.ts";
+import { currentTime } from "../attempt/outage.ts";
 import type { Race } from "./awaits.ts";
 import { type Call, type Condition, DROPPED, type Met, type Ready, type Unmet } from "./call.ts";
 import {
@@ -22,7 +23,6 @@ import {
   workingOf,
 } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
-import { currentTime } from "./outage.ts";
 import { hasLostRace, storeWinner } from "./released-races.ts";
 
 /** How long a plain await can keep the slot of a Job that would otherwise be suspended. */

@@ -1,10 +1,10 @@
 import { type Instant, quote } from "@mesh/input";
-import { typeError } from "../model/errors.ts";
-import type { JobContext } from "../model/handler.ts";
-import { inNeutralContext } from "../model/neutral-context.ts";
-import { encodeOutcome, errorOf } from "../model/values.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { JobDataEntry } from "../stores/job-data.ts";
+import { typeError } from "../../model/errors.ts";
+import type { JobContext } from "../../model/handler.ts";
+import { inNeutralContext } from "../../model/neutral-context.ts";
+import { encodeOutcome, errorOf } from "../../model/values.ts";
+import { partsOf } from "../../stores/custom/fallbacks.ts";
+import type { JobDataEntry } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
 const FLUSH_MS = 250;

@@ -1,6 +1,6 @@
 import { hasBrand, mapOf, setBrand } from "@mesh/input";
-import { duration, durationMs } from "../validation/durations.ts";
-import { anyValue, check } from "../validation/input.ts";
+import { duration, durationMs } from "../../validation/durations.ts";
+import { anyValue, check } from "../../validation/input.ts";
 
 const RETRY_AFTER_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/RetryAfterError");
 const optionsShape = /* @__PURE__ */ mapOf({ seconds: duration }, { cause: anyValue });

@@ -1,6 +1,8 @@
-import { jobEvent } from "../model/events.ts";
+import { jobEvent } from "../../model/events.ts";
 import type { AttemptHandle } from "./attempt.ts";
-import type { Warn } from "./call.ts";
+
+/** Reports a mistake in an event and in the Job's log, once for each handler and `subject`. */
+export type Warn = (code: string, message: string, subject?: string) => void;
 
 /** Beyond this many, a scheduler forgets what it has reported. */
 const MAX_REMEMBERED = 10_000;

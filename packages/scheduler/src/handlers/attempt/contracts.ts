@@ -1,11 +1,11 @@
 // What a worker checks against the schemas `result`, `progress` and `messages` of a definition.
 
 import { quote } from "@mesh/input";
-import { PermanentError, typeError } from "../model/errors.ts";
-import type { WorkDefinition } from "../model/handler.ts";
-import { headlineOf } from "../model/thrown.ts";
-import { encodeOutcome } from "../model/values.ts";
-import { messageSchemaOf, parseValue } from "../validation/schema.ts";
+import { PermanentError, typeError } from "../../model/errors.ts";
+import type { WorkDefinition } from "../../model/handler.ts";
+import { headlineOf } from "../../model/thrown.ts";
+import { encodeOutcome } from "../../model/values.ts";
+import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
 import { type AttemptHandle, SNOOZE } from "./attempt.ts";
 
 const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>

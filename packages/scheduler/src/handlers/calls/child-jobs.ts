@@ -6,21 +6,21 @@ import {
   describeTakenKey,
   isPermanentConflict,
   takenError,
-} from "../jobs/child-records.ts";
-import { checkNoCycle } from "../jobs/ordered-children.ts";
-import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { reopenedEvent } from "../model/events.ts";
-import { requestedDeadlineOf } from "../model/job-state.ts";
-import { type JobRecord, keyText } from "../model/records.ts";
-import { callPrefixOf } from "../model/waits.ts";
-import { retryWrite } from "../model/writes.ts";
-import { type ChildSummary, hasFailed } from "../stores/child-summaries.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { readChildren } from "../stores/custom/wait-reads.ts";
-import { type AttemptHandle, asPermanent } from "./attempt.ts";
-import type { Warn } from "./call.ts";
+} from "../../jobs/child-records.ts";
+import { checkNoCycle } from "../../jobs/ordered-children.ts";
+import type { EnqueuedJob } from "../../model/enqueued-job.ts";
+import { reopenedEvent } from "../../model/events.ts";
+import { requestedDeadlineOf } from "../../model/job-state.ts";
+import { type JobRecord, keyText } from "../../model/records.ts";
+import { callPrefixOf } from "../../model/waits.ts";
+import { retryWrite } from "../../model/writes.ts";
+import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
+import { partsOf } from "../../stores/custom/fallbacks.ts";
+import { readChildren } from "../../stores/custom/wait-reads.ts";
+import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
+import { duringOutage } from "../attempt/outage.ts";
+import type { Warn } from "../attempt/warnings.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
-import { duringOutage } from "./outage.ts";
 
 /** The result of the step. */
 export interface Created {

@@ -4,16 +4,16 @@
 import { createHash } from "node:crypto";
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { isSameJob, isStartedAnew } from "../jobs/transitions.ts";
-import { PermanentError } from "../model/errors.ts";
-import { readJob, taskAt } from "../model/job-state.ts";
-import { isActive } from "../model/phase.ts";
-import type { JobRecord } from "../model/records.ts";
-import type { Outcome } from "../model/values.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { JobDataEntry } from "../stores/job-data.ts";
-import { type AttemptHandle, leaseLost } from "./attempt.ts";
-import { duringOutage } from "./outage.ts";
+import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
+import { PermanentError } from "../../model/errors.ts";
+import { readJob, taskAt } from "../../model/job-state.ts";
+import { isActive } from "../../model/phase.ts";
+import type { JobRecord } from "../../model/records.ts";
+import type { Outcome } from "../../model/values.ts";
+import { partsOf } from "../../stores/custom/fallbacks.ts";
+import type { JobDataEntry } from "../../stores/job-data.ts";
+import { type AttemptHandle, leaseLost } from "../attempt/attempt.ts";
+import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
 /** The characters of a name and key that the stored name repeats, to be read by people. */

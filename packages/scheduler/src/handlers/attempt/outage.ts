@@ -3,8 +3,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
-import { isStoreError, StoreError } from "../model/errors.ts";
-import { inNeutralContext } from "../model/neutral-context.ts";
+import { isStoreError, StoreError } from "../../model/errors.ts";
+import { inNeutralContext } from "../../model/neutral-context.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
 const RETRY_MS = 500;

@@ -1,13 +1,13 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { PermanentError } from "../model/errors.ts";
-import type { StepOptions } from "../model/handler.ts";
-import { decodeOutcome, encodeOutcome, type Outcome } from "../model/values.ts";
-import { duration, oneStart, startAtOf } from "../validation/durations.ts";
-import { anyValue, check } from "../validation/input.ts";
-import { type AttemptHandle, SNOOZE } from "./attempt.ts";
+import { PermanentError } from "../../model/errors.ts";
+import type { StepOptions } from "../../model/handler.ts";
+import { decodeOutcome, encodeOutcome, type Outcome } from "../../model/values.ts";
+import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
+import { anyValue, check } from "../../validation/input.ts";
+import { type AttemptHandle, SNOOZE } from "../attempt/attempt.ts";
+import { currentTime } from "../attempt/outage.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
 import { dueTime, keyedName } from "./journal.ts";
-import { currentTime } from "./outage.ts";
 
 const MAX_STEP_BYTES = 64 * 1024;
 

@@ -3,8 +3,8 @@
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
-import { PermanentError } from "../model/errors.ts";
-import { keyName, satisfying } from "../validation/input.ts";
+import { PermanentError } from "../../model/errors.ts";
+import { keyName, satisfying } from "../../validation/input.ts";
 import type { Journal, Position } from "./journal.ts";
 
 export interface Call {
@@ -78,9 +78,6 @@ export interface Unmet {
   /** Set for the handler's own `snooze`. */
   readonly isCounted?: boolean;
 }
-
-/** Reports a mistake in an event and in the Job's log, once for each handler and `subject`. */
-export type Warn = (code: string, message: string, subject?: string) => void;
 
 /** Calls `read` once for each poll. */
 export function perPoll<T>(read: () => Promise<T>): (poll: Poll) => Promise<T> {

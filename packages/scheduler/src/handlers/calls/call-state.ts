@@ -1,8 +1,9 @@
 // The state of the calls in one run of a handler, and the questions that are asked of it.
 
-import type { AttemptHandle } from "./attempt.ts";
+import type { AttemptHandle } from "../attempt/attempt.ts";
+import type { Warn } from "../attempt/warnings.ts";
 import type { Awaits, Race, Use } from "./awaits.ts";
-import type { Call, Condition, Ready, Unmet, Warn } from "./call.ts";
+import type { Call, Condition, Ready, Unmet } from "./call.ts";
 import type { Failures } from "./failures.ts";
 import { type Journal, type Position, roundOf } from "./journal.ts";
 

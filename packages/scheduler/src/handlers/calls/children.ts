@@ -3,24 +3,25 @@
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
-import { fingerprintsOf, firstIndexesOf } from "../jobs/child-lists.ts";
-import { childIdOf } from "../jobs/child-records.ts";
-import type { EnqueuedJob } from "../model/enqueued-job.ts";
-import { ChildFailedError, PermanentError } from "../model/errors.ts";
-import type { ChildOutcome, ChildrenOptions } from "../model/handler-context.ts";
-import { readJob } from "../model/job-state.ts";
-import { errorFrom } from "../model/stored-error.ts";
-import { decodeOutcome } from "../model/values.ts";
-import { NO_TIMEOUT } from "../model/waits.ts";
-import { type ChildSummary, hasFailed } from "../stores/child-summaries.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { anyValue, check } from "../validation/input.ts";
-import { type AttemptHandle, asPermanent } from "./attempt.ts";
-import type { Call, Condition, Met, Poll, Replayed, Unmet, Warn } from "./call.ts";
+import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
+import { childIdOf } from "../../jobs/child-records.ts";
+import type { EnqueuedJob } from "../../model/enqueued-job.ts";
+import { ChildFailedError, PermanentError } from "../../model/errors.ts";
+import type { ChildOutcome, ChildrenOptions } from "../../model/handler-context.ts";
+import { readJob } from "../../model/job-state.ts";
+import { errorFrom } from "../../model/stored-error.ts";
+import { decodeOutcome } from "../../model/values.ts";
+import { NO_TIMEOUT } from "../../model/waits.ts";
+import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
+import { partsOf } from "../../stores/custom/fallbacks.ts";
+import { anyValue, check } from "../../validation/input.ts";
+import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
+import { duringOutage } from "../attempt/outage.ts";
+import type { Warn } from "../attempt/warnings.ts";
+import type { Call, Condition, Met, Poll, Replayed, Unmet } from "./call.ts";
 import { checkCallName, perPoll, RANK } from "./call.ts";
 import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
 import { dueTime, type Journal, keyedName, type Position, saveEntry } from "./journal.ts";
-import { duringOutage } from "./outage.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
 /** While children cannot be created or reopened, each delay is a part of the time so far. */

@@ -6,8 +6,8 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as v8 from "node:v8";
-import { framesBelow, isHandlerFrame } from "../model/handler-frame.ts";
-import { inScope, running } from "../model/neutral-context.ts";
+import { framesBelow, isHandlerFrame } from "../../model/handler-frame.ts";
+import { inScope, running } from "../../model/neutral-context.ts";
 
 /** `dropped`: its race or `all` is over. `chained`: it has only callbacks that nothing awaits. */
 export type Use = (typeof USES)[number];
