@@ -6,16 +6,19 @@ import {
   type HandlerContext,
   type JobHandlers,
   PermanentError,
+  type Scheduler,
+  type SchedulerEvent,
 } from "../../../src/index.ts";
-import { createTestScheduler, type TestScheduler } from "../../../src/testing.ts";
+import { createTestScheduler, memoryStore, type TestScheduler } from "../../../src/testing.ts";
 import { START } from "../../support/exchange.ts";
 import type { StoreAt } from "../flow.ts";
-import type { History, Run } from "./oracle.ts";
+import { type EffectOptions, type Effects, effectsOf, type Host, show } from "./effects.ts";
+import type { History } from "./oracle.ts";
 import { MAX_DURATION, messagesOf, type Program, STARTS_AT } from "./programs.ts";
 import { sourceOf } from "./source.ts";
 
 /** A scheduler with a virtual clock, in milliseconds. */
-interface Driver {
+interface Driver extends Partial<Pick<Host, "interrupt" | "ending">> {
   readonly calls: Pick<TestScheduler<JobHandlers>, "enqueue" | "send" | "job" | "cancel">;
   now(): number;
   /** Runs Jobs whenever the scheduler says that one is due. */
@@ -24,21 +27,48 @@ interface Driver {
   skipTo(at: number): Promise<void>;
 }
 
-export type Deploy = (work: JobHandlers) => Driver;
+export type Deploy = (service: {
+  /** The handlers for the next worker, as a new object in a new process. */
+  load(): JobHandlers;
+  onEvent(event: SchedulerEvent): void;
+  /** Is called before a worker stores a call. */
+  onWrite(method: string): void;
+}) => Driver;
 
 export interface Execution extends History {
   /** Whether Mesh has warned that a plain await decided a race, which no replay can repeat. */
   readonly hasPlainWinner: boolean;
+  /** The interruptions that took place. */
+  readonly notes: readonly string[];
 }
 
 /** More runs of one handler than this are an endless loop. */
 const MAX_RESUMPTIONS = 500;
+/** The input of an earlier Job, in which the process sees the handler wait. */
+const WARM_UP = "warm-up";
+/** The methods of a store before which a worker can be interrupted. */
+const WRITES = ["writeStep", "markRead", "watch"];
 let serial = 0;
 
 /** Runs the program as a Job, sends its messages, and returns what happened. */
 export async function execute(program: Program, deploy: Deploy): Promise<Execution> {
-  const { work, runs, lastEnd } = workOf(program, () => (driver.now() - origin) / 1000);
-  const driver = deploy(work);
+  const host: Host = {
+    now: () => (driver.now() - origin) / 1000,
+    ending: () => driver.ending?.(),
+    interrupt: (kind) => driver.interrupt?.(kind),
+  };
+  const effects = effectsOf(program, host);
+  const { load, lastEnd } = workOf(program, effects, host);
+  let hasPlainWinner = false;
+  const driver = deploy({
+    load,
+    onEvent(event) {
+      hasPlainWinner ||= event.message?.includes("decided a race") ?? false;
+    },
+    onWrite(method) {
+      if (host.now() >= STARTS_AT) effects.point(`before ${method}`);
+    },
+  });
   const { calls } = driver;
   const origin = driver.now();
   const id = `job-${++serial}`;
@@ -51,6 +81,11 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
     if (at > fromAt && driver.now() < toAt) await driver.skipTo(Math.min(at, toAt));
     if (at > toAt) await driver.runUntil(at);
   };
+  if (program.hasWaited) {
+    const earlier = await calls.enqueue({ work: "parent", input: WARM_UP });
+    await driver.runUntil(origin);
+    await calls.cancel(earlier.id);
+  }
   await calls.enqueue({ work: "parent", id, delaySeconds: STARTS_AT, backoffLimit: 0 });
   for (const { name, value, at } of messagesOf(program)) {
     await advance(at);
@@ -64,15 +99,15 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
   // Whatever the handler has left behind gets the time to run, which it must not.
   await advanceFurther();
   const { at, error } = lastEnd();
-  const hasPlainWinner = job?.logs?.some(({ text }) => text.includes("decided a race")) ?? false;
   const ends = { succeeded: `${at}: returns ${job?.result}`, failed: `${at}: throws ${error}` };
   const end = Reflect.get(ends, `${job?.status}`) ?? `is ${job?.status}`;
-  return { runs, end, hasPlainWinner };
+  return { runs: effects.runs, notes: effects.notes, end, hasPlainWinner };
 }
 
-/** The test scheduler, on which a pause stands for the absence of workers. */
-export const onTestScheduler: Deploy = (work) => {
-  const test = createTestScheduler({ now: START, work });
+/** The test scheduler, on which a pause stands for the absence of workers. It is one process. */
+export const onTestScheduler: Deploy = ({ load, onEvent }) => {
+  const work = load();
+  const test = createTestScheduler({ now: START, work, onEvent });
   return {
     calls: test,
     now: () => test.now.getTime(),
@@ -85,83 +120,128 @@ export const onTestScheduler: Deploy = (work) => {
   };
 };
 
-/** One store for all programs, with a new scheduler for each instant. */
+/** One store for all programs, with a new worker for each instant and after each interruption. */
 export function onStore(storeAt: StoreAt): Deploy {
   let now = START;
   const store = storeAt(() => now);
-  return (work) => ({
-    calls: createScheduler({ store }),
-    now: () => now,
-    async runUntil(at) {
-      for (let round = 0; round < MAX_RESUMPTIONS; round++) {
-        const { nextDueAt } = await createScheduler({ store, work, onEvent() {} }).runDue();
-        const next = nextDueAt?.getTime() ?? Infinity;
-        now = Math.max(now, Math.min(next, at));
-        if (next > at) return;
-      }
-      throw new Error(`something is still due after ${MAX_RESUMPTIONS} calls of runDue`);
-    },
-    async skipTo(at) {
-      now = at;
-    },
-  });
-}
-
-interface EffectOptions {
-  readonly takes?: () => unknown;
-  readonly throws?: new (message: string) => Error;
-}
-
-/** The handler of the program and those of its children, which record what they do. */
-function workOf(program: Program, now: () => number) {
-  const runs: Run[] = [];
-  let lastEnd: { readonly at?: number; readonly error?: string } = {};
-  let resumptions = 0;
-  const effect = (label: string, values: unknown, { takes, throws }: EffectOptions = {}) => {
-    const seen = show(values);
-    return async (): Promise<string> => {
-      const isFirst = !runs.some((run) => run.label === label);
-      runs.push({ label, at: now(), seen });
-      if (takes) await takes();
-      if (throws && isFirst) throw Object.assign(new throws(label), { label });
-      return label;
+  return ({ load, onEvent, onWrite }) => {
+    const calls = createScheduler({ store });
+    let ending: ReturnType<Host["ending"]>;
+    let isPaused = false;
+    let last: { work: JobHandlers; worker: Scheduler<JobHandlers> } | undefined;
+    let stop = (): void => {};
+    const connection = connectionTo(
+      store,
+      memoryStore(() => now),
+      (method) => {
+        if (WRITES.includes(method)) onWrite(method);
+        return ending === "loss";
+      },
+    );
+    /** Returns when something is due next. */
+    const runWorker = async (): Promise<number> => {
+      const work = load();
+      if (last?.work !== work)
+        last = { work, worker: createScheduler({ store: connection, work, onEvent }) };
+      const { worker } = last;
+      // The promises of the stop are made here, so that they are none of the handler's.
+      const stopped = new Promise<void>((resolve) => {
+        stop = resolve;
+      }).then(() => worker.stop());
+      const { nextDueAt } = await worker.runDue();
+      if (!ending && !isPaused) return nextDueAt?.getTime() ?? Infinity;
+      if (ending) await stopped;
+      if (ending === "loss") await expireLeases();
+      if (isPaused) await calls.resumeWork("parent");
+      [ending, isPaused, last] = [undefined, false, undefined];
+      return now;
+    };
+    const expireLeases = async (): Promise<void> => {
+      const leased = await store.listJobs({ only: "active", limit: 100 });
+      await store.keepJobs(leased, -1);
+    };
+    return {
+      calls,
+      now: () => now,
+      ending: () => ending,
+      interrupt(kind) {
+        if (kind === "rateLimit") isPaused = true;
+        else {
+          ending = kind;
+          stop();
+        }
+      },
+      async runUntil(at) {
+        for (let round = 0; round < MAX_RESUMPTIONS; round++) {
+          const next = await runWorker();
+          now = Math.max(now, Math.min(next, at));
+          if (next > at) return;
+        }
+        throw new Error(`something is still due after ${MAX_RESUMPTIONS} calls of runDue`);
+      },
+      async skipTo(at) {
+        now = at;
+      },
     };
   };
-  const globals = { effect, setImmediate, setTimeout, PermanentError, ChildFailedError };
-  const source = `return async ({ step, receive, children }) => {\n${sourceOf(program)}\n};`;
-  const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
-  const handler = async (context: HandlerContext): Promise<string> => {
-    try {
-      if (++resumptions > MAX_RESUMPTIONS) throw new PermanentError("resumed without end");
-      const result = show(await body(context));
-      lastEnd = { at: now() };
-      return result;
-    } catch (error) {
-      lastEnd = { at: now(), error: show(error) };
-      throw error;
-    }
-  };
-  const child = (options: EffectOptions) => ({
-    handler: ({ input }: HandlerContext<string>) => effect(input, "", options)(),
-  });
-  const work = {
-    parent: { handler },
-    succeeds: child({}),
-    fails: child({ throws: PermanentError }),
-  };
-  return { work, runs, lastEnd: () => lastEnd };
 }
 
-/** A value or an error in the notation of the oracle. */
-function show(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(show).join(", ")}]`;
-  if (value instanceof ChildFailedError) return `ChildFailedError(${value.index})`;
-  if (value instanceof AggregateError) return `AggregateError${show(value.errors)}`;
-  if (value instanceof Error) {
-    return `${value.constructor.name}(${value.message}, ${Reflect.get(value, "label")})`;
-  }
-  if (typeof value !== "object" || value === null) return String(value);
-  // An outcome of `Promise.allSettled` or of `children`.
-  const outcome = value as Record<string, unknown>;
-  return show(outcome.value ?? outcome.reason ?? outcome.result ?? (outcome.error && "failed"));
+/** A worker's view of a store, which it cannot close. A lost worker's calls go to `empty`. */
+function connectionTo<T extends object>(
+  store: T,
+  empty: T,
+  isLost: (method: string) => boolean,
+): T {
+  const fields = Reflect.ownKeys(store).map((key) => {
+    const [own, other] = [store, empty].map((part): unknown => Reflect.get(part, key));
+    if (key === "close") return [key, async () => {}];
+    if (typeof own === "function" && typeof other === "function") {
+      return [key, (...args: unknown[]) => (isLost(String(key)) ? other : own)(...args)];
+    }
+    return [key, own && other && typeof own === "object" ? connectionTo(own, other, isLost) : own];
+  });
+  return Object.fromEntries(fields);
+}
+
+/** The handler of the program and those of its children. */
+function workOf(program: Program, { effect, got }: Effects, host: Host) {
+  let lastEnd: { readonly at?: number; readonly error?: string } = {};
+  let resumptions = 0;
+  const globals = { effect, got, setImmediate, setTimeout, PermanentError, ChildFailedError };
+  const source = `return async ({ step, receive, children }, at) => {\n${sourceOf(program)}\n};`;
+  const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
+  // A process knows a handler by its function, so a new function stands for a new process.
+  const newHandler =
+    () =>
+    async (context: HandlerContext): Promise<unknown> => {
+      if (context.input === WARM_UP) return context.receive("nothing", { timeoutSeconds: 1 });
+      const at = (seconds: number) => new Date(Number(context.enqueuedAt) + seconds * 1000);
+      try {
+        if (++resumptions > MAX_RESUMPTIONS) throw new PermanentError("resumed without end");
+        const result = show(await body(context, at));
+        // A `catch` or `Promise.allSettled` may have swallowed the abort of a stop.
+        context.signal.throwIfAborted();
+        lastEnd = { at: host.now() };
+        return result;
+      } catch (error) {
+        lastEnd = { at: host.now(), error: show(error) };
+        throw error;
+      }
+    };
+  const child = (options: EffectOptions) => ({
+    handler: ({ input }: HandlerContext<string>) =>
+      effect(input, "", { ...options, isChild: true })(),
+  });
+  const newWork = () => ({
+    parent: { handler: newHandler() },
+    succeeds: child({}),
+    fails: child({ throws: PermanentError }),
+  });
+  let loaded = { work: newWork(), resumptions };
+  const load = (): JobHandlers => {
+    if (program.changesProcess && resumptions > loaded.resumptions)
+      loaded = { work: newWork(), resumptions };
+    return loaded.work;
+  };
+  return { load, lastEnd: () => lastEnd };
 }

@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import { describe, it } from "vitest";
 import { isBun } from "../../support/runtime.ts";
-import { type Deploy, execute } from "./execute.ts";
+import { type Deploy, type Execution, execute } from "./execute.ts";
 import { type AllowedHistory, allowedHistories, type History, type Run } from "./oracle.ts";
 import {
+  interruptedPrograms,
   messagesOf,
   nodesOf,
   type Program,
@@ -17,7 +18,12 @@ import { sourceOf } from "./source.ts";
  * A handler that keeps its side effects in steps runs the same steps, at the same times, with the
  * same result, as if it had stayed in memory. `FC_RUNS` overrides the number of handlers.
  */
-export function handlerLaw(name: string, newDeploy: () => Deploy, defaultRuns: number): void {
+export function handlerLaw(
+  name: string,
+  newDeploy: () => Deploy,
+  defaultRuns: number,
+  { hasWorkers = true } = {},
+): void {
   const numRuns = Number(process.env.FC_RUNS ?? defaultRuns);
   const timeout = 120_000 + numRuns * 1_000;
   const check = async (arbitrary: fc.Arbitrary<Program>, runs: number): Promise<void> => {
@@ -38,12 +44,15 @@ export function handlerLaw(name: string, newDeploy: () => Deploy, defaultRuns: n
     it("behaves as if it had stayed in memory", () => check(programs, numRuns));
     it("follows when things were sent or due, although no worker ran", () =>
       check(programsWithOutage, Math.ceil(numRuns / 3)));
+    if (!hasWorkers) return;
+    it("keeps its path after a stop, a lost worker or a rate limit", () =>
+      check(interruptedPrograms, numRuns));
   });
 }
 
 /** Whether the program keeps to the limit for a runtime without promise hooks. */
 function awaitsOnlyCalls(program: Program): boolean {
-  return nodesOf(program).every((node) =>
+  return nodesOf(program.body).every((node) =>
     "members" in node ? node.members.every((member) => "name" in member) : node.kind !== "pause",
   );
 }
@@ -63,7 +72,7 @@ function linesOf(runs: readonly Run[]): string[] {
     .map(({ label, at, seen }) => `  ${at}: ${label}${seen && ` after ${seen}`}`);
 }
 
-function explain(actual: History, allowed: readonly AllowedHistory[]): string {
+function explain(actual: Execution, allowed: readonly AllowedHistory[]): string {
   const expected = allowed
     .slice(0, 3)
     .flatMap(({ runs, optional, end }, index) => [
@@ -72,16 +81,19 @@ function explain(actual: History, allowed: readonly AllowedHistory[]): string {
       ...linesOf(optional).map((line) => `${line} (optional)`),
       `  ${end}`,
     ]);
-  return [...expected, "actual:", ...linesOf(actual.runs), `  ${actual.end}`].join("\n");
+  return [...expected, "actual:", ...linesOf(actual.runs), `  ${actual.end}`, ...actual.notes].join(
+    "\n",
+  );
 }
 
 /** Makes fast-check print a counterexample as JavaScript. */
 function printable(program: Program) {
-  const { outage } = program;
+  const { outage, hasWaited, changesProcess, interruptions } = program;
   const text = (): string =>
     [
       `\n// The Job starts at ${STARTS_AT} seconds.`,
       ...(outage ? [`// No worker runs from ${outage.from} to ${outage.to}.`] : []),
+      `// ${JSON.stringify({ hasWaited, changesProcess, interruptions })}`,
       ...messagesOf(program).map(({ name, value, at }) => `// ${at}: send("${name}", "${value}")`),
       `${sourceOf(program)}\n`,
     ].join("\n");

@@ -1,9 +1,11 @@
 import {
+  type Again,
   type Block,
   type Call,
   type Children,
   type Combinator,
   type Expression,
+  isPlainStep,
   type Message,
   mailboxOf,
   messagesOf,
@@ -125,6 +127,10 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   };
   for (const { at } of world.unread) noteEvent(world, at);
   for (const at of Object.values(outage ?? {})) noteEvent(world, at);
+  for (const node of nodesOf(program.body)) {
+    if (node.kind === "step" && node.startAt !== undefined) noteEvent(world, node.startAt);
+  }
+  world.now = workerAt(world, STARTS_AT);
   let outcome: Outcome | undefined;
   const never = (): boolean => false;
   const scope = { key: "", seen: [], groups: [], isAbandoned: never, isInLostBranch: never };
@@ -206,6 +212,7 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
     next(outcome.classes && outcome);
   };
   if (node.kind === "await") runExpression(world, node.value, scope, push);
+  if (node.kind === "again") runAgain(world, node, scope, push);
   if (node.kind === "pause") next();
   if (node.kind === "loop") {
     const round = (index: number, after: Next): void =>
@@ -235,6 +242,33 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
   }
 }
 
+/** A call that has lost the race is dropped until the body has ended. */
+function runAgain(world: World, { call, rival, body }: Again, scope: Scope, settle: Settle): void {
+  const groups: Group[] = [];
+  let settled: Outcome | undefined;
+  let isAwaitedAgain = false;
+  const runMember: typeof runExpression = (_, member, inner, settleMember) => {
+    if (member !== call) return runExpression(world, member, inner, settleMember);
+    groups.push(...inner.groups);
+    const isAbandoned = (): boolean => (isAwaitedAgain ? scope : inner).isAbandoned();
+    runCall(world, call, { ...inner, groups, isAbandoned }, (outcome) => {
+      settled = outcome;
+      (isAwaitedAgain ? settle : settleMember)(outcome);
+    });
+  };
+  const afterRace: Settle = (winner) => {
+    if (winner.classes) return settle(winner);
+    scope.seen.push(winner.text);
+    runBlock(world, body, scope, (error) => {
+      const outcome = error ?? settled;
+      if (outcome) return settle(outcome);
+      isAwaitedAgain = true;
+      groups.length = 0;
+    });
+  };
+  runCombinator(world, { kind: "race", members: [call, rival] }, scope, afterRace, runMember);
+}
+
 function runExpression(world: World, node: Expression, scope: Scope, settle: Settle): void {
   if ("members" in node) runCombinator(world, node, scope, settle);
   else if (node.kind === "branch") runFunction(world, node.body, scope, settle);
@@ -246,10 +280,17 @@ function runExpression(world: World, node: Expression, scope: Scope, settle: Set
   }
 }
 
-function runCombinator(world: World, node: Combinator, scope: Scope, settle: Settle): void {
+function runCombinator(
+  world: World,
+  node: Combinator,
+  scope: Scope,
+  settle: Settle,
+  runMember = runExpression,
+): void {
   const { kind, members } = node;
   const group: Group = { kind };
   const texts: string[] = [];
+  const arriving: (() => void)[] = [];
   let left = members.length;
   const hasBranch = members.some((member) => member.kind === "branch");
   for (const [index, member] of members.entries()) {
@@ -260,8 +301,8 @@ function runCombinator(world: World, node: Combinator, scope: Scope, settle: Set
       isAbandoned: () => hasLost() || scope.isAbandoned(),
       isInLostBranch: () => (member.kind === "branch" && hasLost()) || scope.isInLostBranch(),
     };
-    const isTimed = hasBranch || nodesOf(member).some((n) => n.kind === "step" && !n.delay);
-    runExpression(world, member, inner, (outcome) => {
+    const isTimed = hasBranch || nodesOf(member).some(isPlainStep);
+    runMember(world, member, inner, (outcome) => {
       const { text, classes } = outcome;
       const decide = (): void => {
         if (group.decidedBy !== undefined) return;
@@ -270,7 +311,13 @@ function runCombinator(world: World, node: Combinator, scope: Scope, settle: Set
       };
       if (group.decidedBy !== undefined) return;
       if (kind === "race" || kind === (classes ? "all" : "any")) {
-        return isTimed ? void world.arrivals.add(decide) : decide();
+        if (isTimed) {
+          arriving.push(decide);
+          return void world.arrivals.add(decide);
+        }
+        // A plain step that is already running can end before an overdue one.
+        const takesTime = nodesOf(member).some((part) => part.kind === "step");
+        return world.choose([decide, ...(takesTime ? arriving : [])])();
       }
       texts[index] = text;
       if (--left > 0) return;
@@ -286,7 +333,8 @@ function runCall(world: World, call: Call, scope: Scope, settle: Settle): void {
   if (call.kind === "children") runChildren(world, call, scope, settle);
 }
 
-function runStep(world: World, { name, delay, throws }: Step, scope: Scope, settle: Settle): void {
+function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
+  const { name, delay, startAt, throws } = step;
   const [label, seen] = [name + scope.key, list(scope.seen)];
   // A `PermanentError` that arrives after the handler has ended may still fail the Job.
   const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
@@ -295,11 +343,9 @@ function runStep(world: World, { name, delay, throws }: Step, scope: Scope, sett
     if (throws) settle({ text: `${throws}(${label}, ${label})`, classes: ["Error", throws] });
     else settle({ text: label });
   };
-  if (delay === undefined) proceed();
-  else {
-    const dueAt = noteEvent(world, world.now + delay);
-    world.waits.add({ groups: scope.groups, scope, eventAt: () => dueAt, proceed });
-  }
+  const dueAt = delay === undefined ? startAt : noteEvent(world, world.now + delay);
+  if (dueAt === undefined) proceed();
+  else world.waits.add({ groups: scope.groups, scope, eventAt: () => dueAt, proceed });
 }
 
 function runReceive(world: World, call: Receive, { groups }: Scope, settle: Settle): void {

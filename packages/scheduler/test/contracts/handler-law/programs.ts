@@ -11,6 +11,17 @@ export interface Program {
   readonly body: Block;
   /** No worker runs in this stretch. */
   readonly outage?: { readonly from: number; readonly to: number };
+  readonly interruptions: readonly Interruption[];
+  /** Whether the process of the first run has seen the handler wait in an earlier Job. */
+  readonly hasWaited: boolean;
+  /** Whether each later worker is a new process. */
+  readonly changesProcess: boolean;
+}
+
+export interface Interruption {
+  readonly kind: "stop" | "loss" | "rateLimit";
+  /** How many points pass first: starts and ends of steps, outcomes, and writes to the store. */
+  readonly after: number;
 }
 
 export type Block = readonly Statement[];
@@ -21,7 +32,16 @@ export type Statement =
   | { readonly kind: "loop"; readonly body: Block }
   | { readonly kind: "try"; readonly body: Block; readonly type: Caught; readonly fallback: Block }
   /** Starts the call, runs the body, and then awaits the call. */
-  | { readonly kind: "start"; readonly call: Call; readonly body: Block };
+  | { readonly kind: "start"; readonly call: Call; readonly body: Block }
+  | Again;
+
+/** Races the call against a rival, runs the body, and then awaits the call again. */
+export interface Again {
+  readonly kind: "again";
+  readonly call: Call;
+  readonly rival: Call;
+  readonly body: Block;
+}
 
 export type Expression =
   | Call
@@ -40,6 +60,7 @@ export interface Step {
   readonly kind: "step";
   readonly name: string;
   readonly delay?: number;
+  readonly startAt?: number;
   /** The real time that its function takes. */
   readonly takes: Pause | null;
   /** Only the first run throws, so that a repeat changes the result. */
@@ -75,7 +96,7 @@ export const mailboxOf = ({ isShared, name }: Receive): string => (isShared ? "s
 
 /** The messages that are sent to the Job, oldest first. */
 export function messagesOf(program: Program): Message[] {
-  const receives = nodesOf(program).filter((node) => node.kind === "receive");
+  const receives = nodesOf(program.body).filter((node) => node.kind === "receive");
   return receives
     .flatMap((call) => call.sends.map(({ at }) => ({ name: mailboxOf(call), value: `m${at}`, at })))
     .sort((a, b) => a.at - b.at);
@@ -86,6 +107,27 @@ export function nodesOf(part: unknown): (Statement | Expression)[] {
   if (typeof part !== "object" || part === null) return [];
   const inner = Object.values(part).flatMap(nodesOf);
   return "kind" in part ? [part as Statement | Expression, ...inner] : inner;
+}
+
+/** Whether the node is a step that waits for no time. */
+export const isPlainStep = (node: Statement | Expression): boolean =>
+  node.kind === "step" && (node.delay ?? node.startAt) === undefined;
+
+/** The names of the steps whose `RateLimitError` is sure to reach the top of the handler. */
+export function refusableSteps(nodes: readonly (Statement | Expression)[]): string[] {
+  const mayFail = (node: Statement | Expression) =>
+    node.kind === "children"
+      ? node.jobs.some(({ fails }) => fails)
+      : "throws" in node && node.throws;
+  const isWait = (node: Expression): boolean => "name" in node && !isPlainStep(node);
+  return nodes.flatMap((node) => {
+    if (node.kind === "step") return node.name;
+    if (node.kind === "await") return refusableSteps([node.value]);
+    if (node.kind === "try") return refusableSteps([...node.body, ...node.fallback]);
+    if (node.kind === "all" && !nodesOf(node).some(mayFail)) return refusableSteps(node.members);
+    if (node.kind === "race" && node.members.every(isWait)) return refusableSteps(node.members);
+    return "body" in node ? refusableSteps(node.body) : [];
+  });
 }
 
 const is = fc.constant;
@@ -106,7 +148,10 @@ const stepFields = {
   throws: oneOf<Step["throws"]>([5, is(null)], [1, fc.constantFrom("TypeError", "PermanentError")]),
 };
 const step = fc.record<Step>(stepFields);
-const delayedStep = fc.record<Step>({ ...stepFields, delay: duration });
+const delayedStep = oneOf(
+  [3, fc.record<Step>({ ...stepFields, delay: duration })],
+  [2, fc.record<Step>({ ...stepFields, startAt: fc.nat(5) })],
+);
 const receiveWith = (at: fc.Arbitrary<number>, minSends: number) =>
   fc.record<Receive>({
     kind: is("receive"),
@@ -140,6 +185,17 @@ const bare = (of: fc.Arbitrary<Call>) =>
     [1, combinator(["all"], of)],
   );
 
+const again = (rival: fc.Arbitrary<Call>) =>
+  fc.record<Again>({ kind: is("again"), call: wait, rival, body: listOf(awaited(call), 0, 1) });
+
+/** A step that fails, and the fallback that follows it. */
+const recovery = fc.record({
+  kind: is("try"),
+  body: listOf(awaited(fc.record<Step>({ ...stepFields, throws: is("TypeError") })), 1, 1),
+  type: is("TypeError"),
+  fallback: listOf(awaited(call), 0, 2),
+});
+
 function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
   const simple = oneOf<Statement>([5, awaited(call)], [1, fc.record({ kind: is("pause"), pause })]);
   if (depth === 0) return listOf(simple, 1, maxLength);
@@ -154,33 +210,57 @@ function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
     [4, fc.record({ kind: is("try"), body, type, fallback: block(0, 2) })],
     [1, fc.record({ kind: is("loop"), body })],
     [1, fc.record({ kind: is("start"), call, body })],
+    [2, again(call)],
+    [2, recovery],
   );
   return listOf(statement, 1, maxLength);
 }
 
+const circumstances = {
+  interruptions: is([]),
+  hasWaited: fc.boolean(),
+  changesProcess: fc.boolean(),
+};
+
 /** Handlers of every form, with a worker that is always free. */
-export const programs: fc.Arbitrary<Program> = fc.record({ body: block(2, 5) }).map(numbered);
+export const programs: fc.Arbitrary<Program> = fc
+  .record({ body: block(2, 5), ...circumstances })
+  .map(numbered);
 
-/** Sequences of waits and of races between them, with a stretch in which no worker runs. */
+const raceOrWait = oneOf<Expression>(
+  [1, call],
+  [2, closeReceive],
+  [4, combinator(["race", "any"], bare(wait))],
+);
+
+/** Sequences of waits and races, with a stretch without workers that may precede the first run. */
 export const programsWithOutage: fc.Arbitrary<Program> = fc
-  .tuple(
-    listOf(
-      awaited(
-        oneOf<Expression>(
-          [1, call],
-          [2, closeReceive],
-          [4, combinator(["race", "any"], bare(wait))],
-        ),
-      ),
-      1,
-      3,
-    ),
-    fc.integer({ min: 1, max: 2 }),
-    fc.integer({ min: 2, max: 7 }),
-  )
-  .map(([body, from, length]) => numbered({ body, outage: { from, to: from + length } }));
+  .record({
+    body: listOf(oneOf<Statement>([6, awaited(raceOrWait)], [1, again(wait)]), 1, 3),
+    outage: fc
+      .tuple(fc.nat(2), fc.integer({ min: 2, max: 7 }))
+      .map(([from, length]) => ({ from, to: from + length })),
+    ...circumstances,
+  })
+  .map(numbered);
 
-const TIME_FIELDS = ["delay", "timeout", "at", "from", "to"];
+const interruption = fc.record<Interruption>({
+  kind: fc.constantFrom("stop", "loss", "rateLimit"),
+  after: oneOf([3, fc.nat(5)], [1, fc.nat(30)]),
+});
+
+/** After a second loss, Jobs are kept apart as suspects, which takes virtual time. */
+function withOneLoss(all: readonly Interruption[]): Interruption[] {
+  const first = all.findIndex(({ kind }) => kind === "loss");
+  return all.filter(({ kind }, index) => kind !== "loss" || index === first);
+}
+
+/** Programs of both kinds, with up to three interruptions. */
+export const interruptedPrograms: fc.Arbitrary<Program> = fc
+  .tuple(oneOf([3, programs], [1, programsWithOutage]), listOf(interruption, 1, 3).map(withOneLoss))
+  .map(([program, interruptions]) => ({ ...program, interruptions }));
+
+const TIME_FIELDS = ["delay", "startAt", "timeout", "at", "from", "to"];
 
 /** Gives each call its own name, and each time its own residue, which makes ties rare. */
 function numbered(program: Program): Program {

@@ -4,7 +4,8 @@ import type { Block, Call, Expression, Program, Statement } from "./programs.ts"
  * The body of the handler, as JavaScript. The same text is run and printed.
  *
  * `seen` collects what a branch has awaited. `effect(label, seen)` returns the function of a step,
- * which records its run together with those values.
+ * which records its run together with those values. `got` notes an outcome and rethrows a
+ * `RateLimitError`, and `at` turns a time of the program into a date.
  */
 export function sourceOf({ body }: Program): string {
   return functionBody(body, 0).join("\n");
@@ -25,7 +26,7 @@ function block(body: Block, loops: number): string[] {
 function statement(node: Statement, loops: number): string[] {
   switch (node.kind) {
     case "await":
-      return [`seen.push(await ${expression(node.value, loops)});`];
+      return [`seen.push(got(await ${expression(node.value, loops)}));`];
     case "pause":
       return [`await ${node.pause};`];
     case "loop":
@@ -36,7 +37,7 @@ function statement(node: Statement, loops: number): string[] {
         ...indent(block(node.body, loops)),
         "} catch (error) {",
         `  if (!(error instanceof ${node.type})) throw error;`,
-        "  seen.push(error);",
+        "  seen.push(got(error));",
         ...indent(block(node.fallback, loops)),
         "}",
       ];
@@ -45,7 +46,14 @@ function statement(node: Statement, loops: number): string[] {
         `const ${node.call.name} = ${call(node.call, loops)};`,
         `${node.call.name}.catch(() => {});`,
         ...block(node.body, loops),
-        `seen.push(await ${node.call.name});`,
+        `seen.push(got(await ${node.call.name}));`,
+      ];
+    case "again":
+      return [
+        `const ${node.call.name} = ${call(node.call, loops)};`,
+        `seen.push(got(await Promise.race([${node.call.name}, ${call(node.rival, loops)}])));`,
+        ...block(node.body, loops),
+        `seen.push(got(await ${node.call.name}));`,
       ];
   }
 }
@@ -71,7 +79,8 @@ function call(node: Call, loops: number): string {
       const throws = node.throws && `throws: ${node.throws}`;
       const effect = `effect(${label}, seen${options(takes, throws)})`;
       const delay = node.delay !== undefined && `delaySeconds: ${node.delay}`;
-      return `step("${node.name}", ${effect}${options(delay, key)})`;
+      const startAt = node.startAt !== undefined && `startAt: at(${node.startAt})`;
+      return `step("${node.name}", ${effect}${options(delay, startAt, key)})`;
     }
     case "receive": {
       const timeout = `timeoutSeconds: ${node.timeout}`;

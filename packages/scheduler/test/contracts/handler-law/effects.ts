@@ -1,0 +1,112 @@
+import { ChildFailedError, RateLimitError } from "../../../src/index.ts";
+import type { Run } from "./oracle.ts";
+import { type Interruption, type Program, refusableSteps } from "./programs.ts";
+
+// Records the runs of steps and children, and interrupts the handler. An interruption takes no
+// virtual time, and a run that it may repeat is recorded once, so the oracle needs to know of none.
+
+/** What the effects need of the scheduler that runs them. */
+export interface Host {
+  /** In seconds since the Job was enqueued. */
+  now(): number;
+  interrupt(kind: Interruption["kind"]): void;
+  /** The interruption that is ending the current worker. */
+  ending(): "stop" | "loss" | undefined;
+}
+
+export interface EffectOptions {
+  readonly takes?: () => unknown;
+  readonly throws?: new (message: string) => Error;
+  readonly isChild?: boolean;
+}
+
+interface Effect extends Run, EffectOptions {
+  /** `caught` is a failure that the handler has seen, and that no step has followed yet. */
+  state: "inFlight" | "caught" | "final";
+  mayRepeat?: boolean;
+}
+
+export type Effects = ReturnType<typeof effectsOf>;
+
+export function effectsOf(program: Program, host: Host) {
+  const runs: Effect[] = [];
+  /** The interruptions that took place, for the report of a counterexample. */
+  const notes: string[] = [];
+  const planned = [...program.interruptions];
+  const refusable = refusableSteps(program.body);
+  let points = 0;
+
+  const allowRepeat = (run: Effect, kind: Interruption["kind"] | undefined): void => {
+    if (run.state === "final" || run.at < host.now()) return;
+    // A failure that coincides with an abort may be its result.
+    run.mayRepeat ||=
+      kind === "loss" || (kind === "stop" && run.state === "inFlight" && !!run.throws);
+    if (run.mayRepeat) run.state = "inFlight";
+  };
+
+  /** A point at which the next interruption can take place. */
+  const point = (where: string, mayRefuse = false): void => {
+    const [next] = planned;
+    if (next === undefined || host.ending() || points++ < next.after) return;
+    if (next.kind === "rateLimit" && !mayRefuse) return;
+    planned.shift();
+    points = 0;
+    notes.push(`${host.now()}: ${next.kind} ${where}`);
+    for (const run of runs) allowRepeat(run, next.kind);
+    host.interrupt(next.kind);
+    if (next.kind === "rateLimit") throw new RateLimitError({ seconds: 60 });
+  };
+
+  /** The function of a step or a child. */
+  const effect = (label: string, values: unknown, options: EffectOptions = {}) => {
+    const seen = show(values);
+    const caught = runs.filter(({ state }) => state === "caught");
+    return async (): Promise<string> => {
+      if (host.ending() === "loss") return label;
+      if (!options.isChild) for (const run of caught) run.state = "final";
+      point(`as ${label} starts`, refusable.includes(label.replace(/\..*/, "")));
+      const run: Effect = { ...options, label, at: host.now(), seen, state: "inFlight" };
+      const earlier = runs.findLast((other) => other.label === label);
+      const isExcused = earlier?.mayRepeat && earlier.at === run.at && earlier.seen === seen;
+      if (isExcused) runs.splice(runs.indexOf(earlier), 1);
+      runs.push(run);
+      allowRepeat(run, host.ending());
+      if (run.takes) {
+        await run.takes();
+        point(`as ${label} ends`);
+      }
+      if (run.throws && (isExcused || !earlier))
+        throw Object.assign(new run.throws(label), { label });
+      return label;
+    };
+  };
+
+  /** Notes a value or an error that the handler has got, and returns it. */
+  const got = (value: unknown): unknown => {
+    if (value instanceof RateLimitError) throw value;
+    if (host.ending()) return value;
+    const words = show(value).split(/[^\w./]+/);
+    for (const run of runs) {
+      if (run.state !== "inFlight" || !words.includes(run.label)) continue;
+      Object.assign(run, { state: run.throws ? "caught" : "final", mayRepeat: false });
+    }
+    point(`after the handler got ${show(value)}`);
+    return value;
+  };
+
+  return { runs: runs as readonly Run[], notes, point, effect, got };
+}
+
+/** A value or an error in the notation of the oracle. */
+export function show(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(show).join(", ")}]`;
+  if (value instanceof ChildFailedError) return `ChildFailedError(${value.index})`;
+  if (value instanceof AggregateError) return `AggregateError${show(value.errors)}`;
+  if (value instanceof Error) {
+    return `${value.constructor.name}(${value.message}, ${Reflect.get(value, "label")})`;
+  }
+  if (typeof value !== "object" || value === null) return String(value);
+  // An outcome of `Promise.allSettled` or of `children`.
+  const outcome = value as Record<string, unknown>;
+  return show(outcome.value ?? outcome.reason ?? outcome.result ?? (outcome.error && "failed"));
+}
