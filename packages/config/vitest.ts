@@ -1,4 +1,6 @@
 import { fileURLToPath } from "node:url";
+// The augmentation below needs its module, also in a project without tests.
+import type {} from "vitest";
 import type { ViteUserConfig } from "vitest/config";
 
 interface Alias {
@@ -72,6 +74,8 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "stores/sqlite/transactions",
     "monitor/outcomes",
     "jobs/handler-law.prop",
+    "jobs/builds",
+    "jobs/slow-awaits",
     "jobs/job-options",
     "stores/stores",
     "flow/stores",

@@ -20,7 +20,10 @@ const TURN_MS = 1;
  * Only for memory and SQLite stores: a wait for a socket or a child process counts as idle.
  */
 export function useVirtualTime(): void {
-  if (isBun) return beforeEach(({ skip }) => skip("Bun does not tell whether its loop is idle"));
+  if (isBun) {
+    beforeEach(({ skip }) => skip("Bun does not tell whether its loop is idle"));
+    return;
+  }
   let isRunning = true;
   let advancing: Promise<void> | undefined;
   let uninstall: (() => void) | undefined;
