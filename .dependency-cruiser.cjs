@@ -189,6 +189,12 @@ module.exports = {
     ...packageTestArrows,
     ...packageLibraries,
     {
+      name: "calls-have-one-entry",
+      severity: "error",
+      from: { path: "^packages/scheduler/src/", pathNot: "/handlers/calls/" },
+      to: { path: "/handlers/calls/", pathNot: "/calls/calls\\.ts$" },
+    },
+    {
       name: "no-package-imports-an-app",
       severity: "error",
       from: { path: "^packages/" },

@@ -3,6 +3,7 @@ import { convertRequestsFor, loadRequested } from "../jobs/requests.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
+import { describeLoss, type Loss } from "../model/lost-values.ts";
 import { decodeOutcome, encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
@@ -61,7 +62,8 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     const job = jobKey("send", id, options);
     check({ name }, mapOf({ name: keyName }), "send received an invalid name");
     const notSent = `the message ${quote(name)} was not sent to ${id}`;
-    const value = encodeOutcome(given ?? null, MAX_MESSAGE_BYTES);
+    const losses: Loss[] = [];
+    const value = encodeOutcome(given ?? null, MAX_MESSAGE_BYTES, losses);
     const problem = value === "{}" ? "it is not JSON" : errorOf(value);
     if (problem?.includes("not JSON")) throw typeError("invalidArgument", `${notSent}: ${problem}`);
     if (problem) throw rangeError("limitExceeded", `${notSent}: ${problem}`);
@@ -69,6 +71,10 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
     const { transaction, idempotencyKey } = options ?? {};
     const runtime = await ready(transaction);
     const { store, newId, definitions } = runtime;
+    if (losses[0]) {
+      const message = `in the message ${quote(name)} to ${id}, ${describeLoss(losses[0])}`;
+      runtime.emit({ type: "worker.warning", code: "valueNotStored", at: store.now(), message });
+    }
     // A conversion needs a second connection, and a transaction may hold the last one.
     const mayConvert = transaction === undefined;
     const expected = expectedWork(definitions, options);

@@ -3,7 +3,6 @@ import { type Instant, isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
 import type { EnqueueOptions, HandlerContext } from "../model/handler-context.ts";
 import { decodeInput } from "../model/input.ts";
@@ -13,25 +12,36 @@ import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/cont
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
-import { completeWithin, SNOOZE } from "./attempt/attempt.ts";
+import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt/attempt.ts";
 import { parseNow } from "./attempt/contracts.ts";
 import { duringFailover } from "./attempt/outage.ts";
 import { reporterOf } from "./attempt/progress.ts";
 import type { RateLimit } from "./attempt/rate-limit.ts";
-import { warnerOf } from "./attempt/warnings.ts";
-import type { Unmet } from "./calls/call.ts";
-import type { CallHost, WatchedAttempt } from "./calls/call-state.ts";
-import { attemptCalls, type Calls } from "./calls/calls.ts";
-import { childCallsOf, childrenCall } from "./calls/children.ts";
-import { receiveCall, receiverOf } from "./calls/receive.ts";
-import { stepCall } from "./calls/steps.ts";
+import { encodeOrWarn } from "./attempt/warnings.ts";
+import {
+  type Calls,
+  callsOf,
+  enterWatched,
+  type Thrown,
+  type Unmet,
+  type Watch,
+} from "./calls/calls.ts";
 
 /** What an attempt's context is made of. */
-export interface AttemptSource extends WatchedAttempt {
+export interface AttemptSource extends AttemptHandle {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
+  /** `runHandler` sets it. */
+  watch?: Watch;
+  readonly earlier?: EarlierRun;
   /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
   readonly pause: (limit: RateLimit) => Promise<boolean>;
+}
+
+/** What a restarted handler keeps of its run before, in the same attempt. */
+interface EarlierRun {
+  readonly thrown: Thrown;
+  readonly logged: string[];
 }
 
 const SOURCE = Symbol("source");
@@ -70,9 +80,9 @@ function functionsOf(source: AttemptSource): Functions {
     return source.tools;
   };
   return {
-    step: (name, run, options) => tools().step(name, run, options),
-    children: (name, jobs, options) => tools().children(name, jobs, options),
-    receive: (name, options) => tools().receive(name, options),
+    step: (name, run, options) => tools().calls.step(name, run, options),
+    children: (name, jobs, options) => tools().calls.children(name, jobs, options),
+    receive: (name, options) => tools().calls.receive(name, options),
     enqueue: (job, options) => enqueueFrom(source, "enqueue", job, options),
     enqueueMany: (jobs, options) => enqueueFrom(source, "enqueueMany", jobs, options),
     progress: (value) => tools().progress(value),
@@ -172,8 +182,8 @@ export const recordOf = (context: JobContext): JobRecord =>
 
 /** Runs the user's own function of a context that `contextOf` made, with its awaits watched. */
 export function enterHandler(context: object, run: () => unknown): unknown {
-  const awaits = (context as Partial<WithSource>)[SOURCE]?.awaits;
-  return awaits === undefined ? run() : awaits.enter(run);
+  const watch = (context as Partial<WithSource>)[SOURCE]?.watch;
+  return watch === undefined ? run() : enterWatched(watch, run);
 }
 
 /** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
@@ -193,13 +203,16 @@ function idempotencyKeyOf(record: JobRecord): string {
 }
 
 /** The functions of a handler's context, which are built when it first calls one. */
-export interface Tools extends Omit<Functions, keyof HandlerCalls> {
+export interface Tools extends Omit<Functions, keyof HandlerCalls | keyof Calls> {
   readonly calls: Calls;
+  logOnce(text: string): void;
   /** Stores the last steps and reports, and returns the ending as these functions changed it. */
   finish(
     ending: AttemptEnding,
     failureOf: (error: unknown) => AttemptEnding,
   ): Promise<AttemptEnding>;
+  /** Set by `finish` if the handler must run again at once. */
+  restartWith?: EarlierRun;
 }
 
 export const NOT_COMMITTED =
@@ -209,38 +222,29 @@ const snoozeShape = /* @__PURE__ */ mapOf(
   { reason: /* @__PURE__ */ nameUpTo(200) },
 );
 
-function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
+function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
-  const reporter = reporterOf(handle, attemptNumber);
+  const reporter = reporterOf(handle, attemptNumber, handle.earlier?.logged);
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` was called while the clock was stale. */
   let repeatSnooze: (() => void) | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
-  const warn = warnerOf(handle, reporter.log);
   let lastSnooze: Unmet | undefined;
-  const host: CallHost = {
+  const host = {
     handle,
-    warn,
+    thrown: handle.earlier?.thrown,
     isCompleting: () => completing !== undefined,
     takeSnooze() {
       [snoozeUntil, repeatSnooze] = [undefined, undefined];
       return lastSnooze ?? { until: handle.runtime.store.now() };
     },
   };
-  const calls = attemptCalls(host);
-  const [childCalls, receiver] = [childCallsOf(handle, warn), receiverOf(handle)];
+  const calls = callsOf(host, handle.watch as Watch);
   return {
-    step: (name, run, options) => calls.run(() => stepCall(host, name, run, options)) as never,
-    children: (name, jobs, options) =>
-      calls.run(
-        () => childrenCall(childCalls, name, jobs as readonly EnqueuedJob[], options),
-        true,
-      ) as never,
-    receive: (name, options) =>
-      calls.run(() => receiveCall(receiver, name, options), true) as never,
     calls,
     progress: (value) => reporter.progress(parseNow(handle, "progress", value)),
     log: reporter.log,
+    logOnce: (text) => reporter.logOnce(text),
     snooze(options) {
       check(options, snoozeShape, "snooze received invalid options");
       if (calls.isSuspended()) return SNOOZE as Snoozed;
@@ -259,7 +263,8 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
       const checked = isPlainMap(options)
         ? { ...options, result: parseNow(handle, "result", options.result) }
         : options;
-      const [earlier, write] = [completing, completeWithin(handle, checked)];
+      const encode = (result: unknown): string => encodeOrWarn(handle, "the result", result);
+      const [earlier, write] = [completing, completeWithin(handle, checked, encode)];
       completing = write.catch(() => earlier);
       await write;
       return options.result as never;
@@ -269,18 +274,16 @@ function toolsOf(handle: WatchedAttempt, attemptNumber: number): Tools {
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !calls.hasSnoozed();
-      if (!hasFailed) await calls.settle();
-      // Another attempt may follow, and must not repeat a step that is still running.
-      const willRunAgain = hasFailed || snoozeUntil !== undefined || calls.isSuspended();
-      let lateError = await calls.close(willRunAgain);
-      const unmet = await calls.suspension().catch((error: unknown) => {
-        lateError ??= error;
-        return [];
-      });
-      await reporter.close();
+      const ended = await calls.close(
+        hasFailed ? ending : undefined,
+        () => snoozeUntil !== undefined,
+      );
+      const { unmet = [], lateError, restartWith: thrown } = ended;
+      const logged = await reporter.close();
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
+      if (thrown && !completing && !handle.signal().aborted) this.restartWith = { thrown, logged };
       const all = snoozeUntil === undefined ? unmet : [lastSnooze as Unmet, ...unmet];
       const until = earliest(all.map((one) => one.until));
       const snooze = {

@@ -6,18 +6,18 @@ import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
-import { encodeOutcome } from "../model/values.ts";
 import { parseValue } from "../validation/schema.ts";
 import { SNOOZE } from "./attempt/attempt.ts";
 import { encodeResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
-import { profileOf, watchAwaits } from "./calls/awaits.ts";
+import { encodeOrWarn } from "./attempt/warnings.ts";
+import { nextTurn, watchOf } from "./calls/calls.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
-/** Runs the handler once, and calls `onEnd` asynchronously with how it ended. */
+/** Runs one attempt of the handler, and calls `onEnd` asynchronously with how it ended. */
 export function runHandler(
   handler: Handler,
   source: AttemptSource,
@@ -27,19 +27,20 @@ export function runHandler(
   const around = source.runtime.telemetry?.around;
   const isOfDefinition = isDefinition(handler);
   const context = contextOf(source, isOfDefinition);
-  source.handler = handler;
-  source.awaits = watchAwaits(handler);
+  const own = ownFunctions.get(handler);
+  source.watch = watchOf(own ?? handler, record);
   const call = (): unknown => (handler as Handler<unknown>)(context);
-  // Middleware is not watched: its timers and the like are no branches of the handler.
-  const run =
-    source.awaits && !composedHandlers.has(handler) ? () => enterHandler(context, call) : call;
+  const run = own ? call : () => enterHandler(context, call);
   const traced =
     around && (() => around(context, record, () => asMeshHandler(run), source.attempt));
   // This also starts a lazy thenable, such as an ORM query, in the neutral context.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
   const report = (ending: AttemptEnding): void => {
-    source.awaits?.close();
-    onEnd(ending);
+    source.watch?.watcher?.close();
+    const earlier = source.tools?.restartWith;
+    // The old context keeps its own tools, so what is left of its branches can start no call.
+    if (earlier) runHandler(handler, { ...source, tools: undefined, earlier }, onEnd);
+    else onEnd(ending);
   };
   const finish = (ending: AttemptEnding): unknown =>
     source.tools ? source.tools.finish(ending, failureOf).then(report) : report(ending);
@@ -51,16 +52,17 @@ export function runHandler(
     hasEnded = true;
     const limit = rateLimitOf(ending.error);
     if (limit !== undefined) return endRefused(source, ending, limit).then(report);
-    return remoteClock?.isStale()
-      ? Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending))
-      : finish(ending);
+    if (remoteClock?.isStale())
+      return Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending));
+    if (!source.tools?.calls.isSuspended()) return finish(ending);
+    return void nextTurn().then(() => finish(ending));
   };
   source.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => {
       const checked = isOfDefinition ? encodeResult(source, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
-      return end(isOfDefinition ? successOf(value) : SUCCESS);
+      return end(isOfDefinition ? successOf(source, value) : SUCCESS);
     },
     (error: unknown) => end(failureOf(error)),
   );
@@ -83,10 +85,10 @@ async function endRefused(
   return { ...refusedEnding(refusal, { isPaused, now: runtime.store.now() }), completion };
 }
 
-function successOf(value: unknown): AttemptEnding {
-  return value === undefined
+function successOf(source: AttemptSource, value: unknown): AttemptEnding {
+  return value === undefined || value === SNOOZE
     ? SUCCESS
-    : { status: "stopped", exitCode: 0, result: encodeOutcome(value) };
+    : { status: "stopped", exitCode: 0, result: encodeOrWarn(source, "the result", value) };
 }
 
 function failureOf(error: unknown): AttemptEnding {
@@ -101,7 +103,8 @@ function failureOf(error: unknown): AttemptEnding {
   };
 }
 
-const composedHandlers = /* @__PURE__ */ new WeakSet<Handler>();
+/** The user's own function inside each composed handler. */
+const ownFunctions = /* @__PURE__ */ new WeakMap<Handler, object>();
 const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 
 /** Whether the handler was composed from a definition, whose return value is the Job's result. */
@@ -147,8 +150,7 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const isDirect = schema === undefined && chain.length === 0;
   const composed: Handler<unknown> = (context) =>
     isDirect ? enter(context as JobContext) : runFrom(0, context as JobContext);
-  composedHandlers.add(composed);
-  profileOf(composed, definition.handler);
+  ownFunctions.set(composed, definition.handler);
   if (!isPlain) ofDefinitions.add(composed);
   return composed;
 }

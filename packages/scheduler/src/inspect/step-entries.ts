@@ -3,7 +3,7 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { BOOKKEEPING, LABEL_LENGTH, labelOf } from "../handlers/calls/journal.ts";
+import { BOOKKEEPING, LABEL_LENGTH, labelOf } from "../handlers/calls/calls.ts";
 import { groupBy } from "../model/collections.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";

@@ -13,7 +13,7 @@ export const { asMeshHandler } = {
   },
 };
 
-export const isHandlerFrame = (frame: NodeJS.CallSite): boolean =>
+const isHandlerFrame = (frame: NodeJS.CallSite): boolean =>
   frame.getFunctionName() === "asMeshHandler";
 
 /** Whether a handler has called, or awaits, the running code. False if the trace does not tell. */

@@ -153,8 +153,9 @@ export interface WorkDefinition<Input = unknown, Result = unknown, Given = Input
   /** Runs inside the scheduler's own middleware. */
   readonly middleware?: readonly Middleware[] | undefined;
   /**
-   * The classes of errors that steps throw and the handler catches. After a wait, such a step
-   * throws a copy instead of running again. The classes of JavaScript and Mesh need no entry.
+   * The classes of errors that steps throw and the handler catches, and of their causes. After a
+   * wait or an interruption, such a step throws a copy instead of running again. The classes of
+   * JavaScript and Mesh need no entry.
    */
   readonly errors?: readonly (abstract new (...values: never[]) => unknown)[] | undefined;
   /**

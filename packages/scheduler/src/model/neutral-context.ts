@@ -5,8 +5,19 @@ const STORE_SYMBOLS = ["kResourceStore", "context_frame"];
 
 const root = /* @__PURE__ */ emptyResource();
 
-/** Whose code is running, for `handlers/awaits.ts`. It is a context too. */
-export const running: { scope: object | undefined } = { scope: undefined };
+/** Whose code is running, for the promise graph of `handlers/calls`. */
+export const running = { scope: undefined as object | undefined, isUnseen: false };
+
+/** Hides the promises that `run` makes from the promise graph. */
+export function unseen<T>(run: () => T): T {
+  const outer = running.isUnseen;
+  running.isUnseen = true;
+  try {
+    return run();
+  } finally {
+    running.isUnseen = outer;
+  }
+}
 
 /** Calls `run` with this as `running.scope`. */
 export function inScope<T>(scope: object | undefined, run: () => T): T {

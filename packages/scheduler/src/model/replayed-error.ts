@@ -2,6 +2,7 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
+import { isPrivateField, OMITTED, withoutSecrets } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 
 export type ErrorClass = abstract new (...values: never[]) => unknown;
@@ -15,11 +16,17 @@ export type Encoded =
   | readonly ["undefined"]
   | readonly ["number" | "bigint" | "date" | "buffer", string]
   | readonly ["array" | "set" | "map", readonly Encoded[]]
+  | readonly ["map", readonly Encoded[], "Headers"]
   | readonly ["instance", string, readonly Field[]];
 
 type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
 
+const MAX_BYTES = 256 * 1024;
 const MAX_DEPTH = 8;
+/** The levels of a private field that keep their shape, so that `config.headers.x` can be read. */
+const PRIVATE_DEPTH = 2;
+/** An uncaught error stores these fields as they are too. */
+const VERBATIM = ["", "name", "message", "stack", "code"];
 /** An error can lead to a socket, and from there to much of the process. */
 const MAX_VALUES = 5_000;
 
@@ -52,8 +59,39 @@ export function errorClasses(
   ]);
 }
 
+export interface ErrorCopy {
+  readonly error: Encoded;
+  /** What a later run gets wrong, and the fix. It continues "the step has failed, and". */
+  readonly flaw?: string | undefined;
+  /** Set if `error` only holds the place of an error that could not be copied. */
+  readonly isMissing?: true;
+}
+
+/** No release knows the class of this copy, so each runs the step again. */
+export const noCopy = (reason: string): ErrorCopy => ({
+  error: ["instance", "", []],
+  flaw: `runs again after a wait or an interruption, because ${reason}`,
+  isMissing: true,
+});
+
+/** A copy without credentials. Never throws. */
+export function copyError(thrown: unknown, classes: ErrorClasses): ErrorCopy {
+  const fixOf = (type: string): string => `the class ${type}: add errors: [${type}] to defineWork`;
+  try {
+    const type = unknownClassOf(thrown, classes);
+    if (type) return noCopy(`its error has ${fixOf(type)}`);
+    const { error, lostClass } = encodeError(thrown, classes);
+    if (JSON.stringify(error).length > MAX_BYTES)
+      return noCopy(`its error has over ${MAX_BYTES / 1024} KiB: throw a smaller one`);
+    return { error, flaw: lostClass && `a cause of its stored error loses ${fixOf(lostClass)}` };
+  } catch {
+    // A handler can throw any value, such as a revoked proxy.
+    return noCopy("its error cannot be read: throw an Error");
+  }
+}
+
 /** The name of the thrown value's class, if that cannot be replayed. */
-export function unknownClassOf(thrown: unknown, classes: ErrorClasses): string | undefined {
+function unknownClassOf(thrown: unknown, classes: ErrorClasses): string | undefined {
   if (typeof thrown !== "object" || thrown === null || Array.isArray(thrown)) return undefined;
   const type = classOf(thrown);
   // Node.js does not export its `AbortError`, so nobody tests for that class.
@@ -64,33 +102,65 @@ export function unknownClassOf(thrown: unknown, classes: ErrorClasses): string |
 }
 
 /** A nested instance of an unknown class gets its nearest known class. Cycles are cut. */
-export function encodeError(thrown: unknown, classes: ErrorClasses): Encoded {
+function encodeError(thrown: unknown, classes: ErrorClasses) {
   let count = 0;
-  const encode = (value: unknown, path: readonly unknown[]): Encoded => {
-    if (value === null || typeof value === "string" || typeof value === "boolean") return value;
+  let lostClass: string | undefined;
+  /** `hidden` counts the levels from a private field down to the value, and is 0 outside one. */
+  const encode = (
+    value: unknown,
+    key: string,
+    path: readonly unknown[],
+    hidden: number,
+  ): Encoded => {
+    if (value === null || typeof value === "boolean") return value;
+    if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
+    if (typeof value === "string") return VERBATIM.includes(key) ? value : withoutSecrets(value);
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
     if (typeof value !== "object" || isCut) return ["undefined"];
-    const inner = (item: unknown): Encoded => encode(item, [...path, value]);
+    if (hidden > PRIVATE_DEPTH || (hidden > 0 && ArrayBuffer.isView(value))) return OMITTED;
+    const inner = (item: unknown, name = "item"): Encoded =>
+      encode(item, name, [...path, value], hidden > 0 || isPrivate(name, item) ? hidden + 1 : 0);
+    const entries = (): Encoded[] =>
+      Array.from(value as Map<unknown, unknown>, ([name, item]) => [
+        "array",
+        typeof name === "string" ? [name, inner(item, name)] : [inner(name), inner(item)],
+      ]);
     if (value instanceof Date) return ["date", `${value.getTime()}`];
     if (Buffer.isBuffer(value)) return ["buffer", value.toString("base64")];
-    if (Array.isArray(value)) return ["array", value.map(inner)];
-    if (value instanceof Set) return ["set", [...value].map(inner)];
-    if (value instanceof Map) return ["map", [...value].map(inner)];
+    if (Array.isArray(value)) return ["array", value.map((item) => inner(item))];
+    if (value instanceof Set) return ["set", [...value].map((item) => inner(item))];
+    if (value instanceof Map) return ["map", entries()];
+    if (fieldOf(value, Symbol.toStringTag) === "Headers") return ["map", entries(), "Headers"];
+    if (hidden === 0 && (key === "cause" || value instanceof Error))
+      lostClass ??= unknownClassOf(value, classes);
     const name = listedNameOf(value, classes) ?? nearestKnown(classOf(value), classes);
     const fields = fieldsOf(value, name).map(
-      ([key, field, isEnumerable]): Field => [key, inner(field), isEnumerable],
+      ([own, field, isEnumerable]): Field => [own, inner(field, `${own}`), isEnumerable],
     );
     return ["instance", name, fields];
   };
-  return encode(thrown, []);
+  return { error: encode(thrown, "", [], 0), lostClass };
 }
 
-/** Throws if a class is no longer known. No constructor of the caller's is run. */
-export function decodeError(encoded: Encoded, classes: ErrorClasses): unknown {
+/** Handlers choose their path by a response's headers, and by strings such as `_tag` and `_id`. */
+function isPrivate(name: string, value: unknown): boolean {
+  if (typeof value === "string") return isPrivateField(name.replace(/^_+|.*rate-?limit-.*/i, ""));
+  return isPrivateField(name) && !(/^(response)?headers$/i.test(name) && !Array.isArray(value));
+}
+
+/**
+ * Throws if a class is no longer known. No constructor of the caller's is run. `onOmitted` is
+ * called when a field is read whose value was not stored.
+ */
+export function decodeError(
+  encoded: Encoded,
+  classes: ErrorClasses,
+  onOmitted: (field: string) => void,
+): unknown {
   if (typeof encoded !== "object" || encoded === null) return encoded;
-  const decode = (item: Encoded): unknown => decodeError(item, classes);
+  const decode = (item: Encoded): unknown => decodeError(item, classes, onOmitted);
   switch (encoded[0]) {
     case "undefined":
       return undefined;
@@ -106,13 +176,23 @@ export function decodeError(encoded: Encoded, classes: ErrorClasses): unknown {
       return encoded[1].map(decode);
     case "set":
       return new Set(encoded[1].map(decode));
-    case "map":
-      return new Map(encoded[1].map(decode) as [unknown, unknown][]);
+    case "map": {
+      const entries = encoded[1].map(decode) as [string, string][];
+      return encoded.length > 2 ? new Headers(entries) : new Map(entries);
+    }
     case "instance": {
       const instance = emptyInstance(encoded[1], encoded[2], classes);
       for (const [key, field, enumerable] of encoded[2]) {
-        const own = { value: decode(field), enumerable, writable: true, configurable: true };
-        Object.defineProperty(instance, typeof key === "string" ? key : Symbol.for(key[0]), own);
+        const name = typeof key === "string" ? key : Symbol.for(key[0]);
+        const define = (own: PropertyDescriptor): unknown =>
+          Object.defineProperty(instance, name, { ...own, enumerable, configurable: true });
+        const set = (value: unknown): unknown => define({ value, writable: true });
+        const get = (): unknown => {
+          onOmitted(`${key}`);
+          return field;
+        };
+        if (typeof field === "string" && field.includes(OMITTED)) define({ get, set });
+        else set(decode(field));
       }
       return instance;
     }

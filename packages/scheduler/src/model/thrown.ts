@@ -1,4 +1,5 @@
 import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/deadlines";
+import { isPrivateField, mayHoldSecret, OMITTED } from "./credentials.ts";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */
 export function exitCodeOf(error: unknown, fallback = 1): number {
@@ -20,11 +21,6 @@ const MAX_DEPTH = 3;
 /** Of a long chain, this many lines are kept from each end: the root cause comes last. */
 const END_LINES = 20;
 const NO_TEXT = "the handler threw a value that has no text";
-/** Fields that usually hold credentials, or an HTTP client's whole request. */
-const PRIVATE_FIELDS = [
-  /^(_.*|config|options|req|request|auth)$/i,
-  /header|cookie|authoriz|passw|secret|token|credential|(api|access|private).?key/i,
-];
 
 /**
  * A thrown value as at most 4 KiB of text: its message, `code`, own fields, first stack frames,
@@ -90,15 +86,12 @@ export const unescapeLines = (stored: string): string => stored.replace(ESCAPED,
 
 const DESCRIBED = ["name", "message", "stack", "code", "exitCode", "cause", "errors"];
 const MAX_FIELD_LENGTH = 200;
-/** A URL with credentials or a query, or a command line with options. */
-const MAY_HOLD_SECRET = /\/\/.*@|\?.*=|\s-/;
 
 /** An error's fields other than flags, numbers and short strings, such as a response or a query. */
 function bulkyKeys(error: unknown): readonly string[] {
   return keysOf(error).filter((key) => {
     const value = fieldOf(error, key);
-    if (typeof value === "string")
-      return value.length > MAX_FIELD_LENGTH || MAY_HOLD_SECRET.test(value);
+    if (typeof value === "string") return value.length > MAX_FIELD_LENGTH || mayHoldSecret(value);
     return typeof value !== "number" && typeof value !== "boolean";
   });
 }
@@ -121,8 +114,7 @@ function nameOf(value: unknown): string {
 function fieldsOf(value: unknown, depth: number, omitted: readonly string[] = []): string {
   const keys = keysOf(value).filter((key) => !omitted.includes(key));
   const fields = keys.slice(0, MAX_ITEMS).map((key) => {
-    const isPrivate = PRIVATE_FIELDS.some((pattern) => pattern.test(key));
-    const text = isPrivate ? "[omitted]" : dataOf(fieldOf(value, key), depth);
+    const text = isPrivateField(key) ? OMITTED : dataOf(fieldOf(value, key), depth);
     return isArray(value) ? text : `${key}: ${text}`;
   });
   if (fields.length === 0) return "";

@@ -1,3 +1,4 @@
+import { type Loss, lossOf } from "./lost-values.ts";
 import { headlineOf } from "./thrown.ts";
 
 /** `T` after a round trip through JSON: a `Date` becomes a string. */
@@ -19,19 +20,24 @@ export interface Outcome {
   readonly error?: string;
 }
 
-const MAX_RESULT_BYTES = 256 * 1024;
+/** Further losses of one value are not reported. */
+const MAX_LOSSES = 1_000;
+export const MAX_RESULT_BYTES = 256 * 1024;
 /** A value of up to this many times the limit is serialized, so that the error has its size. */
 const MEASURED = 2;
 const TOO_LARGE = /* @__PURE__ */ Symbol("tooLarge");
 
-/** The JSON of an `Outcome`. It never throws, because the work behind the value is done. */
-export function encodeOutcome(value: unknown, maxBytes = MAX_RESULT_BYTES): string {
+/**
+ * The JSON of an `Outcome`. It never throws, because the work behind the value is done. What the
+ * JSON lacks of the value is added to `losses`.
+ */
+export function encodeOutcome(value: unknown, maxBytes: number, losses: Loss[] = []): string {
   const tooLarge = (size: string): string => {
     const sizes = `${size} KiB, at most ${maxBytes / 1024} are allowed`;
     return JSON.stringify({ error: `it has ${sizes}: store it elsewhere and use its key` });
   };
   try {
-    const json = JSON.stringify({ value }, boundedReplacer(MEASURED * maxBytes));
+    const json = JSON.stringify({ value }, boundedReplacer(MEASURED * maxBytes, losses));
     const bytes = Buffer.byteLength(json) - '{"value":}'.length;
     return bytes <= maxBytes ? json : tooLarge(`${Math.ceil(bytes / 1024)}`);
   } catch (error) {
@@ -47,8 +53,10 @@ export const errorOf = (json: string | undefined): string | undefined =>
   json?.startsWith('{"error"') ? decodeOutcome(json).error : undefined;
 
 /** Throws `TOO_LARGE` as soon as the JSON is known to have more than `maxBytes`. */
-function boundedReplacer(maxBytes: number) {
+function boundedReplacer(maxBytes: number, losses: Loss[]) {
   let bytes = 0;
+  /** The objects that are being serialized, outermost first. */
+  const open: { readonly key: string; readonly value: object }[] = [];
   return function (this: unknown, key: string, value: unknown): unknown {
     // JSON would silently turn these into `{}`.
     if (value instanceof Map || value instanceof Set)
@@ -57,6 +65,12 @@ function boundedReplacer(maxBytes: number) {
       value === undefined || typeof value === "function" || typeof value === "symbol";
     if (!isOmitted) bytes += leastBytesOf(value) + (Array.isArray(this) ? 0 : key.length);
     if (bytes > maxBytes || holdsBufferOver(value, maxBytes - bytes)) throw TOO_LARGE;
+    if (typeof value !== "object" || value === null) return value;
+    while (open.length > 0 && open.at(-1)?.value !== this) open.pop();
+    open.push({ key, value });
+    const loss = losses.length < MAX_LOSSES ? lossOf(value) : undefined;
+    // The first two objects are the outcome and its value.
+    if (loss) losses.push({ ...loss, path: open.slice(2).map((outer) => outer.key) });
     return value;
   };
 }

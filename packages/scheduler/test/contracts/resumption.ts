@@ -5,6 +5,7 @@ import {
   createScheduler,
   type HandlerContext,
   PermanentError,
+  RateLimitError,
   RetryAfterError,
   type SchedulerEvent,
 } from "../../src/index.ts";
@@ -52,10 +53,18 @@ async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, fields = 
   };
   const onEvent = (event: SchedulerEvent) =>
     void (event.type === "worker.warning" && warnings.push(event));
+  let worker = client;
+  let stopping: Promise<void> | undefined;
+  /** Stops the worker of the current `run`. */
+  const stop = (): void => {
+    stopping = worker.stop();
+  };
   /** Runs what is due at that hour, and returns the Job. */
   const run = async (hours = (clock.now - START) / 3_600_000) => {
     at(hours);
-    await createScheduler({ store, work, onEvent }).runDue({ concurrency: 1 });
+    worker = createScheduler({ store: { ...store, async close() {} }, work, onEvent });
+    await worker.runDue({ concurrency: 1 });
+    await stopping;
     return client.job("p");
   };
   const send = (hours: number, name: string, value: unknown = name) => {
@@ -63,7 +72,7 @@ async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, fields = 
     return client.send("p", name, value);
   };
   const codes = () => [...new Set(warnings.map(({ code }) => code))];
-  return { client, store, done, warnings, codes, run, send };
+  return { client, store, done, warnings, codes, run, send, stop };
 }
 
 class CardDeclined extends Error {
@@ -147,6 +156,49 @@ function errors(storeAt: StoreAt): void {
     expect(await run(2)).toMatchObject({ result: "invoice", attempts: 2 });
   });
 
+  it.each(["a stop", "a rate limit"])("is thrown again after %s, without a wait", async (how) => {
+    const ship = failsOnce(new Error("the warehouse is down"));
+    let mails = 0;
+    const { stop, run, done } = await worldOf(storeAt, async ({ step, signal }, note) => {
+      if (await step("ship", ship).catch(() => false)) return "shipped";
+      await step("refund", note("refund"));
+      await step("apologize", () => {
+        if (++mails > 1) return;
+        if (how === "a rate limit") throw new RateLimitError({ seconds: 60 });
+        stop();
+        return setTimeout(600_000, undefined, { signal });
+      });
+      return "refunded";
+    });
+    await run();
+    expect([(await run(1))?.result, done]).toEqual(["refunded", ["refund at 0"]]);
+  });
+
+  it("is not the stop of a worker, which leaves the remaining steps to the next one", async () => {
+    const { stop, run, done } = await worldOf(storeAt, async ({ step, signal }, note) => {
+      await step("first", () => {
+        stop();
+        return setTimeout(600_000, undefined, { signal }).catch(String);
+      });
+      await step("second", note("second")).catch(String);
+    });
+    await run();
+    expect([await run(1), done]).toMatchObject([
+      { status: "succeeded", attempts: 1 },
+      ["second at 1"],
+    ]);
+  });
+
+  it("can be a PermanentError that comes after another branch's rate limit", async () => {
+    const mail = failsOnce(new RateLimitError({ seconds: 60 }));
+    const card = () => setTimeout(50).then(() => Promise.reject(new PermanentError("blocked")));
+    const { run } = await worldOf(storeAt, ({ step }) =>
+      Promise.all([step("card", card).catch(() => "invoice"), step("mail", mail)]),
+    );
+    await run();
+    expect((await run(1))?.result).toContain("invoice");
+  });
+
   it("is followed by the result of a step that the handler has repeated itself", async () => {
     const charge = failsOnce(new Error("declined"));
     const { run, send } = await worldOf(storeAt, async ({ step, receive }) => {
@@ -198,6 +250,44 @@ function races(storeAt: StoreAt): void {
     expect((await run(14))?.result).toBe(result);
   });
 
+  it.each([
+    [1, ["ship at 9"]],
+    [4, ["cancel at 9"]],
+  ])(
+    "that is first reached after its startAt, with a message at %d, runs %j",
+    async (hour, steps) => {
+      const { run, send, done } = await worldOf(storeAt, async ({ step, receive }, note) => {
+        const cancel = step("cancel", note("cancel"), { startAt: new Date(START + 3 * 3_600_000) });
+        if ((await Promise.race([receive("paid", DAY), cancel])) === "paid")
+          await step("ship", note("ship"));
+      });
+      await send(hour, "paid");
+      expect([(await run(9))?.status, done]).toEqual(["succeeded", steps]);
+    },
+  );
+
+  it("of overdue steps follows their times through a nested Promise.all", async () => {
+    const { run, done } = await worldOf(storeAt, ({ step }, note) => {
+      const at = (n: number) =>
+        step(`${n}`, () => setTimeout(20, note(`${n}`)()), { startAt: new Date(START + n) });
+      return Promise.race([at(1), Promise.all([at(2), at(3)])]);
+    });
+    expect([(await run(1))?.result, done]).toEqual(["1", ["1 at 1"]]);
+  });
+
+  it("that a deploy adds around a received message starts no overdue step", async () => {
+    let isDeployed = false;
+    const { run, send, done } = await worldOf(storeAt, async ({ step, receive }, note) => {
+      const cancel = () => step("cancel", note("cancel"), { startAt: new Date(START) });
+      await Promise.race([receive("paid", DAY), ...(isDeployed ? [cancel()] : [])]);
+      await receive("delivered", HOUR);
+    });
+    await send(1, "paid");
+    await run();
+    isDeployed = true;
+    expect([(await run(2))?.status, done]).toEqual(["succeeded", []]);
+  });
+
   it.each(["race", "any"] as const)("of steps keeps its winner with %s", async (combinator) => {
     const { run, send, done } = await worldOf(storeAt, async ({ step, receive }, note) => {
       const quotes = [step("rail", () => setTimeout(100, "rail")), step("road", () => "road")];
@@ -224,7 +314,7 @@ function races(storeAt: StoreAt): void {
   });
 
   itExceptOnBun(
-    "of whole branches leaves the loser running, and warns at its delayed step",
+    "of whole branches leaves the loser running, and warns at the first wait",
     async () => {
       const { run, send, done, codes } = await worldOf(storeAt, async ({ step, receive }, note) => {
         const cancel = async () => [await step("cancel", note("cancel"), { delaySeconds: 7_200 })];
@@ -232,6 +322,7 @@ function races(storeAt: StoreAt): void {
         await receive("delivered", DAY);
       });
       await run();
+      expect(codes()).toEqual(["raceOfBranches"]);
       await send(1, "paid");
       await run();
       await run(2);
@@ -255,7 +346,7 @@ function races(storeAt: StoreAt): void {
       await run();
       await send(1, "paid");
       expect((await run())?.result).toBe("paid");
-      await expect.poll(() => done).toEqual(["finally at 0", "finally at 1"]);
+      await expect.poll(() => done).toEqual(["finally at 0", "finally at 0", "finally at 1"]);
     },
   );
 

@@ -176,7 +176,8 @@ it("a RateLimitError that is caught pauses nothing, and is not replayed", async 
   await scheduler.enqueue({ work: "a", id: "x" });
   await runAt(5);
   expect(await scheduler.job("x")).toMatchObject({ result: "sent" });
-  expect([eventsOf("work.paused"), eventsOf("worker.warning")]).toEqual([[], []]);
+  expect(eventsOf("work.paused")).toEqual([]);
+  expect(eventsOf("worker.warning")).toMatchObject([{ code: "errorNotReplayed" }]);
 });
 
 describe("a store of the caller's own", () => {

@@ -9,7 +9,7 @@ beforeAll(() => {
   const { createHook } = promiseHooks;
   // The `AsyncLocalStorage` of Node.js itself needs them.
   promiseHooks.createHook = (hooks) => {
-    if (new Error().stack?.split("\n")[2]?.includes("awaits.ts")) {
+    if (new Error().stack?.split("\n")[2]?.includes("with-hooks.ts")) {
       throw new Error("not implemented");
     }
     return createHook(hooks);

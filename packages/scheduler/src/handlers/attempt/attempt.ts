@@ -4,7 +4,6 @@ import { isCallError, PermanentError } from "../../model/errors.ts";
 import type { CompleteOptions } from "../../model/handler.ts";
 import { readJob } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
-import { encodeOutcome } from "../../model/values.ts";
 import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
 import { partsOf } from "../../stores/custom/fallbacks.ts";
@@ -16,6 +15,8 @@ export interface AttemptHandle {
   /** Its worker keeps `record` current. */
   readonly attempt: { readonly record: JobRecord };
   readonly signal: () => AbortSignal;
+  /** Present once the handler has called a function of its context. */
+  readonly tools?: { logOnce(text: string): void } | undefined;
   /** Ends the attempt without waiting for its handler. `runHandler` sets it. */
   endAsSnoozed?: () => void;
 }
@@ -49,6 +50,7 @@ export async function asPermanent<T>(call: string, run: () => T | Promise<T>): P
 export async function completeWithin(
   { runtime, attempt: { record } }: AttemptHandle,
   options: CompleteOptions,
+  encode: (result: unknown) => string,
 ): Promise<JobWrite> {
   check(
     options,
@@ -56,7 +58,7 @@ export async function completeWithin(
     "complete received invalid options",
   );
   const { store, retention } = runtime;
-  const result = options.result === undefined ? undefined : encodeOutcome(options.result);
+  const result = options.result === undefined ? undefined : encode(options.result);
   const complete = async (transaction: unknown): Promise<JobWrite> => {
     if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
     const state = readJob(record);

@@ -4,9 +4,9 @@ import { quote } from "@mesh/input";
 import { PermanentError, typeError } from "../../model/errors.ts";
 import type { WorkDefinition } from "../../model/handler.ts";
 import { headlineOf } from "../../model/thrown.ts";
-import { encodeOutcome } from "../../model/values.ts";
 import { messageSchemaOf, parseValue } from "../../validation/schema.ts";
 import { type AttemptHandle, SNOOZE } from "./attempt.ts";
+import { encodeOrWarn } from "./warnings.ts";
 
 const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | undefined =>
   runtime.definitions?.definitionOf(attempt.record.work);
@@ -22,8 +22,9 @@ export function encodeResult(handle: AttemptHandle, value: unknown): Promise<str
   if (schema === undefined || value === SNOOZE) return undefined;
   const subject = { work: handle.attempt.record.work, field: "result", value };
   const parse = async (): Promise<unknown> => parseValue(schema, subject, invalid);
-  return parse().then(encodeOutcome, (error: unknown) =>
-    JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) }),
+  return parse().then(
+    (parsed) => encodeOrWarn(handle, "the result", parsed),
+    (error: unknown) => JSON.stringify({ error: headlineOf(error).message.slice(0, 1_000) }),
   );
 }
 

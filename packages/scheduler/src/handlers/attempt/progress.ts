@@ -2,10 +2,11 @@ import { type Instant, quote } from "@mesh/input";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
-import { encodeOutcome, errorOf } from "../../model/values.ts";
+import { errorOf } from "../../model/values.ts";
 import { partsOf } from "../../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
+import { encodeOrWarn } from "./warnings.ts";
 
 const FLUSH_MS = 250;
 const MAX_PROGRESS_BYTES = 4 * 1024;
@@ -29,16 +30,20 @@ export interface StoredLog {
  * The progress and log of one attempt. The first call is written at once, later ones in batches.
  */
 export interface Reporter extends Pick<JobContext, "progress" | "log"> {
-  /** Writes what is left, and ignores later calls. It never rejects. */
-  close(): Promise<void>;
+  /** Logs the line unless the Job's log has it already. */
+  logOnce(text: string): void;
+  /** Writes what is left, ignores later calls, and returns the logged lines. It never rejects. */
+  close(): Promise<string[]>;
 }
 
-export function reporterOf({ runtime, attempt }: AttemptHandle, number: number): Reporter {
-  const { store } = runtime;
-
+/** `logged` are the lines of the run before a restart, which this run does not store again. */
+export function reporterOf(handle: AttemptHandle, number: number, logged: string[] = []): Reporter {
+  const { attempt } = handle;
+  const { store } = handle.runtime;
   const data = partsOf(store).jobData;
   const own: StoredLog = { lines: [], dropped: 0 };
   const unsaved = new Set<"progress" | "log">();
+  const warnings = new Set<string>();
   let earlier: StoredLog | undefined;
   let progress = "";
   let writing: Promise<void> = Promise.resolve();
@@ -47,7 +52,10 @@ export function reporterOf({ runtime, attempt }: AttemptHandle, number: number):
 
   const wholeLog = async (): Promise<string> => {
     earlier ??= logOf(await data.read(attempt.record, "log"));
-    const lines = [...earlier.lines, ...own.lines];
+    // Each run after a wait repeats the warnings of the run before.
+    const isRepeat = ({ text }: StoredLine): boolean | undefined =>
+      warnings.has(text) && earlier?.lines.some((line) => line.text === text);
+    const lines = [...earlier.lines, ...own.lines.filter((line) => !isRepeat(line))];
     const dropped = earlier.dropped + own.dropped + Math.max(0, lines.length - MAX_LINES);
     return JSON.stringify({ lines: lines.slice(-MAX_LINES), dropped });
   };
@@ -80,7 +88,7 @@ export function reporterOf({ runtime, attempt }: AttemptHandle, number: number):
   };
   return {
     progress(value) {
-      const json = encodeOutcome(value, MAX_PROGRESS_BYTES);
+      const json = encodeOrWarn(handle, "the progress", value, MAX_PROGRESS_BYTES);
       if (errorOf(json))
         throw typeError("invalidArgument", `progress cannot be stored: ${errorOf(json)}`);
       progress = json;
@@ -90,16 +98,21 @@ export function reporterOf({ runtime, attempt }: AttemptHandle, number: number):
       if (typeof text !== "string")
         throw typeError("invalidArgument", `log takes a string, found ${quote(text)}`);
       const kept = text.length > MAX_LINE_LENGTH ? `${text.slice(0, MAX_LINE_LENGTH - 1)}…` : text;
+      if (logged.includes(kept)) return void logged.splice(logged.indexOf(kept), 1);
       if (own.lines.push({ at: store.now(), attempt: number, text: kept }) > MAX_LINES) {
         own.lines.shift();
         own.dropped += 1;
       }
       changed("log");
     },
+    logOnce(text) {
+      if (!warnings.has(text)) this.log(text);
+      warnings.add(text);
+    },
     close() {
       isClosed = true;
       clearTimeout(timer);
-      return writing.then(write);
+      return writing.then(write).then(() => own.lines.map(({ text }) => text));
     },
   };
 }

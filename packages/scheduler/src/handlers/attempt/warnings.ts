@@ -1,26 +1,37 @@
 import { jobEvent } from "../../model/events.ts";
+import { describeLoss, type Loss } from "../../model/lost-values.ts";
+import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
-/** Reports a mistake in an event and in the Job's log, once for each handler and `subject`. */
-export type Warn = (code: string, message: string, subject?: string) => void;
-
-/** Beyond this many, a scheduler forgets what it has reported. */
+/** Beyond this many warnings, a scheduler forgets what it has reported. */
 const MAX_REMEMBERED = 10_000;
 
-/** By the `emit` of each scheduler. */
+/** The warnings that a scheduler has emitted, by its `emit`. */
 const reported = /* @__PURE__ */ new WeakMap<object, Set<string>>();
 
-/** `log` writes to the Job's log. */
-export function warnerOf({ runtime, attempt }: AttemptHandle, log: (text: string) => void): Warn {
-  const { emit, store } = runtime;
-  return (code, text, subject = "") => {
-    const { record } = attempt;
-    const key = JSON.stringify([record.work, code, subject]);
-    const known = reported.get(emit) ?? new Set();
-    if (known.has(key)) return;
-    reported.set(emit, known.size < MAX_REMEMBERED ? known.add(key) : new Set([key]));
-    log(`warning: ${text}`);
-    const message = `in the Job ${record.id} of ${record.work}, ${text}`;
-    emit({ ...jobEvent("worker.warning", record, { at: store.now(), message }), code });
-  };
+/** Reports a mistake in the Job's log, and in one event for each handler, code and `subject`. */
+export function warn(handle: AttemptHandle, code: string, text: string, subject = ""): void {
+  const { emit, store } = handle.runtime;
+  const { record } = handle.attempt;
+  const key = JSON.stringify([record.work, code, subject]);
+  handle.tools?.logOnce(`warning: ${text}`);
+  const known = reported.get(emit) ?? new Set();
+  if (known.has(key)) return;
+  reported.set(emit, known.size < MAX_REMEMBERED ? known.add(key) : new Set([key]));
+  const message = `in the Job ${record.id} of ${record.work}, ${text}`;
+  emit({ ...jobEvent("worker.warning", record, { at: store.now(), message }), code });
+}
+
+/** The JSON of the value's `Outcome`, with a warning if that lacks a part of the value. */
+export function encodeOrWarn(
+  handle: AttemptHandle,
+  what: string,
+  value: unknown,
+  maxBytes = MAX_RESULT_BYTES,
+  losses: Loss[] = [],
+): string {
+  const json = encodeOutcome(value, maxBytes, losses);
+  if (losses[0] && !errorOf(json))
+    warn(handle, "valueNotStored", `in ${what}, ${describeLoss(losses[0])}`, what);
+  return json;
 }

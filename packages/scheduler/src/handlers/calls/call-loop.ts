@@ -1,186 +1,206 @@
-// Makes a handler behave as if it had stayed in memory, by deciding when its calls end. It hands
-// over one outcome at a time: first the stored ones in their order, then new ones by the times of
-// their conditions. When only conditions are left, it suspends the handler. See
-// docs/internals/waits.md.
+// Decides when the calls of a handler end. The loop hands over one outcome at a time: first the
+// stored ones in their order, then new ones by the times of their conditions. When only conditions
+// are left, it suspends the handler. See docs/internals/waits.md.
 
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
-import { setImmediate } from "node:timers/promises";
-import { type Instant, quote } from "@mesh/input";
+import type { Instant } from "@mesh/input";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
-import type { Race } from "./awaits.ts";
-import { type Call, type Condition, DROPPED, type Met, type Ready, type Unmet } from "./call.ts";
+import { warn } from "../attempt/warnings.ts";
 import {
-  type CallState,
-  end,
-  type PendingCall,
-  pendingOf,
+  awaitsCall,
+  callsIn,
+  hasLostBranch,
+  plainAwaitsIn,
+  racesBranches,
   racesOf,
   useOf,
-  workingOf,
-} from "./call-state.ts";
+} from "./awaits.ts";
+import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
+import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
+import type { Node } from "./promise-graph.ts";
 import { hasLostRace, storeWinner } from "./released-races.ts";
+import { MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
 /** How long a plain await can keep the slot of a Job that would otherwise be suspended. */
-const PLAIN_MS = { none: 0, raced: 1_000, awaited: 10_000 };
+const PLAIN_MS = { raced: 1_000, awaited: 10_000 };
 /** A step that hangs must not keep a handler that has given up on it from going on. */
 export const MAX_ABANDONED_MS = 600_000;
 /** How often conditions are checked while another branch works. */
 const POLL_MS = 500;
 
+export const newLoop = (isFirstRun: boolean): Loop => ({
+  handed: new Set(),
+  hasCaughtUp: isFirstRun,
+  unmet: new Map(),
+  overdue: new Set(),
+  lagMs: 0,
+  changes: 0,
+  changedAt: 0,
+  deferred: [],
+});
+
 /** Call this after each change of a pending call. */
 export function changed(run: CallState): void {
-  run.changes += 1;
-  run.changedAt = performance.now();
-  run.wake?.();
-  if (run.isPumping) return;
-  run.isPumping = true;
+  const { loop } = run;
+  loop.changes += 1;
+  loop.changedAt = performance.now();
+  loop.wake?.();
+  if (loop.isPumping) return;
+  loop.isPumping = true;
   void inNeutralContext(() => pump(run));
 }
 
+export const afterNextPoll = ({ loop }: CallState): Promise<void> =>
+  new Promise((resume) => loop.deferred.push(resume));
+
 async function pump(run: CallState): Promise<void> {
+  const { loop } = run;
   for (;;) {
     // The handler first runs as far as the last outcome takes it.
-    await setImmediate();
-    const { changes } = run;
+    await nextTurn();
+    const { changes } = loop;
     const mustPoll = await advance(run);
-    if (run.changes !== changes) continue;
+    if (loop.changes !== changes) continue;
     if (pendingOf(run, "opening").length === 0) startDeferred(run);
     if (!mustPoll || run.phase === "closed") break;
     // The end of a plain await is not reported.
     const delayMs = Math.min(1 + quietMs(run) / 8, POLL_MS / 2);
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
-      run.wake = resolve;
+      loop.wake = resolve;
       timer = setTimeout(resolve, delayMs);
     });
     clearTimeout(timer);
   }
-  run.isPumping = false;
+  loop.isPumping = false;
 }
 
 /** Does one thing. Returns whether something may change without a call of `changed`. */
 async function advance(run: CallState): Promise<boolean> {
+  const { loop, outcomes } = run;
   if (pendingOf(run, "opening").length > 0) return false;
   const next = nextOutcome(run);
   if (next !== undefined) {
-    if (next.outcome === undefined) return false;
-    if (mustAwaitPlain(run, next) && isInPlainAwait(run, PLAIN_MS.awaited)) return true;
-    startDeferred(run);
-    handOver(run, next);
-    return true;
+    if (next.handOver && !isEarly(run, next)) handOver(run, next);
+    return next.handOver !== undefined;
   }
   if (run.phase === "closed") return false;
-  if (run.phase === "closing" || run.suspendedFor) {
+  if (run.phase === "closing" || loop.suspendedFor) {
     if (workingOf(run).length > 0) return false;
     await persistWaits(run);
     run.onIdle?.();
     return run.phase === "running" && awaitHandlerEnd(run);
   }
-  if (run.phase === "running" && pendingOf(run, "waiting").length === 0) return false;
-  const { signal } = run;
-  if (signal?.aborted && pendingOf(run, "waiting").length > 0) {
-    for (const item of pendingOf(run, "waiting")) refuse(run, item, signal.reason);
+  const waiting = pendingOf(run, "waiting");
+  if (run.phase === "running" && waiting.length === 0) return false;
+  if (outcomes.signal?.aborted && waiting.length > 0) {
+    for (const item of waiting) throwFrom(run, item, outcomes.signal.reason);
     return false;
   }
-  if (!run.handle.awaits?.isComplete()) {
-    // The next run is watched from its first line. Here it is not known which steps await a call.
-    if (workingOf(run).length > 0 && quietMs(run) < PLAIN_MS.awaited) return true;
-    await persistWaits(run);
-    suspend(run, [{ until: run.handle.runtime.store.now() }]);
-    return false;
-  }
-  if (!run.hasCaughtUp && workingOf(run).length === 0 && isInPlainAwait(run)) return true;
-  run.hasCaughtUp = true;
-  const { changes } = run;
+  const isCatchingUp = !loop.hasCaughtUp && workingOf(run).length === 0;
+  if (isCatchingUp && isInPlainAwait(run)) return true;
+  // An unseen branch may be on its way to the stored outcome that has won against a waiting call.
+  if (isCatchingUp && mayLackBranch(run) && hasUnreplayed(run)) return suspend(run, []);
+  loop.hasCaughtUp = true;
+  const { changes } = loop;
   await startEarliest(run);
-  if (run.changes === changes) await persistWaits(run);
-  if (run.changes === changes) suspendIfIdle(run);
+  if (loop.changes === changes) await persistWaits(run);
+  if (loop.changes === changes) suspendIfIdle(run);
   return true;
 }
 
-const quietMs = ({ changedAt }: CallState): number => performance.now() - changedAt;
+const quietMs = ({ loop }: CallState): number => performance.now() - loop.changedAt;
+
+const mayLackBranch = ({ watcher, loop }: CallState): boolean =>
+  !watcher.graph.isComplete && !loop.hasWaitedInFull;
+
+const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: CallState): boolean =>
+  phase === "running" && lastOrder > 0 && !loop.handed.has(lastOrder);
 
 /** Ends the attempt of a suspended handler that goes on, or awaits what can no longer happen. */
 function awaitHandlerEnd(run: CallState): boolean {
-  if (quietMs(run) < PLAIN_MS.awaited) return true;
-  const what = `the handler had not ended ${PLAIN_MS.awaited / 1000} s after a wait had thrown`;
-  run.warn("suspensionCaught", `${what}: rethrow an error with the code "snoozed"`);
+  if (quietMs(run) < MAX_UNWINDING_MS) return true;
+  const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
+  const fix = 'rethrow an error with the code "snoozed"';
+  if (!run.loop.mustRestart) warn(run.handle, "suspensionCaught", `${what}: ${fix}`);
   run.handle.endAsSnoozed?.();
   return false;
 }
 
 function nextOutcome(run: CallState): PendingCall | undefined {
-  const ending = pendingOf(run, "ending");
-  const orderOf = (item: PendingCall): number => {
-    const { call, isReplayed, position } = item;
-    const hasLost = (race: Race<Call>): boolean => hasLostRace(run.journal as Journal, race, call);
-    const isLast = isReplayed && call.kind === "children" && racesOf(run, item).some(hasLost);
+  const orderOf = ({ call, node, isReplayed, position }: PendingCall): number => {
+    const hasLost = (race: Node) => hasLostRace(run.outcomes.journal as Journal, race, call);
+    const isLast = isReplayed && call.kind === "children" && racesOf(node).some(hasLost);
     return isLast ? Number.MAX_SAFE_INTEGER : (position as Position).order;
   };
-  return ending.toSorted((a, b) => orderOf(a) - orderOf(b))[0];
+  return pendingOf(run, "ending").toSorted((a, b) => orderOf(a) - orderOf(b))[0];
 }
 
-/** Whether a plain await had ended before this outcome, when the handler first got it. */
-function mustAwaitPlain(run: CallState, { isReplayed, position }: PendingCall): boolean {
-  const timing = isReplayed && !run.isInterrupted ? position?.timing : undefined;
+/** Whether a stored outcome must wait for a plain await that had ended before it the first time. */
+function isEarly(run: CallState, { isReplayed, position }: PendingCall): boolean {
+  const { loop, outcomes } = run;
+  const { order, timing } = position as Position;
+  if (!isReplayed || loop.interrupted || run.phase !== "running") return false;
   // A retry may take another path, and must be able to beat a timer that has failed it before.
   if (timing === undefined || !isCurrentRound(run.handle, timing)) return false;
-  return timing.isIdle || (timing.after > 0 && !run.handed.has(timing.after));
+  const lacksFailure = outcomes.failures?.hasEarlier(order) === true;
+  const lacksResult = timing.after > 0 && !loop.handed.has(timing.after);
+  if (
+    mayLackBranch(run) &&
+    (lacksFailure || (lacksResult && outcomes.journal?.hasOrder(timing.after)))
+  ) {
+    loop.hasWaitedInFull = quietMs(run) >= PLAIN_MS.awaited;
+    return true;
+  }
+  return (timing.isIdle || lacksFailure || lacksResult) && isInPlainAwait(run, PLAIN_MS.awaited);
 }
 
 function handOver(run: CallState, item: PendingCall): void {
-  const { call, outcome, position, isReplayed = false } = item;
-  run.pending.delete(call);
-  const { order } = position as Position;
-  run.handed.add(order);
-  run.isReplaying = isReplayed;
-  if (isReplayed) run.hasCaughtUp = false;
-  if (outcome && "value" in outcome) {
-    if (!item.isNested) run.lastResult = order;
-    item.resolve(outcome.value);
-  } else {
-    // The handler may try a failed step again.
-    run.made.delete(call.stored);
-    item.reject(outcome?.error);
-  }
+  const { loop } = run;
+  startDeferred(run);
+  loop.handed.add((item.position as Position).order);
+  loop.last = item;
+  if (item.isReplayed) loop.hasCaughtUp = false;
+  item.handOver?.();
   changed(run);
 }
 
 /** The calls that the handler may still want. */
 function wanted(run: CallState): readonly PendingCall[] {
-  const calls = pendingOf(run).filter((item) => useOf(run, item) !== "dropped");
+  const calls = pendingOf(run).filter(({ node }) => useOf(node) !== "dropped");
   if (run.phase !== "returned") return calls;
-  // Delays and children that it has left behind hold the Job, unless they may be a loser's.
-  return run.handle.awaits?.hasLostBranch()
+  // Delays and children that the handler left behind hold the Job, unless they may be a loser's.
+  return hasLostBranch(run.watcher.graph)
     ? []
     : calls.filter(({ call }) => call.kind !== "message");
 }
 
-/** After its time, a plain await is reported and no longer counts. */
+/** After its time, a plain await is reported and no longer counts in this run. */
 function isInPlainAwait(run: CallState, limitMs?: number): boolean {
-  const { awaits } = run.handle;
-  const plain = awaits?.plainAwait() ?? "none";
-  if (plain === "none" || run.phase !== "running" || run.signal?.aborted) return false;
-  const waitMs = limitMs ?? PLAIN_MS[plain];
+  const { loop, watcher, outcomes } = run;
+  const plain = plainAwaitsIn(watcher.graph).filter(({ reaction }) => !loop.overdue.has(reaction));
+  if (plain.length === 0 || run.phase !== "running" || outcomes.signal?.aborted) return false;
+  const waitMs = limitMs ?? PLAIN_MS[plain.every(({ isRaced }) => isRaced) ? "raced" : "awaited"];
   if (quietMs(run) < waitMs) return true;
-  awaits?.ignorePlainAwaits();
+  for (const { reaction } of plain) loop.overdue.add(reaction);
+  loop.hasWaitedInFull ||= waitMs === PLAIN_MS.awaited;
   const what = `a promise outside any step was still pending after ${waitMs / 1000} s`;
   const fix = "put that work in a step, and use delaySeconds or timeoutSeconds instead of a timer";
-  run.warn("awaitOutsideStep", `${what}, and cannot go on while the Job waits: ${fix}`);
+  warn(run.handle, "awaitOutsideStep", `${what}, and cannot go on while the Job waits: ${fix}`);
   return false;
 }
 
 /** Checks the conditions, and starts the call whose condition was met first. */
 async function startEarliest(run: CallState): Promise<void> {
-  const { handle, changes, lastPoll } = run;
+  const { handle, loop } = run;
+  const { changes, lastPoll, unmet } = loop;
   const waiting = wanted(run).filter(({ state }) => state === "waiting");
-  const isDue = ({ unmet }: PendingCall): boolean =>
-    (unmet?.until ?? 0) <= handle.runtime.store.now();
+  const isDue = (item: PendingCall) => (unmet.get(item)?.until ?? 0) <= handle.runtime.store.now();
   const isFresh =
     lastPoll?.changes === changes &&
     lastPoll.count === waiting.length &&
@@ -189,122 +209,123 @@ async function startEarliest(run: CallState): Promise<void> {
   const poll = { now: await currentTime(handle).catch(() => handle.runtime.store.now()) };
   const met: (Met & { readonly item: PendingCall })[] = [];
   for (const item of waiting) {
-    const found = await (item.condition as Condition)
-      .check(poll)
-      .catch((error: unknown) => refuse(run, item, error));
+    const found = await item.condition?.check(poll).catch((error) => throwFrom(run, item, error));
     if (found === undefined) return;
-    item.unmet = "run" in found ? { until: poll.now + POLL_MS } : found;
+    unmet.set(item, "run" in found ? { until: poll.now + POLL_MS } : found);
     if ("run" in found) met.push({ ...found, item });
   }
-  if (run.changes !== changes) return;
+  if (loop.changes !== changes) return;
   const working = workingOf(run);
   // What was due later than a late call must not overtake the steps that follow that call.
-  const horizon = working.length > 0 ? poll.now - run.lagMs : Infinity;
-  // A delayed step has won its race by starting.
-  const won = new Set(working.flatMap((item) => (item.condition ? racesOf(run, item) : [])));
+  const horizon = working.length > 0 ? poll.now - loop.lagMs : Infinity;
+  // A delayed step has won its race by starting. Calls that were overdue when the handler reached
+  // them take turns even through a nested `Promise.all`, as they would have on time.
+  const started = working.filter(({ condition }) => condition);
+  const [won, entered] = [false, true].map(
+    (isDeep) => new Set(started.flatMap(({ node }) => racesOf(node, isDeep))),
+  );
+  const hasRival = ({ node, condition }: PendingCall, at: Instant): boolean => {
+    const isOverdue = at < (condition as Condition).since;
+    return racesOf(node, isOverdue).some((race) => (isOverdue ? entered : won)?.has(race));
+  };
   const [first] = met
-    .filter(({ at }) => Math.min(at, poll.now) <= horizon)
-    .filter(({ item }) => useOf(run, item) !== "dropped")
-    .filter(({ item }) => won.size === 0 || !racesOf(run, item).some((race) => won.has(race)))
+    .filter(({ at, item }) => Math.min(at, poll.now) <= horizon && useOf(item.node) !== "dropped")
+    .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
-  run.lastPoll = { changes, count: waiting.length, at: performance.now() };
+  loop.lastPoll = { changes, count: waiting.length, at: performance.now() };
   if (first) startMet(run, first.item, first, poll.now);
 }
 
 function startMet(run: CallState, item: PendingCall, met: Met, now: Instant): void {
-  const { call, condition } = item;
-  run.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
-  const races = racesOf(run, item);
-  if (
-    call.kind !== "children" &&
-    useOf(run, item) === "awaited" &&
-    run.handle.awaits?.hasLostBranch()
-  ) {
-    const what = `${quote(call.name)} may belong to a branch that has lost a race, and goes on`;
-    const fix = "to have a call dropped, pass its own promise to Promise.race";
-    run.warn("raceOfBranches", `${what}, because JavaScript cancels no function: ${fix}`);
-  }
-  start(item, {
-    async run(control) {
-      for (const race of races) await storeWinner(run.journal as Journal, race, call);
-      return met.run(control);
-    },
-  });
-  // Its outcome is certain, so no step that ends meanwhile can win its race.
-  if (call.kind !== "step") end(run, item);
+  const { call, condition, node } = item;
+  run.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
+  const races = racesOf(node);
+  // A late worker can start the call of a loser without ever suspending the Job.
+  if (run.handle.attempt.record.history === undefined) warnOfRacingBranches(run);
+  const start: Met["run"] = async (control) => {
+    for (const race of races) await storeWinner(run.outcomes.journal as Journal, race, call);
+    return met.run(control);
+  };
+  // The outcome of a wait is certain, so no step that ends meanwhile can win its race.
+  item.start?.({ run: start }, call.kind !== "step");
   startDeferred(run);
   changed(run);
 }
 
-function startDeferred({ deferred }: CallState): void {
-  for (const resume of deferred.splice(0)) resume();
+function warnOfRacingBranches({ watcher, handle }: CallState): void {
+  if (!racesBranches(watcher.graph)) return;
+  const what = "a function that loses a race goes on, and its delayed steps and waits still run";
+  const fix = "pass the promises of the calls themselves to Promise.race";
+  warn(handle, "raceOfBranches", `${what}, because JavaScript cancels no function: ${fix}`);
+}
+
+function startDeferred({ loop }: CallState): void {
+  for (const resume of loop.deferred.splice(0)) resume();
 }
 
 /** Lets each condition store what it must. */
 async function persistWaits(run: CallState): Promise<void> {
-  const ends = new Map<Race<Call>, Instant>();
-  const endOf = (race: Race<Call>): Instant => {
-    const times = () => race.calls.map((call) => run.pending.get(call)?.condition?.until);
+  const { loop, outcomes } = run;
+  const ends = new Map<Node, Instant>();
+  const endOf = (race: Node): Instant => {
+    const times = () => callsIn(race).map((call) => outcomes.pending.get(call)?.condition?.until);
     const at = ends.get(race) ?? Math.min(...times().map((time) => time ?? NO_TIMEOUT));
     ends.set(race, at);
     return at;
   };
   for (const item of pendingOf(run, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;
-    const races = racesOf(run, item).filter(({ kind }) => kind === "race");
-    const endsAt = useOf(run, item) === "dropped" ? DROPPED : Math.min(until, ...races.map(endOf));
-    await persist?.(endsAt, run.isReplaying || run.handed.size === 0).catch((error: unknown) =>
-      refuse(run, item, error),
-    );
+    const races = racesOf(item.node).filter(({ kind }) => kind === "race");
+    const endsAt = useOf(item.node) === "dropped" ? DROPPED : Math.min(until, ...races.map(endOf));
+    // The run before a restart may have missed a race, and stored a wrong end.
+    const isKnown = !run.thrown && (loop.last === undefined || loop.last.isReplayed === true);
+    await persist?.(endsAt, isKnown).catch((error) => throwFrom(run, item, error));
   }
 }
 
 function suspendIfIdle(run: CallState): void {
-  const isAbandoned = (item: PendingCall): boolean =>
-    useOf(run, item) === "dropped" && quietMs(run) > MAX_ABANDONED_MS;
+  // A step that has long awaited an unknown promise may await a function that waits.
+  const isLong = (since: number): boolean => performance.now() - since > PLAIN_MS.awaited;
+  const isStuck = ({ node, scope }: PendingCall): boolean =>
+    (quietMs(run) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
+    (scope !== undefined &&
+      awaitsCall(scope) === "unknown" &&
+      [...scope.blockers.values()].some(isLong));
   const all = wanted(run);
   // The outcome of a message that nothing awaits depends on when it is sent, not when it is read.
   const waits = all.filter(
-    (item) =>
-      item.state === "waiting" && (item.call.kind !== "message" || useOf(run, item) !== "unused"),
+    ({ state, call, node }) =>
+      state === "waiting" && (call.kind !== "message" || useOf(node) !== "unused"),
   );
+  const unmet = waits.flatMap((item) => run.loop.unmet.get(item) ?? []);
   if (run.phase === "returned" && !all.some(({ call }) => call.mayWait)) run.onIdle?.();
-  if (waits.length === 0 || waits.some(({ unmet }) => unmet === undefined)) return;
-  if (run.phase === "running" && waits.every((item) => useOf(run, item) === "unused")) return;
-  if (!workingOf(run).every(isAbandoned) || isInPlainAwait(run)) return;
-  suspend(
-    run,
-    waits.map(({ unmet }) => unmet as Unmet),
-  );
+  if (waits.length === 0 || unmet.length < waits.length) return;
+  if (run.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
+  if (workingOf(run).every(isStuck) && !isInPlainAwait(run)) suspend(run, unmet);
 }
 
-function suspend(run: CallState, unmet: readonly Unmet[]): void {
-  run.suspendedFor = unmet;
+function suspend(run: CallState, unmet: readonly Unmet[]): false {
+  const { loop, handle } = run;
+  loop.mustRestart = mayLackBranch(run);
+  // If this worker stops instead of restarting the handler, another one must run it at once.
+  loop.suspendedFor = loop.mustRestart ? [{ until: handle.runtime.store.now() }] : unmet;
+  if (!loop.mustRestart) warnOfRacingBranches(run);
   interruptAll(run);
+  return false;
 }
 
 /** Throws the snooze from each wait, so that `finally` blocks release what they hold. */
 export function interruptAll(run: CallState): void {
-  const { awaits } = run.handle;
-  run.isInterrupted = true;
-  awaits?.markHandled();
-  for (const item of pendingOf(run, "running"))
-    item.isInterrupted = awaits?.isBlocked(item.call) ?? false;
-  for (const item of pendingOf(run, "waiting")) interrupt(item);
+  run.loop.interrupted ??= new Map(
+    pendingOf(run, "running").map((item) => [item, item.scope ? awaitsCall(item.scope) : "no"]),
+  );
+  markHandled(run.watcher.graph);
+  for (const item of pendingOf(run, "waiting")) throwFrom(run, item, SNOOZE);
   changed(run);
 }
 
-function start(item: PendingCall, ready: Ready): void {
-  item.state = "running";
-  item.start?.(ready);
-}
-
-/** Ends a wait by throwing the suspension. */
-export const interrupt = (item: PendingCall): void =>
-  start(item, { run: () => Promise.reject(SNOOZE) });
-
-/** Ends a wait with an error of its condition. */
-function refuse(run: CallState, item: PendingCall, error: unknown): undefined {
-  start(item, { run: () => Promise.reject(error) });
+/** Ends a waiting call with an error. */
+export function throwFrom(run: CallState, item: PendingCall, error: unknown): undefined {
+  item.start?.({ run: () => Promise.reject(error) });
   changed(run);
 }

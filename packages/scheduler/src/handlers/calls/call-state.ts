@@ -1,73 +1,81 @@
-// The state of the calls in one run of a handler, and the questions that are asked of it.
+// The state of the calls in one run of a handler. Only the file that owns a part changes it.
 
 import type { AttemptHandle } from "../attempt/attempt.ts";
-import type { Warn } from "../attempt/warnings.ts";
-import type { Awaits, Race, Use } from "./awaits.ts";
+import { awaitsCall } from "./awaits.ts";
 import type { Call, Condition, Ready, Unmet } from "./call.ts";
-import type { Failures } from "./failures.ts";
-import { type Journal, type Position, roundOf } from "./journal.ts";
+import type { Failures, Thrown } from "./failures.ts";
+import type { Journal, Position } from "./journal.ts";
+import type { Node, Scope, Watcher } from "./promise-graph.ts";
 
-/** An attempt with what `runHandler` adds for its calls. */
-export interface WatchedAttempt extends AttemptHandle {
-  /** The function that runs. */
-  handler?: object;
-  /** Present while the handler is watched. */
-  awaits?: Awaits<Call> | undefined;
-}
-
+/** What the calls need of their attempt. */
 export interface CallHost {
-  readonly handle: WatchedAttempt;
-  readonly warn: Warn;
+  readonly handle: AttemptHandle;
+  /** After a restart, what the steps of the run before have thrown. */
+  readonly thrown?: Thrown | undefined;
+  /** Whether the attempt has called `complete`. */
   isCompleting(): boolean;
   /** Withdraws the snooze that a step has returned, and returns it as a condition's result. */
   takeSnooze(): Unmet;
 }
 
-/** A call whose outcome the handler does not have yet. */
+/** A call whose outcome the handler does not have yet. Owned by `perform.ts`. */
 export interface PendingCall {
   readonly call: Call;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
-  /** `ending` from when its outcome is certain. */
+  readonly node: Node;
+  /** Whether the function of a step has made the call. */
+  readonly isNested: boolean;
+  /** `ending` from when the outcome is certain. */
   state: "opening" | "waiting" | "running" | "ending";
   condition?: Condition;
-  /** Ends the state `waiting`. */
-  start?: (ready: Ready) => void;
-  /** The result of its last check. */
-  unmet?: Unmet;
+  /** Ends the state `waiting`. With `isCertain`, the outcome gets its position at once. */
+  start?: (ready: Ready, isCertain?: boolean) => void;
+  /** The scope of a step's function, once that runs. */
+  scope?: Scope;
   position?: Position;
   isReplayed?: boolean;
-  /** Whether the function of a step made it. */
-  readonly isNested: boolean;
-  /** Set for a step that awaited a call when the handler was suspended. */
-  isInterrupted?: boolean;
-  outcome?: { readonly value: unknown } | { readonly error: unknown };
+  /** Gives the outcome to the handler. Present once the outcome is known and stored. */
+  handOver?: () => void;
 }
 
-export interface CallState extends CallHost {
+/** Owned by `perform.ts`. */
+export interface Outcomes {
   readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
-  readonly made: Map<string, { readonly call: Call; readonly promise: Promise<unknown> }>;
+  readonly made: Map<string, { readonly item: PendingCall; readonly promise: Promise<unknown> }>;
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
   /** Read only by a call that has work to do: a worker treats an unread signal differently. */
   signal?: AbortSignal;
-  phase: "running" | "returned" | "closing" | "closed";
+  /** The highest order of any outcome, and that of a result outside any step. */
+  lastOrder: number;
+  lastResult: number;
+  hasSnoozed?: boolean;
+  /** The first `PermanentError` of a call that the handler did not wait for. */
+  late?: { readonly error: unknown; readonly mayBeCaught: boolean };
+  /** Whether a call has failed because the worker stops. */
+  isStopped?: boolean;
+}
+
+/** Owned by `call-loop.ts`. */
+export interface Loop {
+  /** The orders of the outcomes that the handler has got, and the last of those calls. */
+  readonly handed: Set<number>;
+  last?: PendingCall;
+  /** Whether the handler has been idle since its last stored outcome. */
+  hasCaughtUp: boolean;
+  /** The result of the last check of each condition. */
+  readonly unmet: Map<PendingCall, Unmet>;
+  /** The plain awaits that have outlasted their time. */
+  readonly overdue: Set<Node>;
+  /** Set once the handler was given ten seconds, in which any unseen branch had its time too. */
+  hasWaitedInFull?: boolean;
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];
-  /** Set once the waits have thrown the snooze, which those that the handler left behind do too. */
-  isInterrupted: boolean;
-  hasSnoozed: boolean;
-  lateError?: unknown;
-  /** The highest order that was given out. */
-  order: number;
-  /** The order of the last result outside any step, and those of all that were handed over. */
-  lastResult: number;
-  readonly handed: Set<number>;
-  /** Whether the last outcome was a stored one, and whether the handler has been idle since. */
-  isReplaying: boolean;
-  hasCaughtUp: boolean;
+  /** Whether the handler must run again at once, watched from its first line. */
+  mustRestart?: boolean;
+  /** Present once the waits have thrown the snooze: whether each running step awaited a call. */
+  interrupted?: Map<PendingCall, ReturnType<typeof awaitsCall>>;
   /** How long ago the condition that was met last had been met. */
   lagMs: number;
   /** Counts the changes of the pending calls. */
@@ -76,37 +84,28 @@ export interface CallState extends CallHost {
   lastPoll?: { readonly changes: number; readonly count: number; readonly at: number };
   /** Resumes the steps that start after the next poll. */
   readonly deferred: (() => void)[];
-  isPumping: boolean;
-  wake?: (() => void) | undefined;
+  isPumping?: boolean;
+  wake?: () => void;
+}
+
+/** The fields that can change are owned by `calls.ts`. */
+export interface CallState extends CallHost {
+  readonly watcher: Watcher;
+  readonly outcomes: Outcomes;
+  readonly loop: Loop;
+  phase: "running" | "returned" | "closing" | "closed";
   onIdle?: () => void;
 }
 
-export const pendingOf = (
-  { pending }: CallState,
-  state?: PendingCall["state"],
-): readonly PendingCall[] =>
-  [...pending.values()].filter((item) => item.state === (state ?? item.state));
-
-export const useOf = ({ handle }: CallState, { call }: Pick<PendingCall, "call">): Use =>
-  handle.awaits?.useOf(call) ?? "awaited";
-
-export const racesOf = ({ handle }: CallState, { call }: PendingCall): readonly Race<Call>[] =>
-  handle.awaits?.racesOf(call) ?? [];
+export const pendingOf = (run: CallState, state?: PendingCall["state"]): readonly PendingCall[] =>
+  [...run.outcomes.pending.values()].filter((item) => item.state === (state ?? item.state));
 
 /** The calls that are under way, other than steps that await another call. */
 export const workingOf = (run: CallState): readonly PendingCall[] =>
-  pendingOf(run).filter(({ call, state }) =>
-    state === "running" ? !run.handle.awaits?.isBlocked(call) : state !== "waiting",
+  pendingOf(run).filter(({ scope, state }) =>
+    state === "running" ? !scope || awaitsCall(scope) !== "yes" : state !== "waiting",
   );
 
-/** Gives the outcome of a call its position, which is then certain. */
-export function end(run: CallState, item: PendingCall): Position {
-  const { awaits } = run.handle;
-  item.state = "ending";
-  if (item.position !== undefined) return item.position;
-  const timing = awaits?.isComplete()
-    ? { ...roundOf(run.handle), after: run.lastResult, isIdle: awaits.plainAwait() === "none" }
-    : undefined;
-  item.position = { order: ++run.order, timing };
-  return item.position;
-}
+/** Whether this worker gives the Job up, and another one will go on with it. */
+export const isStopping = ({ outcomes }: CallState): boolean =>
+  ["stopping", "leaseLost"].includes(outcomes.signal?.reason?.code);

@@ -1,5 +1,5 @@
 // Steps, delays, children and messages are one kind of call: it has a name, may have a condition,
-// and ends with an outcome that is stored. `calls.ts` runs them.
+// and ends with an outcome that is stored. `perform.ts` runs them.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";

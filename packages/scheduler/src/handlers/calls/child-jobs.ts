@@ -19,7 +19,7 @@ import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { readChildren } from "../../stores/custom/wait-reads.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
-import type { Warn } from "../attempt/warnings.ts";
+import { warn } from "../attempt/warnings.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
 
 /** The result of the step. */
@@ -33,7 +33,6 @@ export interface Created {
 /** A call of `children` in one run. */
 export interface List {
   readonly handle: AttemptHandle;
-  readonly warn: Warn;
   readonly journal: Journal;
   /** What its errors begin with. */
   readonly label: string;
@@ -61,7 +60,7 @@ export async function create(list: List): Promise<string | undefined> {
   if (obstacle !== undefined) return obstacle;
   await checked(list, () => checkNoCycle(runtime.store, attempt.record, records));
   const mistake = await checked(list, () => describeEscape(runtime, attempt.record, records));
-  if (mistake) list.warn("childrenWithoutGroup", `${list.label}: ${mistake}`);
+  if (mistake) warn(handle, "childrenWithoutGroup", `${list.label}: ${mistake}`);
   return undefined;
 }
 

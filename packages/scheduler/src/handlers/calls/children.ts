@@ -17,7 +17,7 @@ import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
-import type { Warn } from "../attempt/warnings.ts";
+import { warn } from "../attempt/warnings.ts";
 import type { Call, Condition, Met, Poll, Replayed, Unmet } from "./call.ts";
 import { checkCallName, perPoll, RANK } from "./call.ts";
 import { type Created, create, type List, loadChildren, runAgain } from "./child-jobs.ts";
@@ -43,17 +43,16 @@ interface Decided {
 /** What the calls of `children` in one run share. */
 export interface ChildCalls {
   readonly handle: AttemptHandle;
-  readonly warn: Warn;
   /** The calls whose children have not ended. */
   readonly open: Set<string>;
   progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
 }
 
-export function childCallsOf(handle: AttemptHandle, warn: Warn): ChildCalls {
+export function childCallsOf(handle: AttemptHandle): ChildCalls {
   const { waits } = partsOf(handle.runtime.store);
   const open = new Set<string>();
   const read = () => duringOutage(handle, () => waits.progress(handle.attempt.record, [...open]));
-  return { handle, warn, open, progress: perPoll(read) };
+  return { handle, open, progress: perPoll(read) };
 }
 
 const optionsShape = /* @__PURE__ */ mapOf(
@@ -68,7 +67,7 @@ export function childrenCall(
   options: ChildrenOptions = {},
 ): Call {
   checkCallName("call of children", name, options);
-  const { handle, warn } = childCalls;
+  const { handle } = childCalls;
   const { definitions, telemetry } = handle.runtime;
   const { key, onFailure = "Fail" } = options;
   const stored = `${keyedName(name, key)} (children)`;
@@ -83,7 +82,7 @@ export function childrenCall(
       await asPermanent(label, () => check(options, optionsShape, "invalid options"));
       const items = fingerprintsOf(jobs, (work) => definitions?.nameOf(work) ?? work);
       const budget = readJob(handle.attempt.record).job.budget?.earlierTasks ?? 0;
-      const list = { handle, warn, journal, label, stored, jobs, items, budget };
+      const list = { handle, journal, label, stored, jobs, items, budget };
       const given = { ...list, trace: telemetry?.trace(), name, onFailure, childCalls };
       return open({ ...given, indexes: indexesOf(given) });
     },
@@ -107,7 +106,7 @@ function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
   if (entry.items === undefined ? jobs?.length !== count : indexes === undefined) {
     const what = `${label} got another list than in the first run, and returns that run's outcomes`;
     const fix = 'build the list from the result of a step, as in await step("list", () => query())';
-    list.warn("childrenChanged", `${what}: ${fix}`, `${handle.attempt.record.id} ${call}`);
+    warn(handle, "childrenChanged", `${what}: ${fix}`, `${handle.attempt.record.id} ${call}`);
   }
   return indexes;
 }

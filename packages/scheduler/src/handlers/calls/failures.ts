@@ -1,117 +1,194 @@
-// The errors that a handler has got from its calls. They are stored only when the Job is suspended,
+// The errors that a handler has got from its calls. They are stored before its next call starts,
 // and hold until the handler itself fails or snoozes, because such a handler wants another try.
 
 import { quote } from "@mesh/input";
 import {
+  copyError,
   decodeError,
-  type Encoded,
-  encodeError,
+  type ErrorCopy,
   errorClasses,
-  unknownClassOf,
+  noCopy,
 } from "../../model/replayed-error.ts";
+import { fieldOf } from "../../model/thrown.ts";
 import type { AttemptHandle } from "../attempt/attempt.ts";
+import { rateLimitOf } from "../attempt/rate-limit.ts";
 import { RetryAfterError } from "../attempt/retry-after.ts";
-import type { Warn } from "../attempt/warnings.ts";
+import { warn } from "../attempt/warnings.ts";
 import type { Call, Replayed } from "./call.ts";
-import {
-  isCurrentRound,
-  type Journal,
-  type Position,
-  type Round,
-  roundOf,
-  storedName,
-} from "./journal.ts";
+import type { Journal, Position, Round } from "./journal.ts";
+import { isCurrentRound, roundOf, storedName } from "./journal.ts";
 
-const MAX_ERROR_BYTES = 256 * 1024;
-/** Of one run. A handler can repeat a failed step without end. */
+/** The failures that one run stores. A handler can repeat a failed step without end. */
 const MAX_FAILURES = 1_000;
+/** After this many rate limits at one point, a stored error is taken to be their cause. */
+const MAX_REFUSALS = 5;
+const ADVICE = "catch an expected failure inside the step, and return it as a result";
 
-/** The failures that one run has added. */
+/** One stored entry. */
 interface Segment extends Round {
   readonly failures: readonly Failure[];
+  /** Absent if the entry was written at a suspension. */
+  readonly isProvisional?: true;
+  /** The orders of earlier failures that have caused a rate limit, so their steps run again. */
+  readonly forgotten?: readonly number[];
+  /** The order of the last outcome before a rate limit whose cause is unknown. */
+  readonly refusedAt?: number;
 }
 
-interface Failure {
+interface Failure extends ErrorCopy {
   readonly stored: string;
+  readonly name?: string;
   /** Counts the calls with that name, because a handler may repeat a failed one. */
   readonly repeat: number;
   readonly position: Position;
-  readonly error: Encoded;
+  /** False if the function of a step has made the call, which a later run then may not make. */
+  readonly isOuter?: boolean;
 }
 
+/** The values that the calls of a run have thrown, by their orders. */
+export type Thrown = ReadonlyMap<number, unknown>;
+
 export interface Failures {
+  readonly lastOrder: number;
+  readonly thrown: Thrown;
   /** The error that this call got in an earlier run. Ask once for each call. */
   replay(call: Call): Replayed | undefined;
-  add(call: Call, position: Position, error: unknown): void;
+  /** Whether the handler has yet to make a call that had failed before this order. */
+  hasEarlier(order: number): boolean;
+  add(
+    item: { readonly call: Call; readonly isNested: boolean },
+    at: Position,
+    error: unknown,
+  ): void;
+  hasUnsaved(): boolean;
   save(): Promise<void>;
-  readonly lastOrder: number;
+  saveAtSuspension(): Promise<void>;
+  /** Forgets the failure behind the `RateLimitError`, whose replay would throw that for ever. */
+  saveAtRateLimit(error: unknown, lastOrder: number): Promise<void>;
 }
 
 const segmentName = (index: number): string => storedName("error", "errors", `${index}`);
+const orderOf = ({ position }: Failure): number => position.order;
 
-export function failuresOf(handle: AttemptHandle, journal: Journal, warn: Warn): Failures {
-  const { runtime, attempt } = handle;
-  const classes = () =>
-    errorClasses(
-      { RetryAfterError },
-      runtime.definitions?.definitionOf(attempt.record.work)?.errors,
-    );
+/** `recent` are the failures since the last suspension, and `stale` those of earlier rounds. */
+function readFailures(handle: AttemptHandle, journal: Journal) {
   const segments: Segment[] = [];
-  for (;;) {
-    const segment = journal.get(segmentName(segments.length))?.value as Segment | undefined;
-    if (segment === undefined || !isCurrentRound(handle, segment)) break;
-    segments.push(segment);
+  const stale: Failure[] = [];
+  let [all, recent]: [Failure[], Failure[]] = [[], []];
+  for (let index = 0; journal.get(segmentName(index)); index += 1) {
+    const segment = journal.get(segmentName(index))?.value as Segment;
+    const isKept = (one: Failure): boolean => !segment.forgotten?.includes(orderOf(one));
+    if (index === segments.length && isCurrentRound(handle, segment)) {
+      segments.push(segment);
+      all = [...all, ...segment.failures].filter(isKept);
+      recent = segment.isProvisional ? [...recent, ...segment.failures].filter(isKept) : [];
+    } else stale.push(...segment.failures);
   }
-  const stored = segments.flatMap(({ failures }) => failures);
-  const earlier = new Map(stored.map((one) => [`${one.repeat} ${one.stored}`, one]));
+  return { segments, stale, all, recent };
+}
+
+export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Thrown): Failures {
+  const listed = handle.runtime.definitions?.definitionOf(handle.attempt.record.work)?.errors;
+  const classes = () => errorClasses({ RetryAfterError }, listed);
+  const { segments, stale, all, recent } = readFailures(handle, journal);
+  const unasked = new Map(all.map((one) => [`${one.repeat} ${one.stored}`, one]));
+  const thrown = new Map(earlier);
   const repeats = new Map<string, number>();
-  const added: Failure[] = [];
-  /** Why an error cannot be stored, with the first step that threw such a one. */
-  const refused = new Map<string, string>();
-  /** Returns the reason and the fix if it cannot. It is copied now, before the handler edits it. */
-  const copy = (call: Call, position: Position, thrown: unknown): string | undefined => {
-    if (added.length >= MAX_FAILURES) return `${MAX_FAILURES} have failed before it: use a retry`;
-    const type = unknownClassOf(thrown, classes());
-    if (type) return `its error has the class ${type}: add errors: [${type}] to defineWork`;
-    const error = encodeError(thrown, classes());
-    if (JSON.stringify(error).length > MAX_ERROR_BYTES) {
-      return `its error has over ${MAX_ERROR_BYTES / 1024} KiB: throw a smaller one`;
+  const unsaved: Failure[] = [];
+  let added = 0;
+  let writing: Promise<void> = Promise.resolve();
+
+  const warnOf = ({ stored, name = stored }: Failure, flaw?: string, code = "errorNotReplayed") =>
+    flaw &&
+    warn(handle, code, `the step ${quote(name)} has failed, and ${flaw}, or ${ADVICE}`, flaw);
+  /** Without `fields`, only if a failure is still unsaved when the write before has ended. */
+  const write = (fields?: Partial<Segment>): Promise<void> => {
+    const next = async (): Promise<void> => {
+      if (fields === undefined && unsaved.length === 0) return;
+      const own = fields ?? { isProvisional: true };
+      const value: Segment = { ...roundOf(handle), failures: [...unsaved], ...own };
+      await journal.save(segmentName(segments.length), JSON.stringify({ value }));
+      segments.push(value);
+      recent.push(...unsaved.splice(0, value.failures.length));
+    };
+    writing = writing.then(next, next);
+    return writing;
+  };
+  const restore = (failure: Failure): void => {
+    // The flaws of older failures were reported at their suspension.
+    if (recent.includes(failure)) warnOf(failure, failure.flaw);
+    const onOmitted = (field: string): unknown =>
+      warnOf(failure, `its stored error omits ${field}, which may be a credential: do not read it`);
+    try {
+      thrown.set(orderOf(failure), decodeError(failure.error, classes(), onOmitted));
+    } catch {
+      const flaw = "runs again, because its error's class is gone from errors or was renamed";
+      if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
     }
-    added.push({ stored: call.stored, repeat: repeats.get(call.stored) ?? 0, position, error });
-    return undefined;
   };
   return {
-    lastOrder: stored.reduce((last, { position }) => Math.max(last, position.order), 0),
-    replay({ stored: name }) {
-      const repeat = (repeats.get(name) ?? -1) + 1;
-      repeats.set(name, repeat);
-      const failure = earlier.get(`${repeat} ${name}`);
-      if (failure === undefined) return undefined;
-      try {
-        const error = decodeError(failure.error, classes());
-        return { position: failure.position, read: () => Promise.reject(error) };
-      } catch {
-        // A deploy has taken its class out of `errors`.
+    lastOrder: all.reduce((last, one) => Math.max(last, orderOf(one)), 0),
+    thrown,
+    replay({ stored }) {
+      const repeat = (repeats.get(stored) ?? -1) + 1;
+      repeats.set(stored, repeat);
+      const failure = unasked.get(`${repeat} ${stored}`);
+      unasked.delete(`${repeat} ${stored}`);
+      if (failure === undefined) {
+        const caught = stale.find(
+          (one) => one.stored === stored && orderOf(one) < journal.lastOrder,
+        );
+        const flaw = "runs again although later steps, such as a fallback, have succeeded";
+        if (caught && !journal.get(stored))
+          warnOf(
+            caught,
+            `${flaw}: throw a PermanentError to prevent a retry`,
+            "caughtStepRepeated",
+          );
         return undefined;
       }
+      const { position } = failure;
+      if (!thrown.has(position.order)) restore(failure);
+      const read = () => Promise.reject(thrown.get(position.order));
+      return thrown.has(position.order) ? { position, read } : undefined;
     },
-    add(call, position, thrown) {
-      let reason: string | undefined = "its error cannot be read: throw an Error";
-      try {
-        reason = copy(call, position, thrown);
-      } catch {
-        // A handler can throw any value, such as a revoked proxy.
-      }
-      if (reason !== undefined && !refused.has(reason)) refused.set(reason, call.name);
+    hasEarlier: (order) =>
+      [...unasked.values()].some((one) => one.isOuter && !one.isMissing && orderOf(one) < order),
+    add({ call: { stored, name }, isNested }, position, error) {
+      if (added > MAX_FAILURES) return;
+      // The error is copied now, before the handler can edit it.
+      let copy = copyError(error, classes());
+      if (rateLimitOf(error)) copy = noCopy("its error is a RateLimitError: rethrow that");
+      if (++added > MAX_FAILURES)
+        copy = noCopy(`${MAX_FAILURES} have failed before it: use a retry`);
+      const repeat = repeats.get(stored) ?? 0;
+      unsaved.push({ stored, name, repeat, position, isOuter: !isNested, ...copy });
+      thrown.set(position.order, error);
     },
-    async save() {
-      for (const [reason, name] of refused) {
-        const what = `the step ${quote(name)} has failed, and runs again after the wait`;
-        warn("errorNotReplayed", `${what}, because ${reason}`, reason);
+    hasUnsaved: () => unsaved.length > 0,
+    save: () => write(),
+    async saveAtSuspension() {
+      for (const failure of [...recent, ...unsaved]) warnOf(failure, failure.flaw);
+      if (recent.length + unsaved.length > 0) await write({});
+    },
+    async saveAtRateLimit(error, lastOrder) {
+      const ordersOf = (isCause: (value: unknown) => unknown): number[] =>
+        [...thrown].flatMap(([order, value]) => (isCause(value) ? order : []));
+      if (ordersOf((value) => value === error).length > 0) {
+        const forgotten = ordersOf(rateLimitOf);
+        const hasOthers = recent.length > 0 || unsaved.length > forgotten.length;
+        return hasOthers ? write({ isProvisional: true, forgotten }) : undefined;
       }
-      if (added.length === 0) return;
-      const value: Segment = { ...roundOf(handle), failures: added };
-      await journal.save(segmentName(segments.length), JSON.stringify({ value }));
+      // The handler has made the error itself, perhaps of a failure that no call has followed.
+      if (recent.length === 0) return;
+      const fields = { isProvisional: true, failures: [] } as const;
+      const [cause = lastOrder] = ordersOf((value) => value === fieldOf(error, "cause"));
+      if (thrown.has(cause)) return write({ ...fields, forgotten: [cause] });
+      const refusals = segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1;
+      if (refusals < MAX_REFUSALS) return write({ ...fields, refusedAt: lastOrder });
+      const flaw = "runs again, because its error may be why the handler keeps throwing a";
+      warnOf(recent[0] as Failure, `${flaw} RateLimitError: throw that inside a step`);
+      return write({ ...fields, forgotten: recent.map(orderOf) });
     },
   };
 }

@@ -7,6 +7,7 @@ import { currentTask } from "@mesh/jobs";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
 import { PermanentError } from "../../model/errors.ts";
 import { readJob, taskAt } from "../../model/job-state.ts";
+import type { Loss } from "../../model/lost-values.ts";
 import { isActive } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
 import type { Outcome } from "../../model/values.ts";
@@ -25,7 +26,7 @@ export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
 export interface Position {
   /** Counts the outcomes of the Job. */
   readonly order: number;
-  /** Present if the handler was watched. */
+  /** Absent in some entries of earlier releases. */
   readonly timing?: Timing | undefined;
 }
 
@@ -36,7 +37,7 @@ export interface Round {
 }
 
 export interface Timing extends Round {
-  /** The order of the result that the handler got before it, or 0. */
+  /** The order of the last result outside any step before this outcome, or 0. */
   readonly after: number;
   /** Whether no branch was in a plain await. */
   readonly isIdle: boolean;
@@ -63,13 +64,15 @@ export interface Entry extends Outcome {
   readonly position: Position;
   /** Identifies each item of a list of children. */
   readonly items?: string;
+  /** What the JSON lacks of a step's result. */
+  readonly losses?: readonly Loss[];
 }
 
 /** Stores an entry, and what must be stored with it. False if the Job has changed. */
 export type WriteEntry = (job: JobRecord, entry: JobDataEntry) => Promise<boolean>;
 
 export interface Journal {
-  /** As it was stored before this run, or by `save`. */
+  /** The entry as it was stored before this run, or by `save`. */
   get(name: string): Entry | undefined;
   /** Counts a call of the handler, and throws beyond the limit. */
   admit(name: string): void;
@@ -77,6 +80,8 @@ export interface Journal {
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
   /** The highest order among the entries of earlier runs. */
   readonly lastOrder: number;
+  /** Whether an earlier run has stored the entry with this order. */
+  hasOrder(order: number): boolean;
 }
 
 export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
@@ -97,6 +102,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   }
   return {
     lastOrder,
+    hasOrder: (order) => [...entries.values()].some(({ position }) => position.order === order),
     get: (name) => entries.get(name),
     admit(name) {
       if (calls.has(name) || calls.size < MAX_CALLS) return void calls.add(name);

@@ -1,26 +1,22 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
 import { PermanentError } from "../../model/errors.ts";
 import type { StepOptions } from "../../model/handler.ts";
-import { decodeOutcome, encodeOutcome, type Outcome } from "../../model/values.ts";
+import { type Loss, withLossesGuarded } from "../../model/lost-values.ts";
+import { decodeOutcome } from "../../model/values.ts";
 import { duration, oneStart, startAtOf } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
-import { type AttemptHandle, SNOOZE } from "../attempt/attempt.ts";
+import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
+import { encodeOrWarn } from "../attempt/warnings.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
-import { dueTime, keyedName } from "./journal.ts";
+import type { CallHost } from "./call-state.ts";
+import { dueTime, type Entry, keyedName } from "./journal.ts";
 
 const MAX_STEP_BYTES = 64 * 1024;
 
-/** What a step needs to know of its attempt. */
-interface StepHost {
-  readonly handle: AttemptHandle;
-  /** Whether the attempt has called `complete`. */
-  isCompleting(): boolean;
-}
-
 /** A call that runs a function, with a time as its condition if it is delayed. */
 export function stepCall(
-  { handle, isCompleting }: StepHost,
+  { handle, isCompleting }: CallHost,
   name: string,
   body: () => unknown,
   options: StepOptions = {},
@@ -31,8 +27,10 @@ export function stepCall(
   }
   const { key, delaySeconds, startAt } = options;
   const stored = keyedName(name, key);
-  const resultOf = ({ value, error }: Outcome): unknown => {
-    if (error === undefined) return value;
+  const mayWait = (delaySeconds ?? startAt) !== undefined;
+  const subject = `the result of the step ${quote(name)}`;
+  const resultOf = ({ value, error, losses = [] }: Partial<Entry>): unknown => {
+    if (error === undefined) return withLossesGuarded(value, losses, subject);
     const what = `the step ${quote(stored)} finished, but its result was not stored`;
     throw new PermanentError(`${what}: ${error}`);
   };
@@ -41,23 +39,25 @@ export function stepCall(
     name,
     key,
     stored,
-    mayWait: (delaySeconds ?? startAt) !== undefined,
+    mayWait,
     async open(journal) {
       const entry = journal.get(stored);
       if (entry) return { position: entry.position, read: () => resultOf(entry) };
       const run: Ready["run"] = async ({ enter, end }) => {
         const value = await enter(body);
         if (value === SNOOZE) throw value;
-        const json = encodeOutcome(value, MAX_STEP_BYTES);
-        const position = end();
+        const losses: Loss[] = [];
+        const json = encodeOrWarn(handle, subject, value, MAX_STEP_BYTES, losses);
+        const fields = { position: end(), ...(losses.length > 0 && { losses }) };
         // After `complete`, its transaction decides whether this work counts.
-        if (!isCompleting()) await journal.save(stored, json, { position });
-        return resultOf(decodeOutcome(json));
+        if (!isCompleting()) await journal.save(stored, json, fields);
+        return resultOf({ ...decodeOutcome(json), losses });
       };
       const now = await currentTime(handle);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
       const { at, since, persist } = due;
-      if (due.isNew && at <= now) return { run };
+      // Even an overdue step has a condition, so that it can lose its race.
+      if (due.isNew && !mayWait) return { run };
       return {
         since,
         until: at,
@@ -79,7 +79,7 @@ function requestedStart(name: string, options: StepOptions, now: Instant): Insta
     for (const shape of [optionsShape, oneStart]) {
       check({ options }, mapOf({ options: shape }), "invalid options");
     }
-    return startAtOf(options, now) ?? -Infinity;
+    return startAtOf(options, now) ?? now;
   } catch (error) {
     throw new PermanentError(`the step ${quote(name)} cannot start: ${(error as Error).message}`);
   }

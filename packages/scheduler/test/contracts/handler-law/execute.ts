@@ -207,8 +207,8 @@ function connectionTo<T extends object>(
 function workOf(program: Program, { effect, got }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
-  const globals = { effect, got, setImmediate, setTimeout, PermanentError, ChildFailedError };
-  const source = `return async ({ step, receive, children }, at) => {\n${sourceOf(program)}\n};`;
+  const globals = { effect, setImmediate, setTimeout, PermanentError, ChildFailedError };
+  const source = `return async ({ step, receive, children }, at, got) => {\n${sourceOf(program)}\n};`;
   const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
   // A process knows a handler by its function, so a new function stands for a new process.
   const newHandler =
@@ -216,11 +216,12 @@ function workOf(program: Program, { effect, got }: Effects, host: Host) {
     async (context: HandlerContext): Promise<unknown> => {
       if (context.input === WARM_UP) return context.receive("nothing", { timeoutSeconds: 1 });
       const at = (seconds: number) => new Date(Number(context.enqueuedAt) + seconds * 1000);
+      // A branch can outlive its worker, and what it then gets has no effect.
+      const note = (value: unknown) =>
+        context.signal.aborted && !host.ending() ? value : got(value);
       try {
         if (++resumptions > MAX_RESUMPTIONS) throw new PermanentError("resumed without end");
-        const result = show(await body(context, at));
-        // A `catch` or `Promise.allSettled` may have swallowed the abort of a stop.
-        context.signal.throwIfAborted();
+        const result = show(await body(context, at, note));
         lastEnd = { at: host.now() };
         return result;
       } catch (error) {

@@ -1,0 +1,205 @@
+// One call, from when the handler makes it until its outcome can be handed over.
+
+import { quote } from "@mesh/input";
+import { isPermanentError, PermanentError } from "../../model/errors.ts";
+import { asMeshHandler } from "../../model/handler-frame.ts";
+import { inScope, unseen } from "../../model/neutral-context.ts";
+import { SNOOZE } from "../attempt/attempt.ts";
+import { callsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import type { Call, CallControl, Condition, Ready } from "./call.ts";
+import { afterNextPoll, changed, throwFrom } from "./call-loop.ts";
+import {
+  type CallState,
+  isStopping,
+  type PendingCall,
+  pendingOf,
+  workingOf,
+} from "./call-state.ts";
+import { failuresOf } from "./failures.ts";
+import { type Journal, loadJournal, type Position, roundOf } from "./journal.ts";
+import { newScope } from "./promise-graph.ts";
+import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
+
+type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
+
+/** Returns the promise that the handler gets for the call. */
+export function begin(run: CallState, call: Call): Promise<unknown> {
+  const { pending, made } = run.outcomes;
+  const step = `the step ${quote(call.stored)}`;
+  if (run.phase === "closed" || (run.phase === "closing" && workingOf(run).length === 0)) {
+    throw new Error(`${step} did not start: its attempt has ended`);
+  }
+  const earlier = made.get(call.stored);
+  if (earlier) {
+    // The next round of a loop goes on with a wait that has lost a race.
+    const hasLost = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
+    if (call.key !== undefined || (call.mayWait && hasLost)) return earlier.promise;
+    throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
+  }
+  if (run.isCompleting()) throw new Error(`${step} follows complete: move it before`);
+  let settle: Settle;
+  const executor = (...functions: Settle): void => {
+    settle = functions;
+  };
+  const promise = unseen(() => new Promise(executor));
+  if (call.mayWait) void handled(promise);
+  const isNested = run.watcher.currentScope()?.isStep === true;
+  const node = run.watcher.add(call, promise);
+  const item: PendingCall = { call, node, isNested, state: "opening" };
+  pending.set(call, item);
+  made.set(call.stored, { item, promise });
+  // The function of a step keeps the caller's `AsyncLocalStorage`.
+  void inScope(undefined, () => perform(run, item, settle));
+  return promise;
+}
+
+async function perform(
+  run: CallState,
+  item: PendingCall,
+  [resolve, reject]: Settle,
+): Promise<void> {
+  const { outcomes, loop } = run;
+  const { call } = item;
+  try {
+    const value = await resultOf(run, item);
+    item.handOver = () => {
+      outcomes.pending.delete(call);
+      noteResult(run, item);
+      resolve(value);
+    };
+  } catch (error) {
+    if (error === SNOOZE && isSnoozeAWait(run, item)) {
+      const unmet = run.takeSnooze();
+      await untilMet(run, item, { since: 0, check: async () => unmet });
+    }
+    const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
+    const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
+    const position = end(run, item);
+    outcomes.hasSnoozed ||= error === SNOOZE;
+    const isUnawaited =
+      run.phase === "returned" ? useOf(item.node) === "unused" : run.phase !== "running";
+    if (isUnawaited && isPermanentError(error) && !hasGotSuspension(run, item))
+      outcomes.late ??= { error, mayBeCaught: [...item.node.users].some(({ into }) => !into) };
+    if (isStopping(run) && !item.isReplayed && useOf(item.node) !== "dropped")
+      outcomes.isStopped = true;
+    item.handOver = () => {
+      outcomes.pending.delete(call);
+      // The handler may try a failed step again.
+      outcomes.made.delete(call.stored);
+      if (isOwn) outcomes.failures?.add(item, position, error);
+      if (isCutShort) followUnwinding(run.watcher.graph);
+      reject(error);
+    };
+  }
+  changed(run);
+}
+
+async function resultOf(run: CallState, item: PendingCall): Promise<unknown> {
+  const { outcomes } = run;
+  const { call } = item;
+  outcomes.loading ??= load(run);
+  const journal = await outcomes.loading;
+  journal.admit(call.stored);
+  await saveFailures(run);
+  // `children` reads the signal itself, and refuses to create Jobs after a stop.
+  if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(run);
+  const found = outcomes.failures?.replay(call) ?? (await call.open(journal));
+  if ("read" in found) {
+    Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
+    outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
+    return found.read();
+  }
+  outcomes.signal ??= watchAbort(run);
+  // The time of a wait counts from the run that can really reach it.
+  outcomes.signal.throwIfAborted();
+  const ready = "check" in found ? await untilMet(run, item, found) : found;
+  if (item.condition && !run.loop.interrupted) await saveFailures(run);
+  outcomes.signal.throwIfAborted();
+  if (item.state === "opening") item.state = "running";
+  changed(run);
+  // A message that is already there wins its race against a step, however quick that is.
+  const isWaiting = (rival: Call): boolean => rival.kind !== "step" && outcomes.pending.has(rival);
+  if (!item.condition && racesOf(item.node).flatMap(callsIn).some(isWaiting))
+    await afterNextPoll(run);
+  return ready.run(controlOf(run, item));
+}
+
+async function load({ handle, thrown, outcomes }: CallState): Promise<Journal> {
+  outcomes.journal = await loadJournal(handle);
+  outcomes.failures = failuresOf(handle, outcomes.journal, thrown);
+  outcomes.lastOrder = Math.max(outcomes.journal.lastOrder, outcomes.failures.lastOrder);
+  return outcomes.journal;
+}
+
+/** An error that the handler does not catch has ended it by the next turn, and is not stored. */
+async function saveFailures(run: CallState): Promise<void> {
+  if (!run.outcomes.failures?.hasUnsaved()) return;
+  await nextTurn();
+  if (run.phase === "running" || run.phase === "returned") await run.outcomes.failures.save();
+}
+
+/** The handler may never end after an abort, and must not leave the hooks on. */
+function watchAbort({ handle, watcher }: CallState): AbortSignal {
+  const signal = handle.signal();
+  signal.addEventListener("abort", () => {
+    markHandled(watcher.graph);
+    watcher.close();
+  });
+  return signal;
+}
+
+/** Beside waits, a step that snoozes is one more wait: it stops no other, and can lose a race. */
+function isSnoozeAWait(run: CallState, item: PendingCall): boolean {
+  if (run.loop.interrupted) return false;
+  const hasOthers = pendingOf(run).some((other) => other !== item && other.call.mayWait);
+  return useOf(item.node) === "dropped" || (hasOthers && run.phase === "running");
+}
+
+function untilMet(run: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
+  return new Promise((resolve) => {
+    Object.assign(item, { state: "waiting", condition });
+    item.start = (ready, isCertain) => {
+      item.state = "running";
+      if (isCertain) controlOf(run, item).end();
+      resolve(ready);
+    };
+    if (run.loop.interrupted || run.phase === "closed") throwFrom(run, item, SNOOZE);
+    changed(run);
+  });
+}
+
+function controlOf(run: CallState, item: PendingCall): CallControl {
+  return {
+    end() {
+      const position = end(run, item);
+      noteResult(run, item);
+      return position;
+    },
+    async enter(body) {
+      item.scope = newScope(run.watcher.graph, true);
+      const value = await run.watcher.enter(() => asMeshHandler(body), item.scope);
+      // What a step returns after it has caught the suspension is not its result.
+      return hasGotSuspension(run, item) ? SNOOZE : value;
+    },
+  };
+}
+
+function hasGotSuspension({ loop }: CallState, item: PendingCall): boolean {
+  const awaitedCall = loop.interrupted?.get(item);
+  return awaitedCall === "yes" || (awaitedCall === "unknown" && isUnwinding());
+}
+
+function noteResult({ outcomes }: CallState, { isNested, position }: PendingCall): void {
+  if (!isNested) outcomes.lastResult = Math.max(outcomes.lastResult, position?.order ?? 0);
+}
+
+/** Gives the outcome of a call its position, which is then certain. */
+function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
+  item.state = "ending";
+  if (item.position !== undefined) return item.position;
+  // An incomplete graph may lack a plain await, so it claims this only where a race depends on it.
+  const isIdle = (graph.isComplete || graph.hasPlainWinner) && plainAwaitsIn(graph).length === 0;
+  const timing = { ...roundOf(handle), after: outcomes.lastResult, isIdle };
+  item.position = { order: ++outcomes.lastOrder, timing };
+  return item.position;
+}

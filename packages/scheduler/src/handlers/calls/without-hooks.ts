@@ -1,0 +1,81 @@
+// Builds the promise graph on Bun and Deno, which have no promise hooks. The promise of a call
+// reports its own use, through what the language specifies: `await` reads its `constructor`, and a
+// combinator passes built-in functions to its `then`. Members share such a function if their end is
+// also the combinator's.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { running, unseen } from "../../model/neutral-context.ts";
+import type { Combinator, Graph, Node, Scope, Watcher } from "./promise-graph.ts";
+import { link, newNode, unlink } from "./promise-graph.ts";
+
+const steps = /* @__PURE__ */ new AsyncLocalStorage<Scope | undefined>();
+const combinators = /* @__PURE__ */ new WeakMap<object, Node>();
+
+export function watchWithoutHooks(): Watcher {
+  const graph: Graph = { isComplete: true, pending: new Map(), decided: [], hasPlainWinner: false };
+  return {
+    graph,
+    enter: (run, scope) => steps.run(scope, run),
+    currentScope: () => steps.getStore(),
+    add(call, promise) {
+      const node = Object.assign(newNode("call", graph), { call });
+      void observed(promise, node);
+      return node;
+    },
+    close: () => graph.pending.clear(),
+  };
+}
+
+type Callback = ((value: unknown) => unknown) | null | undefined;
+
+function observed(promise: Promise<unknown>, node: Node): Promise<unknown> {
+  const { graph } = node;
+  const then = (...callbacks: [Callback, Callback]): Promise<unknown> =>
+    unseen(() => Promise.prototype.then.apply(promise, callbacks));
+  const react = (kind: "await" | "then"): Node => {
+    const reaction = newNode(kind, graph, steps.getStore());
+    link(reaction, node);
+    const end = (): void => unlink(reaction);
+    then(end, end);
+    return reaction;
+  };
+  let lastAwait: Node | undefined;
+  const prototype = {
+    // biome-ignore lint/suspicious/noThenProperty: it overrides that of a promise
+    then(onValue: Callback, onError: Callback): Promise<unknown> {
+      if (!isBuiltIn(onValue) || !isBuiltIn(onError)) {
+        return observed(then(onValue, onError), react("then"));
+      }
+      if (lastAwait) unlink(lastAwait);
+      const into = joinByCallbacks(react("then"), onValue, onError);
+      const endsWith = (other: Combinator) => (): void => {
+        into.isSettled ||= into.kind === "race" || into.kind === other;
+      };
+      then(endsWith("any"), endsWith("all"));
+      return then(onValue, onError);
+    },
+    // The inherited `finally` would pass built-in functions to `then`.
+    finally: (onEnd: () => void): Promise<unknown> =>
+      observed(then(undefined, undefined).finally(onEnd), react("then")),
+    get constructor(): PromiseConstructor {
+      if (!running.isUnseen) lastAwait = react("await");
+      return Promise;
+    },
+  };
+  graph.pending.set(node, promise);
+  return Object.setPrototypeOf(promise, Object.setPrototypeOf(prototype, Promise.prototype));
+}
+
+function joinByCallbacks(member: Node, resolve: object, reject: object): Node {
+  const [byResolve, byReject] = [combinators.get(resolve), combinators.get(reject)];
+  const into = byResolve ?? byReject ?? newNode("allSettled", member.graph);
+  if (byResolve ?? byReject) into.kind = byResolve && byReject ? "race" : byReject ? "all" : "any";
+  // The promise of a combinator is not observed, so it counts as awaited.
+  if (into.users.size === 0) link(newNode("await", member.graph), into);
+  combinators.set(resolve, into).set(reject, into);
+  into.members = [...(into.members ?? []), Object.assign(member, { kind: "member", into })];
+  return into;
+}
+
+const isBuiltIn = (callback: Callback): callback is NonNullable<Callback> =>
+  callback?.name === "" && String(callback).includes("[native code]");

@@ -1,0 +1,165 @@
+import { describe, expect, it } from "vitest";
+import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
+import { schedulerOf } from "../support/one-handler.ts";
+
+const DAY = { timeoutSeconds: 86_400 };
+const refusal = (cause?: unknown) => new RateLimitError({ seconds: 60, cause });
+
+/** The function of a step that throws so many times, and then succeeds. */
+function failing(times: number, error: unknown = new Error("no")): () => string {
+  let calls = 0;
+  return () => {
+    if (++calls <= times) throw error;
+    return "done";
+  };
+}
+
+/** Catches the error and waits. A second build, with the classes `after`, then resumes the Job. */
+async function replayOf<T>(error: T, before: unknown[] = [], after = before) {
+  const store = memoryStore(() => 0);
+  const warnings: string[] = [];
+  const call = failing(1, error);
+  let copy = error;
+  const start = (errors: unknown[]) => {
+    async function handler({ step, receive }: HandlerContext) {
+      copy = await step("call", call).catch((caught) => caught);
+      await receive("go", DAY);
+    }
+    return createScheduler({
+      store,
+      work: { a: { errors: errors as never, handler } },
+      onEvent: ({ code, message }) => void (code === "errorNotReplayed" && warnings.push(message)),
+    });
+  };
+  const first = start(before);
+  await first.enqueue({ work: "a", id: "x" });
+  await first.runDue();
+  const [job] = await store.loadJobs([{ namespace: "default", id: "x" }]);
+  const stored = JSON.stringify(job && (await store.jobData?.read(job, "step")));
+  await first.send("x", "go", null);
+  await start(after).runDue();
+  return { copy, stored, warnings };
+}
+
+describe("a stored error", () => {
+  it.each<object>([
+    { config: { headers: { Authorization: "s3cret" }, data: "s3cret", url: "/hooks/s3cret" } },
+    { request: { _header: "Authorization: s3cret", agent: { sockets: { s3cret: [] } } } },
+    { response: { headers: { "set-cookie": ["s3cret"] }, data: { access_token: "s3cret" } } },
+    { response: { rawHeaders: ["Set-Cookie", "s3cret"] } },
+    { headers: new Headers({ authorization: "s3cret", "x-auth": "s3cret" }) },
+    { headers: new Map([["x-api-key", "s3cret"]]) },
+    { url: "https://a.example/?key=s3cret", urls: ["postgres://me:s3cret@db"] },
+    { url: new URL("https://me:s3cret@a.example/?key=s3cret") },
+    { cmd: "mysql -ps3cret", spawnargs: ["s3cret"], _password: "s3cret" },
+  ])("holds no credential of %o", async (fields) => {
+    const cause = Object.assign(new Error("status 502"), fields);
+    const { stored } = await replayOf(new Error("not notified", { cause }));
+    expect(stored).toContain("status 502");
+    expect(stored).not.toContain("s3cret");
+  });
+
+  it("keeps what a handler decides by, and warns when an omitted field is read", async () => {
+    const kept = {
+      _tag: "Quota",
+      maxTokens: 5,
+      response: { data: { why: "declined - no funds" } },
+    };
+    const headers = new Headers({ "retry-after": "7", "x-ratelimit-reset-tokens": "6s" });
+    const { copy, warnings } = await replayOf({ ...kept, headers, config: { url: "/a" } });
+    expect([copy._tag, copy.maxTokens, copy.response]).toEqual(Object.values(kept));
+    expect([copy.headers.get("Retry-After"), [...copy.headers], warnings]).toEqual([
+      "7",
+      [...headers],
+      [],
+    ]);
+    expect([copy.config.url, warnings]).toEqual([
+      "[omitted]",
+      [expect.stringContaining("omits url")],
+    ]);
+  });
+
+  it("keeps the class of a listed cause, and names an unlisted one", async () => {
+    class DatabaseError extends Error {}
+    const error = new Error("the query failed", { cause: new DatabaseError() });
+    const listed = await replayOf(error, [DatabaseError]);
+    expect([listed.copy.cause instanceof DatabaseError, listed.warnings]).toEqual([true, []]);
+    expect((await replayOf(error)).warnings).toEqual([expect.stringContaining("[DatabaseError]")]);
+  });
+
+  it("whose class was renamed lets its step run again, with a warning", async () => {
+    const [Old, New] = [class E extends Error {}, class T extends Error {}];
+    const { copy, warnings } = await replayOf(new Old(), [Old], [New]);
+    expect([copy, warnings]).toEqual(["done", [expect.stringContaining("renamed")]]);
+  });
+});
+
+describe("a caught step that runs again is reported", () => {
+  class Declined extends Error {}
+  it.each([
+    ["a retry", new Error("declined"), new Error("down"), "caughtStepRepeated"],
+    ["a retry, with an unlisted class", new Declined(), new Error("down"), "caughtStepRepeated"],
+    ["a rate limit, with an unlisted class", new Declined(), refusal(), "errorNotReplayed"],
+  ])("after %s", async (_, caught, uncaught, code) => {
+    const [card, survey] = [failing(1, caught), failing(1, uncaught)];
+    const handler = async ({ step }: HandlerContext) => {
+      await step("card", card).catch(() => step("invoice", () => {}));
+      await step("survey", survey);
+    };
+    const { run, warnings } = schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+    expect([(await run()).status, warnings()]).toEqual(["succeeded", [code]]);
+  });
+});
+
+it("the retry of a step whose error was not caught is not reported", async () => {
+  const card = failing(1);
+  const handler = ({ step }: HandlerContext) =>
+    Promise.all([step("card", card), step("a", () => {}).then(() => step("b", () => {}))]);
+  const { run, warnings } = schedulerOf(handler, { defaults: { backoffLimit: 1 } });
+  expect([(await run()).status, warnings()]).toEqual(["succeeded", []]);
+});
+
+describe("a handler that turns a step's error into a RateLimitError calls that step again", () => {
+  type Translate = (context: HandlerContext, error: unknown) => Promise<unknown>;
+  const note = ({ step }: HandlerContext) => step("note", () => {});
+  it.each<[string, Translate, number, unknown[]]>([
+    ["directly", async () => refusal(), 8, ["invoice", 8, []]],
+    [
+      "after a step, with a cause",
+      (context, error) => note(context).then(() => refusal(error)),
+      8,
+      ["invoice", 8, []],
+    ],
+    [
+      "after a step, without one",
+      (context) => note(context).then(() => refusal()),
+      1,
+      ["done", 5, ["errorNotReplayed"]],
+    ],
+  ])("%s", async (_, translate, refusals, expected) => {
+    const [card, mail] = [failing(1), failing(refusals)];
+    const { test, run, warnings } = schedulerOf(async (context) => {
+      const { step } = context;
+      const paidBy = await step("card", card).catch(() => step("invoice", () => "invoice"));
+      await step("mail", mail).catch(async (error) =>
+        Promise.reject(await translate(context, error)),
+      );
+      return paidBy;
+    });
+    expect([(await run()).result, test.now.getTime() / 60_000, warnings()]).toEqual(expected);
+  });
+});
+
+it.each(["in a step", "after a wait"])(
+  "a caught error outlasts many refusals %s",
+  async (where) => {
+    const [card, mail] = [failing(1), failing(8, refusal())];
+    const { run, warnings } = schedulerOf(async ({ step, receive }) => {
+      const paidBy = await step("card", card).catch(() => step("invoice", () => "invoice"));
+      await (where === "in a step" ? step("mail", mail) : receive("go", DAY).then(mail));
+      return paidBy;
+    });
+    expect([(await run()).result, warnings()]).toEqual(["invoice", []]);
+  },
+);
