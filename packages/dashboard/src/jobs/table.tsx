@@ -113,7 +113,7 @@ function latestEvent(job: JobRow, now: number): readonly [string, string] {
   const { status, createdAt, startedAt, endedAt, dueAt = job.startAt } = job;
   if (status === "pending") {
     if (dueAt && Date.parse(dueAt) > now) return ["due", dueAt];
-    return job.waitingSince ? ["suspended", job.waitingSince] : ["created", createdAt];
+    return job.waitingSince ? ["since", job.waitingSince] : ["created", createdAt];
   }
   return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];
 }
