@@ -59,6 +59,7 @@ describe("nextRetry", () => {
     { priority: 5, url: "https://example.org", database: "main", items: 3 },
     { attemptDeadlineSeconds: 30, ttlSecondsAfterFailed: 60 },
     { delayMs: undefined },
+    { baseUrl: "https://example.org", billingPeriod: 30, after: ["a"], timeoutMs: 5000 },
     { requestTimeoutMs: 5000, backoff: { kind: "None" } as const },
   ])("leaves the fields of %j to the caller", (fields) => {
     const policy = { backoffLimit: 5, ...fields };

@@ -50,7 +50,6 @@ const DELAY_NAME =
 
 /** In a policy without a `backoff`, a name with one of these words is meant as the delay too. */
 const DURATION_WORDS = [
-  "after",
   "base",
   "cooldown",
   "duration",
@@ -63,14 +62,15 @@ const DURATION_WORDS = [
   "minutes",
   "ms",
   "pause",
-  "period",
   "retry",
   "seconds",
   "secs",
   "sleep",
-  "timeout",
   "wait",
 ];
+
+/** A name with one of these words is a duration of the caller's own, as in `timeoutMs`. */
+const OTHER_DURATIONS = ["age", "deadline", "period", "timeout", "ttl"];
 
 const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
 const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
@@ -152,7 +152,8 @@ function findMisplaced(policy: object, known: readonly string[], problems: Diagn
   const hasOwnFields = others.some((name) => !BACKOFF_FIELDS.includes(name) && !isOption(name));
   const hasBackoff = namesIn(policy).includes("backoff");
   for (const name of others) {
-    const isDelay = namesDelay(name) || (!hasBackoff && namesDuration(name));
+    const isDelay =
+      namesDelay(name) || (!hasBackoff && isDuration(name, Reflect.get(policy, name)));
     if (isPolicyField(name) || (hasOwnFields && !isDelay)) continue;
     const unknown = unknownName(name, "", known);
     if (problems.some((misspelled) => misspelled.pointer === unknown.pointer)) continue;
@@ -173,10 +174,16 @@ const namesIn = (map: object): readonly string[] =>
 
 const namesDelay = (name: string): boolean => DELAY_NAME.test(snakeCase(name));
 
-const namesDuration = (name: string): boolean =>
-  snakeCase(name)
-    .split("_")
-    .some((word) => DURATION_WORDS.includes(word));
+function isDuration(name: string, value: unknown): boolean {
+  const words = snakeCase(name).split("_");
+  const [first] = [value].flat();
+  const isAmount = typeof first === "number" || (typeof first === "string" && /^\d/.test(first));
+  return (
+    isAmount &&
+    words.some((word) => DURATION_WORDS.includes(word)) &&
+    !words.some((word) => OTHER_DURATIONS.includes(word))
+  );
+}
 
 const snakeCase = (name: string): string =>
   name.replace(/(?<=[a-z])(?=[A-Z])|-/g, "_").toLowerCase();
