@@ -23,3 +23,11 @@ export function withoutSecrets(text: string): string {
     .replace(/\?[^\s?="]*=[^\s"]*/g, `?${OMITTED}`);
   return masked.includes("\n") ? masked : masked.replace(/ --?[a-z].*/i, ` ${OMITTED}`);
 }
+
+/** A message without the password of a URL, and without the query values that are named like one. */
+export const withoutUrlSecrets = (message: string): string =>
+  message
+    .replace(/(?<=\/\/[^\s/":@]*:)[^\s/"]*(?=@)/g, OMITTED)
+    .replace(/([?&]([\w.-]+)=)[^\s&"]+/g, (parameter, start: string, name: string) =>
+      isPrivateField(name) || /^(key|sig|.*signature)$/i.test(name) ? start + OMITTED : parameter,
+    );

@@ -26,10 +26,9 @@ export function lossOf(value: object): Omit<Loss, "path"> | undefined {
   if (typeof Reflect.get(value, "pipe") === "function") return { type: "stream", isUsable: true };
   if (keys.length > 0) return undefined;
   if (type !== "Object") return { type };
-  // The getters of a class without own fields read private ones.
-  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
-  const hasGetter = members.some(([name, { get }]) => get && name !== "__proto__");
-  return hasGetter ? { type: "instance with only private fields", isUsable: true } : undefined;
+  // The getters and methods of a class without own fields read private ones.
+  const hasMembers = Object.getOwnPropertyNames(prototype).some((name) => !(name in {}));
+  return hasMembers ? { type: "instance with only private fields", isUsable: true } : undefined;
 }
 
 export function describeLoss({ path, type }: Loss): string {

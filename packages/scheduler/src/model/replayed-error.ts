@@ -2,7 +2,7 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import { isPrivateField, OMITTED, withoutSecrets } from "./credentials.ts";
+import { isPrivateField, OMITTED, withoutSecrets, withoutUrlSecrets } from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 
 export type ErrorClass = abstract new (...values: never[]) => unknown;
@@ -17,7 +17,10 @@ export type Encoded =
   | readonly ["number" | "bigint" | "date" | "buffer", string]
   | readonly ["array" | "set" | "map", readonly Encoded[]]
   | readonly ["map", readonly Encoded[], "Headers"]
-  | readonly ["instance", string, readonly Field[]];
+  | readonly ["instance", string, readonly Field[], LostClass?];
+
+/** The class of a nested object that was not listed, and its methods. */
+type LostClass = readonly [name: string, methods: readonly string[]];
 
 type Field = readonly [key: string | readonly [symbol: string], Encoded, isEnumerable: boolean];
 
@@ -25,8 +28,8 @@ const MAX_BYTES = 256 * 1024;
 const MAX_DEPTH = 8;
 /** The levels of a private field that keep their shape, so that `config.headers.x` can be read. */
 const PRIVATE_DEPTH = 2;
-/** An uncaught error stores these fields as they are too. */
-const VERBATIM = ["", "name", "message", "stack", "code"];
+/** Handlers match the text of these fields, so it loses only the credentials in its URLs. */
+const TEXT_FIELDS = ["", "name", "message", "stack", "code"];
 /** An error can lead to a socket, and from there to much of the process. */
 const MAX_VALUES = 5_000;
 
@@ -114,7 +117,8 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
   ): Encoded => {
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
-    if (typeof value === "string") return VERBATIM.includes(key) ? value : withoutSecrets(value);
+    if (typeof value === "string")
+      return TEXT_FIELDS.includes(key) ? withoutUrlSecrets(value) : withoutSecrets(value);
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
@@ -139,9 +143,20 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
     const fields = fieldsOf(value, name).map(
       ([own, field, isEnumerable]): Field => [own, inner(field, `${own}`), isEnumerable],
     );
-    return ["instance", name, fields];
+    const lost = hidden === 0 ? lostClassOf(value, classes) : undefined;
+    return lost ? ["instance", name, fields, lost] : ["instance", name, fields];
   };
   return { error: encode(thrown, "", [], 0), lostClass };
+}
+
+function lostClassOf(value: object, classes: ErrorClasses): LostClass | undefined {
+  const name = unknownClassOf(value, classes);
+  if (name === undefined) return undefined;
+  const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value)))
+    // Printing or awaiting an object reads some methods without using it.
+    .filter(([key]) => !(key in Object.prototype) && key !== "toJSON" && key !== "then")
+    .flatMap(([key, member]) => (typeof member.value === "function" ? key : []));
+  return methods.length > 0 ? [name, methods] : undefined;
 }
 
 /** Handlers choose their path by a response's headers, and by strings such as `_tag` and `_id`. */
@@ -151,16 +166,18 @@ function isPrivate(name: string, value: unknown): boolean {
 }
 
 /**
- * Throws if a class is no longer known. No constructor of the caller's is run. `onOmitted` is
- * called when a field is read whose value was not stored.
+ * Throws if a class is no longer known. No constructor of the caller's is run. `onFlaw` is
+ * called when something is read that was not stored, with a text like that of `ErrorCopy.flaw`.
  */
 export function decodeError(
   encoded: Encoded,
   classes: ErrorClasses,
-  onOmitted: (field: string) => void,
+  onFlaw: (flaw: string) => void,
 ): unknown {
   if (typeof encoded !== "object" || encoded === null) return encoded;
-  const decode = (item: Encoded): unknown => decodeError(item, classes, onOmitted);
+  const decode = (item: Encoded): unknown => decodeError(item, classes, onFlaw);
+  const reportOmitted = (field: string): void =>
+    onFlaw(`its stored error omits ${field}, which may be a credential: do not read it`);
   switch (encoded[0]) {
     case "undefined":
       return undefined;
@@ -178,26 +195,51 @@ export function decodeError(
       return new Set(encoded[1].map(decode));
     case "map": {
       const entries = encoded[1].map(decode) as [string, string][];
-      return encoded.length > 2 ? new Headers(entries) : new Map(entries);
+      const map = encoded.length > 2 ? new Headers(entries) : new Map(entries);
+      const read = map.get.bind(map);
+      const get = (key: string): unknown => {
+        if (hasOmission(read(key))) reportOmitted(key);
+        return read(key);
+      };
+      return Object.defineProperty(map, "get", { value: get, writable: true, configurable: true });
     }
     case "instance": {
       const instance = emptyInstance(encoded[1], encoded[2], classes);
-      for (const [key, field, enumerable] of encoded[2]) {
-        const name = typeof key === "string" ? key : Symbol.for(key[0]);
-        const define = (own: PropertyDescriptor): unknown =>
-          Object.defineProperty(instance, name, { ...own, enumerable, configurable: true });
-        const set = (value: unknown): unknown => define({ value, writable: true });
+      const define = (
+        name: PropertyKey,
+        value: unknown,
+        enumerable: boolean,
+        onRead?: () => void,
+      ): void => {
         const get = (): unknown => {
-          onOmitted(`${key}`);
-          return field;
+          onRead?.();
+          return value;
         };
-        if (typeof field === "string" && field.includes(OMITTED)) define({ get, set });
-        else set(decode(field));
+        const set = (next: unknown): void => define(name, next, enumerable);
+        const access = onRead ? { get, set } : { value, writable: true };
+        Object.defineProperty(instance, name, { ...access, enumerable, configurable: true });
+      };
+      const [type, methods = []] = encoded[3] ?? [];
+      for (const method of methods.filter((name) => !(name in instance))) {
+        const fix = "list that class in errors, unless it has private fields";
+        const flaw = `its stored error lacks the method ${method} of ${type}: ${fix}`;
+        define(method, undefined, false, () => onFlaw(flaw));
+      }
+      for (const [key, field, enumerable] of encoded[2]) {
+        const value = decode(field);
+        const onRead = hasOmission(value) ? () => reportOmitted(`${key}`) : undefined;
+        define(typeof key === "string" ? key : Symbol.for(key[0]), value, enumerable, onRead);
       }
       return instance;
     }
   }
 }
+
+/** Whether the value is a string with a part left out, or a list that has one. */
+const hasOmission = (value: unknown): boolean =>
+  Array.isArray(value)
+    ? value.some(hasOmission)
+    : typeof value === "string" && value.includes(OMITTED);
 
 function emptyInstance(name: string, fields: readonly Field[], classes: ErrorClasses): object {
   const type = classes.get(name);

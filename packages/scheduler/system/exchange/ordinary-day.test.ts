@@ -133,6 +133,33 @@ it("a plain Job costs the same statements while a parent and a receiver wait", a
   expect(await scheduler.counts()).toMatchObject({ parent: one, receiver: one, other: one });
 });
 
+it("a step that succeeds costs one write, and the steps of a Job one read", async () => {
+  const { newPool, schema } = postgresFixture();
+  let statements = 0;
+  const pool = newPool({ max: 1, idleTimeoutMillis: 0 }).on("connect", (client) => {
+    (client as unknown as pg.Client).connection.on("commandComplete", () => statements++);
+  });
+  const handler = async ({ step, input }: HandlerContext) => {
+    for (let i = 0; i < Number(input); i += 1) await step(`step ${i}`, () => i);
+  };
+  const store = postgresStore(pool, { schema, now: () => START });
+  const scheduler = createScheduler({ store, work: { order: { handler } } });
+  onTestFinished(() => scheduler.stop());
+  const fewestWith = async (steps: number) => {
+    const counts = [];
+    for (let i = 0; i < 5; i += 1) {
+      const before = statements;
+      await scheduler.enqueue({ work: "order", input: steps });
+      await scheduler.runDue();
+      counts.push(statements - before);
+    }
+    return Math.min(...counts);
+  };
+  const [none, one, four] = [await fewestWith(0), await fewestWith(1), await fewestWith(4)];
+  // Each read or write is a transaction: begin, its settings, the statement and commit.
+  expect([one - none, four - one]).toEqual([2 * 4, 3 * 4]);
+});
+
 it("a Job costs at most 8 statements on started workers whose other Jobs wait", async () => {
   const { workers, oneByOne, admin, schema } = await cluster(4, { work: WAITING });
   await workers[0]?.scheduler.enqueueMany([{ work: "parent" }, { work: "receiver" }]);

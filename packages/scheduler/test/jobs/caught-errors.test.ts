@@ -80,6 +80,32 @@ describe("a stored error", () => {
     ]);
   });
 
+  it("holds no credential of a URL in its message", async () => {
+    const url = (secret: string) => `https://me:${secret}@a.example/pay?page=2&api_key=${secret}`;
+    const { copy, stored } = await replayOf(new Error(`status 502: POST ${url("s3cret")}`));
+    expect(stored).not.toContain("s3cret");
+    expect(copy.message).toBe(`status 502: POST ${url("[omitted]")}`);
+  });
+
+  class Reply {
+    status = 429;
+    header() {}
+  }
+  it.each<[string, object, (copy: never) => unknown]>([
+    ["omits password", { password: ["is too short"] }, (copy) => Object(copy).password],
+    [
+      "omits x-page-token",
+      { headers: new Headers({ "x-page-token": "2" }) },
+      (copy) => Object(copy).headers.get("x-page-token"),
+    ],
+    ["method header of Reply", { reply: new Reply() }, (copy) => Object(copy).reply.header],
+  ])("warns only once it is read: %s", async (warning, fields, read) => {
+    const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));
+    expect(warnings).toEqual([]);
+    read(copy as never);
+    expect(warnings).toEqual([expect.stringContaining(warning)]);
+  });
+
   it("keeps the class of a listed cause, and names an unlisted one", async () => {
     class DatabaseError extends Error {}
     const error = new Error("the query failed", { cause: new DatabaseError() });
@@ -112,6 +138,14 @@ describe("a caught step that runs again is reported", () => {
   });
 });
 
+it("a refused step that runs again after an undo is reported", async () => {
+  const ship = failing(1, refusal());
+  const { run, warnings } = schedulerOf(({ step }) =>
+    step("ship", ship).catch((error) => step("refund", () => {}).then(() => Promise.reject(error))),
+  );
+  expect([(await run()).result, warnings()]).toEqual(["done", ["caughtStepRepeated"]]);
+});
+
 it("the retry of a step whose error was not caught is not reported", async () => {
   const card = failing(1);
   const handler = ({ step }: HandlerContext) =>
@@ -129,13 +163,13 @@ describe("a handler that turns a step's error into a RateLimitError calls that s
       "after a step, with a cause",
       (context, error) => note(context).then(() => refusal(error)),
       8,
-      ["invoice", 8, []],
+      ["invoice", 8, ["caughtStepRepeated"]],
     ],
     [
       "after a step, without one",
       (context) => note(context).then(() => refusal()),
       1,
-      ["done", 5, ["errorNotReplayed"]],
+      ["invoice", 5, ["errorNotReplayed", "caughtStepRepeated"]],
     ],
   ])("%s", async (_, translate, refusals, expected) => {
     const [card, mail] = [failing(1), failing(refusals)];

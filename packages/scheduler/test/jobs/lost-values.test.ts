@@ -48,6 +48,17 @@ it("an error in a result is reported, and its own fields stay readable", async (
   expect([(await run()).result, warnings()]).toEqual([[5, null], ["valueNotStored"]]);
 });
 
+it("an instance that has only private fields is reported", async () => {
+  class Money {
+    #cents = 5;
+    format() {
+      return `${this.#cents}`;
+    }
+  }
+  const { run, warnings } = schedulerOf(({ step }) => step("a", () => new Money()));
+  expect([(await run()).result, warnings()]).toEqual([{}, ["valueNotStored"]]);
+});
+
 it("what JSON keeps is not reported", async () => {
   class Row {}
   const value = [new Date(0), new URL("https://a.example"), Buffer.from("a"), new Row(), {}];

@@ -49,7 +49,7 @@ export interface PlainAwait {
   readonly isRaced: boolean;
 }
 
-/** An incomplete graph leaves out the uncertain ones, because a restart will see them all. */
+/** The pending plain awaits. An incomplete graph omits uncertain ones, which a restart will see. */
 export const plainAwaitsIn = ({ pending, isComplete }: Graph): readonly PlainAwait[] =>
   [...pending.keys()]
     .filter((node) => node.kind === "plain" && !isWrapping(node) && (isComplete || node.isCertain))

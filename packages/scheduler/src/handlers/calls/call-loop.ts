@@ -80,7 +80,10 @@ async function pump(run: CallState): Promise<void> {
   loop.isPumping = false;
 }
 
-/** Does one thing. Returns whether something may change without a call of `changed`. */
+/**
+ * Hands over one outcome, starts one call or suspends the handler. Returns whether something may
+ * change without a call of `changed`.
+ */
 async function advance(run: CallState): Promise<boolean> {
   const { loop, outcomes } = run;
   if (pendingOf(run, "opening").length > 0) return false;
@@ -221,12 +224,11 @@ async function startEarliest(run: CallState): Promise<void> {
   // A delayed step has won its race by starting. Calls that were overdue when the handler reached
   // them take turns even through a nested `Promise.all`, as they would have on time.
   const started = working.filter(({ condition }) => condition);
-  const [won, entered] = [false, true].map(
-    (isDeep) => new Set(started.flatMap(({ node }) => racesOf(node, isDeep))),
-  );
+  const won = new Set(started.flatMap(({ node }) => racesOf(node)));
+  const entered = new Set(started.flatMap(({ node }) => racesOf(node, true)));
   const hasRival = ({ node, condition }: PendingCall, at: Instant): boolean => {
     const isOverdue = at < (condition as Condition).since;
-    return racesOf(node, isOverdue).some((race) => (isOverdue ? entered : won)?.has(race));
+    return racesOf(node, isOverdue).some((race) => (isOverdue ? entered : won).has(race));
   };
   const [first] = met
     .filter(({ at, item }) => Math.min(at, poll.now) <= horizon && useOf(item.node) !== "dropped")
@@ -263,7 +265,7 @@ function startDeferred({ loop }: CallState): void {
   for (const resume of loop.deferred.splice(0)) resume();
 }
 
-/** Lets each condition store what it must. */
+/** Stores the due time of each waiting call, and when its race ends at the latest. */
 async function persistWaits(run: CallState): Promise<void> {
   const { loop, outcomes } = run;
   const ends = new Map<Node, Instant>();

@@ -20,7 +20,7 @@ import { isCurrentRound, roundOf, storedName } from "./journal.ts";
 
 /** The failures that one run stores. A handler can repeat a failed step without end. */
 const MAX_FAILURES = 1_000;
-/** After this many rate limits at one point, a stored error is taken to be their cause. */
+/** After this many rate limits at one point, the newest stored error counts as their cause. */
 const MAX_REFUSALS = 5;
 const ADVICE = "catch an expected failure inside the step, and return it as a result";
 
@@ -70,16 +70,21 @@ export interface Failures {
 const segmentName = (index: number): string => storedName("error", "errors", `${index}`);
 const orderOf = ({ position }: Failure): number => position.order;
 
-/** `recent` are the failures since the last suspension, and `stale` those of earlier rounds. */
+/**
+ * `recent` are the failures since the last suspension. `stale` are those whose steps run again
+ * although the handler had gone on: the failures of earlier rounds, and the causes of rate limits.
+ */
 function readFailures(handle: AttemptHandle, journal: Journal) {
   const segments: Segment[] = [];
   const stale: Failure[] = [];
-  let [all, recent]: [Failure[], Failure[]] = [[], []];
+  let all: Failure[] = [];
+  let recent: Failure[] = [];
   for (let index = 0; journal.get(segmentName(index)); index += 1) {
     const segment = journal.get(segmentName(index))?.value as Segment;
     const isKept = (one: Failure): boolean => !segment.forgotten?.includes(orderOf(one));
     if (index === segments.length && isCurrentRound(handle, segment)) {
       segments.push(segment);
+      stale.push(...all.filter((one) => !isKept(one)));
       all = [...all, ...segment.failures].filter(isKept);
       recent = segment.isProvisional ? [...recent, ...segment.failures].filter(isKept) : [];
     } else stale.push(...segment.failures);
@@ -98,10 +103,12 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
   let added = 0;
   let writing: Promise<void> = Promise.resolve();
 
-  const warnOf = ({ stored, name = stored }: Failure, flaw?: string, code = "errorNotReplayed") =>
-    flaw &&
-    warn(handle, code, `the step ${quote(name)} has failed, and ${flaw}, or ${ADVICE}`, flaw);
-  /** Without `fields`, only if a failure is still unsaved when the write before has ended. */
+  const warnOf = (failure: Failure, flaw?: string, code = "errorNotReplayed"): void => {
+    if (flaw === undefined) return;
+    const step = quote(failure.name ?? failure.stored);
+    warn(handle, code, `the step ${step} has failed, and ${flaw}, or ${ADVICE}`, flaw);
+  };
+  /** Appends a segment. Without `fields`, it does so only if a failure is still unsaved by then. */
   const write = (fields?: Partial<Segment>): Promise<void> => {
     const next = async (): Promise<void> => {
       if (fields === undefined && unsaved.length === 0) return;
@@ -117,10 +124,11 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
   const restore = (failure: Failure): void => {
     // The flaws of older failures were reported at their suspension.
     if (recent.includes(failure)) warnOf(failure, failure.flaw);
-    const onOmitted = (field: string): unknown =>
-      warnOf(failure, `its stored error omits ${field}, which may be a credential: do not read it`);
     try {
-      thrown.set(orderOf(failure), decodeError(failure.error, classes(), onOmitted));
+      thrown.set(
+        orderOf(failure),
+        decodeError(failure.error, classes(), (flaw) => warnOf(failure, flaw)),
+      );
     } catch {
       const flaw = "runs again, because its error's class is gone from errors or was renamed";
       if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
@@ -142,7 +150,7 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
         if (caught && !journal.get(stored))
           warnOf(
             caught,
-            `${flaw}: throw a PermanentError to prevent a retry`,
+            `${flaw}: after a fallback or an undo, throw only a PermanentError`,
             "caughtStepRepeated",
           );
         return undefined;
@@ -187,8 +195,9 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
       const refusals = segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1;
       if (refusals < MAX_REFUSALS) return write({ ...fields, refusedAt: lastOrder });
       const flaw = "runs again, because its error may be why the handler keeps throwing a";
-      warnOf(recent[0] as Failure, `${flaw} RateLimitError: throw that inside a step`);
-      return write({ ...fields, forgotten: recent.map(orderOf) });
+      const newest = recent.at(-1) as Failure;
+      warnOf(newest, `${flaw} RateLimitError: throw that inside a step`);
+      return write({ ...fields, forgotten: [orderOf(newest)] });
     },
   };
 }

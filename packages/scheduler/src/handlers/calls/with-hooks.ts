@@ -85,7 +85,8 @@ export function watchWithHooks(
     isHandingOver: false,
     isAfterPlain: false,
   };
-  [graph.root, graph.presumed] = [newScope(graph, false), newScope(graph, false)];
+  graph.root = newScope(graph, false);
+  graph.presumed = newScope(graph, false);
   const currentScope = (): Scope | undefined =>
     (running.scope as Scope | undefined)?.graph === graph ? (running.scope as Scope) : undefined;
   return {
@@ -150,7 +151,7 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   const source = known?.graph.isOpen && known.graph === (scope ?? known).graph ? known : undefined;
   const graph = (source ?? scope)?.graph as HookedGraph | undefined;
   if (!graph?.isOpen) return;
-  // Between its calls, a handler that may never wait is only followed, like the function of a step.
+  // Between the calls of a handler that may never wait, promises get a scope but no node.
   const isBetweenCalls = !graph.isComplete && graph.calls.size === 0 && !current?.wrapper;
   const isDetailed =
     !isBetweenCalls && (scope?.isDetailed !== false || (source && source.scope !== scope));

@@ -15,8 +15,8 @@ import {
 import { sourceOf } from "./source.ts";
 
 /**
- * A handler that keeps its side effects in steps runs the same steps, at the same times, with the
- * same result, as if it had stayed in memory. `FC_RUNS` overrides the number of handlers.
+ * A handler's steps, waits and combinators give the same outcomes, in the same order, in every run.
+ * `FC_RUNS` overrides the number of handlers.
  */
 export function handlerLaw(
   name: string,
@@ -41,7 +41,7 @@ export function handlerLaw(
     await fc.assert(property, { numRuns: runs, includeErrorInReport: true });
   };
   describe(`a generated handler on ${name}`, { timeout }, () => {
-    it("behaves as if it had stayed in memory", () => check(programs, numRuns));
+    it("gives the outcomes that its program defines", () => check(programs, numRuns));
     it("follows when things were sent or due, although no worker ran", () =>
       check(programsWithOutage, Math.ceil(numRuns / 3)));
     if (!hasWorkers) return;
