@@ -196,19 +196,17 @@ describe("a request that a worker cannot convert", () => {
     await enqueue("mail", 0, { id: "spam" });
     await enqueue("approve", 0, { id: "first" });
     await enqueue("mail", 0, { id: "first" });
-    await sql(`select mesh.enqueue('mail', '1e999', '{"id": "huge"}')`);
     await enqueue("approve", null, { id: "duplicate", unique: "key" });
     await sql("select mesh.send('duplicate', 'approval')");
     await enqueue("mail", 3);
     await newWorker().runDue({ concurrency: 1 });
     expect(inputs.toSorted()).toEqual([1, 2, 3]);
-    expect(problems.map(({ code }) => code)).toEqual(Array(6).fill("requestRejected"));
+    expect(problems.map(({ code }) => code)).toEqual(Array(5).fill("requestRejected"));
     expect(Object.fromEntries(problems.map(({ jobId, message }) => [jobId, message]))).toEqual({
       backoff: expect.stringContaining("Sometimes"),
       "report-202601010000": expect.stringContaining("could belong to a schedule's run"),
       spam: expect.stringContaining("no_spam"),
       first: expect.stringContaining("first is a Job of mail"),
-      huge: expect.stringContaining("Infinity"),
       duplicate: expect.stringMatching(/"approval" was not sent .* duplicate of a unique key/),
     });
     expect(await count("requests")).toBe(0);

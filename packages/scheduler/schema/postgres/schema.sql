@@ -245,9 +245,22 @@ create table requests (
   options text not null,
   called_at bigint not null,
   retry_at bigint not null default 0,
+  place bigint default nextval('jobs_seq_seq'),
   primary key (namespace, id, kind, seq)
 );
 create index requests_in_order on requests (retry_at, seq);
+create index requests_of_group on requests (name, namespace, (options::jsonb ->> 'group'), place)
+  where (options::jsonb ->> 'group') is not null;
+create index requests_of_handler on requests (name,
+    greatest(called_at::numeric, (options::jsonb ->> 'startAt')::numeric,
+      called_at::numeric + ((options::jsonb ->> 'delaySeconds')::numeric) * 1000::numeric), seq)
+  where kind = 'job';
+create index requests_of_key on requests (name,
+    ((('unique:' || namespace) || '/') || (options::jsonb ->> 'unique')), seq)
+  where ((('unique:' || namespace) || '/') || (options::jsonb ->> 'unique')) is not null;
+create constraint trigger restore_place_on_delete after delete on requests deferrable initially
+  deferred for each row when ((old.options::jsonb ->> 'group') is not null)
+  execute function restore_place();
 
 create table rollups (
   step_ms integer not null,

@@ -4,7 +4,6 @@ import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
-import { loadRequested } from "../jobs/requests.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import {
   type BulkFilter,
@@ -40,6 +39,8 @@ import { batched } from "../runtime/batcher.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
+import { internalOf } from "../stores/internal.ts";
+import { yieldToRequests } from "../stores/requests.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, expectedWork, type InNamespace, jobKey } from "./arguments.ts";
@@ -174,7 +175,7 @@ export function jobCalls<W extends WorkByName>(
       const runtime = await ready();
       const { store, definitions } = runtime;
       const work = expectedWork(definitions, options);
-      const [found] = await loadRequested(runtime, key, () => mailboxOf(store).loadJobs([key]));
+      const [found] = await mailboxOf(store).loadJobs([key]);
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
       const { record, mayHaveUnread } = found;
@@ -188,8 +189,7 @@ export function jobCalls<W extends WorkByName>(
         return canceller.cancel(runtime, { key: { namespace, id }, transaction });
       }
       const { store } = runtime;
-      const key = { namespace, id };
-      const [record] = await loadRequested(runtime, key, () => loadUnreserved(store, [key]));
+      const [record] = await loadUnreserved(store, [{ namespace, id }]);
       if (record === undefined) throw unknownJob({ namespace, id });
       const [sent] = await sendEvents(runtime, [
         { record, state: readJob(record), event: { type: "cancelRequested", at: store.now() } },
@@ -346,7 +346,8 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
     job?.id === undefined ? undefined : runtime.newId(),
   );
   if (record.flow !== undefined) checkPart(runtime.store, "flow");
-  return record;
+  const mayBeRequested = internalOf(runtime.store).requests && lockOf(record) !== undefined;
+  return mayBeRequested ? yieldToRequests(record) : record;
 }
 
 /** Creates the record of a request, with the id that it had in an earlier try of its call. */

@@ -1,5 +1,4 @@
 import { mapOf, quote } from "@mesh/input";
-import { convertRequestsFor, loadRequested } from "../jobs/requests.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
@@ -75,12 +74,9 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       const message = `in the message ${quote(name)} to ${id}, ${describeLoss(losses[0])}`;
       runtime.emit({ type: "worker.warning", code: "valueNotStored", at: store.now(), message });
     }
-    // A conversion needs a second connection, and a transaction may hold the last one.
-    const mayConvert = transaction === undefined;
     const expected = expectedWork(definitions, options);
     if (expected !== undefined || definitions?.listsMessages()) {
-      const load = () => store.loadJobs([job], transaction);
-      const [record] = await (mayConvert ? loadRequested(runtime, job, load) : load());
+      const [record] = await store.loadJobs([job], transaction);
       const work = record?.work ?? expected;
       const refuse = (why: string): Error => typeError("invalidArgument", `${notSent}: ${why}`);
       if (work !== (expected ?? work)) throw refuse(`it is a Job of ${work}, not of ${expected}`);
@@ -90,11 +86,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       }
     }
     const key = idempotencyKey ?? `\n${newId()}`;
-    const send = () => mailboxOf(store).send(job, { name, key, value }, transaction);
-    const first = await send();
-    const isConverted =
-      first.status === "unknown" && mayConvert && (await convertRequestsFor(runtime, job));
-    const { status, isLate } = isConverted ? await send() : first;
+    const { status, isLate } = await mailboxOf(store).send(job, { name, key, value }, transaction);
     if (status === "unknown") throw unknownJob(job);
     if (status === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
     if (status !== "full") return { isNew: status === "sent", ...(isLate && { isLate }) };

@@ -93,7 +93,7 @@ function expiredStart(spec: WorkSpec, now: Instant): Start {
 }
 
 /** A label for the Job's policy, which the name of a handler need not be. */
-function nameOf(work: string): string {
+export function nameOf(work: string): string {
   const label = work.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   return label.replace(/^-+/, "").slice(0, 63).replace(/-+$/, "") || "work";
 }

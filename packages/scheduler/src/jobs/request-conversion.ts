@@ -2,63 +2,63 @@
 // calls in TypeScript. The database has only checked their names, types and sizes.
 
 import { type Instant, quote } from "@mesh/input";
-import { isJobSpecError } from "@mesh/jobs";
+import { currentTask, isJobSpecError } from "@mesh/jobs";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
+import { parseExactJson } from "../model/exact-json.ts";
+import { readJob } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
-import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
+import { internalOf } from "../stores/internal.ts";
 import type { StoredRequest } from "../stores/requests.ts";
-import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { checkMessage } from "../validation/schema.ts";
 import { checkNoOwner, possibleOwner, recordOfJob } from "./enqueue.ts";
 import { type Enqueued, insertJobs } from "./insert.ts";
+import { rejectedJob } from "./rejected-job.ts";
+
+/** Why the database has refused a request in an earlier try. */
+export interface Refusal {
+  readonly seq: number;
+  readonly reason: string;
+  /** Set if it has also refused to store that reason. */
+  readonly isFinal: boolean;
+}
 
 interface Conversion {
   readonly runtime: Runtime;
   readonly transaction: unknown;
-  reject(request: StoredRequest, reason: string): void;
+  readonly refusal: Refusal | undefined;
+  report(request: StoredRequest, reason: string): void;
 }
 
-/**
- * Stores the Jobs and then the messages, each in their order, and reports the requests that are
- * invalid. `refusal` says why the database has refused one of them in an earlier try.
- */
+/** Stores the Jobs and then the messages, each in their order, and reports the invalid ones. */
 export async function convertRequests(
   runtime: Runtime,
   requests: readonly StoredRequest[],
   transaction: unknown,
-  refusal?: { readonly seq: number; readonly reason: string },
+  refusal?: Refusal,
 ): Promise<void> {
   const events: SchedulerEvent[] = [];
-  const reject: Conversion["reject"] = (request, reason) =>
+  const report: Conversion["report"] = (request, reason) =>
     void events.push(rejectionOf(request, reason, runtime.store.now()));
-  const conversion = { runtime, transaction, reject };
-  const refused = requests.find(({ seq }) => seq === refusal?.seq);
-  if (refused && refusal) reject(refused, refusal.reason);
+  const conversion = { runtime, transaction, refusal, report };
+  const dropped = requests.find(({ seq }) => refusal?.isFinal && seq === refusal.seq);
+  if (dropped && refusal) report(dropped, refusal.reason);
   const ofKind = (kind: StoredRequest["kind"]): readonly StoredRequest[] =>
-    requests.filter((request) => request.kind === kind && request !== refused);
+    requests.filter((request) => request.kind === kind && request !== dropped);
   await storeJobs(conversion, ofKind("job"));
-  const messages = ofKind("message");
-  const isChecked = messages.length > 0 && runtime.definitions?.listsMessages();
-  const keys = [...byKeyText(messages).values()];
-  const jobs = byKeyText(isChecked ? await runtime.store.loadJobs(keys, transaction) : []);
-  for (const request of messages) {
-    const problem =
-      (await refusalOf(runtime, request, jobs.get(keyText(request)))) ??
-      (await storeMessage(conversion, request));
-    if (problem !== undefined) reject(request, problem);
-  }
+  await storeMessages(conversion, ofKind("message"));
   // Before the commit, so that a crash can repeat an event but not lose it.
   for (const event of events) runtime.emit(event);
 }
 
 async function storeJobs(
-  { runtime, transaction, reject }: Conversion,
+  conversion: Conversion,
   requests: readonly StoredRequest[],
 ): Promise<void> {
+  const { runtime, transaction, refusal, report } = conversion;
   const { store, definitions } = runtime;
   await definitions?.refresh([...new Set(requests.map(({ name }) => name))], transaction);
   let calledAt = 0;
@@ -69,58 +69,105 @@ async function storeJobs(
     telemetry: undefined,
     definitions: definitions?.withoutContracts(),
   };
-  const valid: (readonly [StoredRequest, JobRecord])[] = [];
+  const records: JobRecord[] = [];
+  const hooks = new Map<JobRecord, JobRecord>();
   for (const request of requests) {
     calledAt = timeOf(runtime, request);
-    try {
-      const record = recordOfRequest(asOfCall, request);
-      if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
-      valid.push([request, record]);
-    } catch (error) {
-      if (!isCallError(error) && !isJobSpecError(error)) throw error;
-      reject(request, error.message);
-    }
+    const job = jobOf(request);
+    // Only an id of the caller's can be reused, and so needs a uid.
+    const uid = JSON.parse(request.options).id === undefined ? undefined : runtime.newId();
+    const owned = possibleOwner(request.id)
+      ? await problemOf(() => checkNoOwner(store, request, transaction))
+      : undefined;
+    const problem =
+      owned ??
+      (request.seq === refusal?.seq ? refusal.reason : undefined) ??
+      (await problemOf(() => records.push(recordOfJob(asOfCall, job, request.namespace, uid))));
+    if (problem === undefined) continue;
+    report(request, problem);
+    // Under the id of a schedule's run, the Job would displace that run.
+    const key = { namespace: request.namespace, id: owned ? runtime.newId() : request.id };
+    const { record, hook } = rejectedJob(asOfCall, job, { ...key, uid, reason: problem });
+    records.push(record);
+    if (hook) hooks.set(record, hook);
   }
-  const records = valid.map(([, record]) => record);
   const results = await Promise.all(await insertJobs(runtime, records, { transaction }));
-  for (const [i, [request]] of valid.entries()) {
+  const newHooks = results.flatMap(({ record, isNew }) => (isNew && hooks.get(record)) || []);
+  if (newHooks.length > 0) await store.insertJobs(newHooks, transaction);
+  for (const [i, request] of requests.entries()) {
     const { id, work } = (results[i] as Enqueued).record;
     if (work === request.name) continue;
-    reject(request, `${id} is a Job of ${work}, and all handlers share one set of ids`);
+    report(request, `${id} is a Job of ${work}, and all handlers share one set of ids`);
   }
 }
 
-function recordOfRequest(runtime: Runtime, request: StoredRequest): JobRecord {
-  const { namespace, id, name: work, value } = request;
-  const options: Omit<EnqueuedJob, "work"> = JSON.parse(request.options);
-  const job = {
+/** The message of the error with which `check` refuses a Job, if it does. */
+async function problemOf(check: () => unknown): Promise<string | undefined> {
+  try {
+    await check();
+    return undefined;
+  } catch (error) {
+    if (!isCallError(error) && !isJobSpecError(error)) throw error;
+    return error.message;
+  }
+}
+
+function jobOf({ id, name: work, value, options: text }: StoredRequest): EnqueuedJob {
+  const options: Omit<EnqueuedJob, "work"> = JSON.parse(text);
+  return {
     ...options,
     ...(options.startAt !== undefined && { startAt: new Date(options.startAt) }),
-    ...(value !== null && { input: JSON.parse(value) }),
+    ...(value !== null && { input: parseExactJson(value) }),
     work,
     id,
   };
-  // Only an id of the caller's can be reused, and so needs a uid.
-  const uid = options.id === undefined ? undefined : runtime.newId();
-  return recordOfJob(runtime, job, namespace, uid);
 }
 
-/** Why the Job's definition does not allow the message, if this process has it. */
+/** A message that cannot be delivered shows in the log of its Job. */
+async function storeMessages(
+  conversion: Conversion,
+  requests: readonly StoredRequest[],
+): Promise<void> {
+  if (requests.length === 0) return;
+  const { runtime, transaction, refusal, report } = conversion;
+  const { store, definitions } = runtime;
+  const mayRefuse = definitions?.listsMessages() || refusal !== undefined;
+  const keys = [...byKeyText(requests).values()];
+  const jobs = byKeyText(mayRefuse ? await store.loadJobs(keys, transaction) : []);
+  for (const request of requests) {
+    const job = jobs.get(keyText(request));
+    const value = parseExactJson(request.value ?? "null");
+    const problem =
+      (request.seq === refusal?.seq ? refusal.reason : undefined) ??
+      (job && (await refusalOf(runtime, { work: job.work, name: request.name, value }))) ??
+      (await storeMessage(conversion, request, value));
+    if (problem === undefined) continue;
+    report(request, problem);
+    if (job === undefined) continue;
+    const line = {
+      at: timeOf(runtime, request),
+      attempt: currentTask(readJob(job)).restartCount + 1,
+      text: `warning: the message ${quote(request.name)} from SQL was refused: ${problem}`,
+    };
+    await internalOf(store).requests?.logRefusal(job, line, transaction);
+  }
+}
+
+/**
+ * Why the Job's definition does not allow the message. Only a process with the handler decides
+ * that, because the contract of another service may be older.
+ */
 async function refusalOf(
   { definitions }: Runtime,
-  { name, value }: StoredRequest,
-  job: JobRecord | undefined,
+  message: Parameters<typeof checkMessage>[1],
 ): Promise<string | undefined> {
-  if (job === undefined) return undefined;
-  const { work } = job;
   let refusal: string | undefined;
   const refuse = (reason: string): Error => {
     refusal = reason;
     return new Error(reason);
   };
-  const message = { work, name, value: JSON.parse(value ?? "null") };
   // If the schema itself fails, `receive` asks it again.
-  await checkMessage(definitions?.contractOf(work), message, refuse).catch(() => {});
+  await checkMessage(definitions?.definitionOf(message.work), message, refuse).catch(() => {});
   return refusal;
 }
 
@@ -128,17 +175,17 @@ async function refusalOf(
 async function storeMessage(
   { runtime, transaction }: Conversion,
   request: StoredRequest,
+  value: unknown,
 ): Promise<string | undefined> {
-  const value = encodeOutcome(JSON.parse(request.value ?? "null"), MAX_MESSAGE_BYTES);
-  if (errorOf(value) !== undefined) return errorOf(value);
-  const { idempotencyKey: key = `\n${runtime.newId()}` } = JSON.parse(request.options);
-  const message = { name: request.name, key, value };
+  // The same key each time, because a caller's commit can cut a conversion short.
+  const { idempotencyKey: key = `\n${request.calledAt}.${request.seq}` } = JSON.parse(
+    request.options,
+  );
+  const message = { name: request.name, key, value: JSON.stringify({ value }) };
   const sentAt = timeOf(runtime, request);
   const { status } = await mailboxOf(runtime.store).send(request, message, transaction, sentAt);
-  if (status === "finished") return "the Job has finished";
-  if (status === "full") return `a Job can have at most ${MAX_UNREAD} unread messages`;
   if (status !== "unknown") return undefined;
-  return `${unknownJob(request).message}: it was deleted, rejected or a duplicate of a unique key`;
+  return `${unknownJob(request).message}: it was deleted, or a duplicate of a unique key`;
 }
 
 /** This process's estimate of the database's clock can be slightly behind. */
@@ -149,7 +196,7 @@ function rejectionOf(request: StoredRequest, reason: string, at: Instant): Sched
   const { kind, namespace, id: jobId, name } = request;
   const what =
     kind === "job"
-      ? `the Job ${jobId} for ${name} was not enqueued from SQL`
+      ? `the Job ${jobId} for ${name} from SQL cannot run`
       : `the message ${quote(name)} was not sent to ${jobId} from SQL`;
   const event = { type: "job.problem", code: "requestRejected", at, namespace, jobId } as const;
   return { ...event, ...(kind === "job" && { work: name }), reason, message: `${what}: ${reason}` };

@@ -1,16 +1,15 @@
 // Decides when the requests from SQL are converted. A notification starts a page at once. The pass
-// of resolver.ts finds those that are left, with a probe that it makes anyway.
+// of resolver.ts finds those that are left, with a probe that it makes anyway. A lookup of a Job
+// waits for neither: see stores/sql/requested.ts.
 
-import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { type JobKey, keyText } from "../model/records.ts";
 import { sleep, systemClock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { internalOf } from "../stores/internal.ts";
 import type { RequestStore, RequestsLeft, StoredRequest } from "../stores/requests.ts";
-import type { UnreadMessage } from "../stores/waits.ts";
-import { convertRequests } from "./request-conversion.ts";
+import { convertRequests, type Refusal } from "./request-conversion.ts";
 
 const PAGE = 1_000;
 /** How long a request is skipped when an open transaction holds its id or key. */
@@ -18,14 +17,14 @@ const POSTPONE_MS = 500;
 /** The wait for another process's page doubles from the first to the last. */
 const BUSY_MS = { first: 2, last: 500 };
 
-interface Converter {
+interface Pager {
   readonly inTurn: InTurn;
   /** A page that fails is halved, until the request that causes it is alone. */
   limit: number;
-  refusal?: { readonly seq: number; readonly reason: string };
+  refusal?: Refusal;
 }
 
-const converters = /* @__PURE__ */ new WeakMap<RequestStore, Converter>();
+const pagers = /* @__PURE__ */ new WeakMap<RequestStore, Pager>();
 
 /** Converts a page of requests. `onJobs` gets the handlers of its Jobs after the commit. */
 export async function convertPage(
@@ -34,25 +33,28 @@ export async function convertPage(
 ): Promise<RequestsLeft> {
   const { requests } = internalOf(runtime.store);
   if (requests === undefined) return "none";
-  const converter = converters.get(requests) ?? { inTurn: turns(), limit: PAGE };
-  converters.set(requests, converter);
-  return converter.inTurn(async () => {
+  const pager = pagers.get(requests) ?? { inTurn: turns(), limit: PAGE };
+  pagers.set(requests, pager);
+  return pager.inTurn(async () => {
     let works: readonly string[] = [];
-    const page = await requests.take(converter.limit, (taken, transaction) => {
+    const page = await requests.take(pager.limit, (taken, transaction) => {
       works = [...new Set(taken.flatMap(({ kind, name }) => (kind === "job" ? name : [])))];
-      return convertRequests(runtime, taken, transaction, converter.refusal);
+      return convertRequests(runtime, taken, transaction, pager.refusal);
     });
     if (!("requests" in page)) {
-      converter.limit = Math.min(2 * converter.limit, PAGE);
+      pager.limit = Math.min(2 * pager.limit, PAGE);
       if (works.length > 0) onJobs?.(works);
       return page.outcome;
     }
-    converter.limit = Math.ceil(page.requests.length / 2);
+    pager.limit = Math.ceil(page.requests.length / 2);
     const [request, other] = page.requests;
     if (request === undefined || other !== undefined) return "more";
-    if (page.outcome === "refused") converter.refusal = { seq: request.seq, reason: page.reason };
-    else if (!hasKey(request) || !(await requests.postpone(request, POSTPONE_MS))) return "busy";
-    return "more";
+    if (page.outcome === "refused") {
+      const { seq } = request;
+      pager.refusal = { seq, reason: page.reason, isFinal: pager.refusal?.seq === seq };
+      return "more";
+    }
+    return hasKey(request) && (await requests.postpone(request, POSTPONE_MS)) ? "more" : "busy";
   });
 }
 
@@ -86,47 +88,29 @@ export function startConverter(runtime: Runtime, onJobs: (works: readonly string
   };
 }
 
-/**
- * Converts requests, in their order, until those for this Job are done or postponed. For a call
- * that cannot wait for a worker. Returns false if the Job is neither stored nor requested.
- */
-export async function convertRequestsFor(runtime: Runtime, job: JobKey): Promise<boolean> {
+/** Converts the requests that exist now, other than those that an open transaction holds back. */
+export async function convertAll(runtime: Runtime): Promise<void> {
   const { requests } = internalOf(runtime.store);
-  for (let round = 0; ; round += 1) {
-    const [found] = (await requests?.find([job])) ?? [];
-    if (!found?.hasRequest) return found !== undefined;
+  let range = await requests?.range();
+  const last = range?.last ?? 0;
+  for (let busyRounds = 0; range !== undefined && range.first <= last; ) {
     const left = await convertPage(runtime);
-    if (left === "none" || left === "waiting") return true;
-    if (left === "busy") await sleep(systemClock, Math.min(2 ** round, BUSY_MS.last));
+    if (left === "none" || left === "waiting") return;
+    busyRounds = left === "busy" ? busyRounds + 1 : 0;
+    if (busyRounds > 0) await sleep(systemClock, Math.min(2 ** busyRounds, BUSY_MS.last));
+    range = await requests?.range();
   }
 }
 
-/** Loads a Job, and once more if it was missing only because no worker had converted it yet. */
-export async function loadRequested<T>(
-  runtime: Runtime,
-  job: JobKey,
-  load: () => Promise<readonly T[]>,
-): Promise<readonly T[]> {
-  const found = await load();
-  return found.length === 0 && (await convertRequestsFor(runtime, job)) ? load() : found;
-}
-
-/** The unread messages of a Job, including those from SQL, which its timeout must not overtake. */
-export async function unreadWithRequested(
-  runtime: Runtime,
-  job: JobRecord,
-): Promise<readonly UnreadMessage[]> {
-  const mailbox = mailboxOf(runtime.store);
-  let isRequested = false;
-  const unread = await mailbox.unread(job, () => {
-    isRequested = true;
+/** Lets the store convert the requests that its lookups meet. */
+export function convertInLookups(runtime: Runtime): void {
+  internalOf(runtime.store).requests?.convertWith({
+    convert: (requests, transaction) => convertRequests(runtime, requests, transaction),
+    convertAll: () => convertAll(runtime),
   });
-  if (!isRequested) return unread;
-  await convertRequestsFor(runtime, job);
-  return mailbox.unread(job);
 }
 
-/** The `keyText` of those of the missing Jobs that are requested, or have just been converted. */
+/** The `keyText` of the missing Jobs whose requests are postponed, or just converted. */
 export async function expectedJobs(
   { store }: Runtime,
   missing: readonly JobKey[],

@@ -4,6 +4,7 @@ import type { BulkStep } from "@mesh/views";
 import type { DashboardFilter, JobsFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
+import { convertAll } from "../jobs/requests.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
@@ -79,6 +80,7 @@ export async function bulkStep(
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
   const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
+  if (cursor === undefined) await convertAll(runtime);
   // Jobs run again in their original order, and no cancellation lets another Job start.
   const order = verb === "cancel" ? "desc" : "asc";
   const step = (count: number, next: JobPosition | undefined): BulkStep => ({
@@ -115,6 +117,7 @@ async function changeMatching(
   change: Change,
 ): Promise<number> {
   const { scan } = selectionOf(runtime, filter);
+  await convertAll(runtime);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
   if (newest === undefined) return 0;

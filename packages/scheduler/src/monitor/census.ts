@@ -22,10 +22,14 @@ const BESIDE_SAMPLE = 5_000;
 /** A handler with fewer Jobs in the sample is read directly. */
 const MIN_SAMPLE = 50;
 
-/** Takes the number of queued Jobs by handler, and reads a bounded number of them. */
+/**
+ * Takes the number of queued Jobs by handler, and reads a bounded number of them. `hasRequests` is
+ * set for a store in which some of them can still be requests from SQL.
+ */
 export async function takeCensus(
   monitor: MonitorStore,
   queued: ReadonlyMap<string, number>,
+  hasRequests = false,
 ): Promise<ReadonlyMap<string, Census>> {
   const sizeOf = (work: string): number => queued.get(work) ?? 0;
   const works = [...queued.keys()].filter(sizeOf).sort((a, b) => sizeOf(a) - sizeOf(b));
@@ -36,25 +40,37 @@ export async function takeCensus(
     sizeOf(work) > exactSize && totalOf(sample.get(work) ?? []) >= MIN_SAMPLE;
   const others = works.filter((work) => !isSampled(work));
   const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf), BESIDE_SAMPLE);
-  const direct = byHandler(others.length === 0 ? [] : await monitor.countQueued(others, limit));
+  const count = async (names: readonly string[], most: number): Promise<TimedQueuedCount[]> =>
+    names.length === 0 ? [] : [...(await monitor.countQueued(names, most))];
+  const counted = await count(others, limit);
+  const direct = byHandler(counted.filter((row) => !row.requested));
+  // The sample has no requests from SQL, and a limit of 0 reads nothing else.
+  const ofSampled = hasRequests ? await count(works.filter(isSampled), 0) : [];
+  const requested = byHandler([...counted, ...ofSampled].filter((row) => row.requested));
   // A store may share one bound among the blocked Jobs of all handlers.
   const hasManyBlocked =
     totalOf([...sample.values()].flat().filter(({ state }) => state === "dependency")) >=
     MIN_SAMPLE;
-  const censusOf = (work: string): Census => {
+  const ofStored = (work: string, size: number): Census => {
     const rows = (isSampled(work) ? sample : direct).get(work) ?? [];
     if (!isSampled(work)) {
       // If all were read, a difference only means that Jobs have started since they were counted.
       const isWhole = isSmall || (totalOf(rows) < limit && !hasManyBlocked);
-      const unread = isWhole ? 0 : Math.max(0, sizeOf(work) - totalOf(rows));
+      const unread = isWhole ? 0 : Math.max(0, size - totalOf(rows));
       if (unread === 0) return { rows, unexamined: 0, isEstimate: false };
-      const weights = weighUnread({ work, rows, limit, size: sizeOf(work) }, sample.get(work));
+      const weights = weighUnread({ work, rows, limit, size }, sample.get(work));
       if (weights.length === 0) return { rows, unexamined: unread, isEstimate: false };
       const estimated = scaled(weights, unread / totalOf(weights));
       return { rows: merged([...rows, ...estimated]), unexamined: 0, isEstimate: true };
     }
-    const scale = sizeOf(work) / totalOf(rows);
-    return { rows: scaled(rows, scale), unexamined: 0, isEstimate: true };
+    return { rows: scaled(rows, size / totalOf(rows)), unexamined: 0, isEstimate: true };
+  };
+  const censusOf = (work: string): Census => {
+    const added = requested.get(work) ?? [];
+    const stored = ofStored(work, Math.max(0, sizeOf(work) - totalOf(added)));
+    if (added.length === 0) return stored;
+    const isEstimate = stored.isEstimate || added.some((row) => row.requested === "estimated");
+    return { ...stored, rows: merged([...stored.rows, ...added]), isEstimate };
   };
   return new Map(works.map((work) => [work, censusOf(work)]));
 }
@@ -106,13 +122,17 @@ function weighUnread(
 }
 
 /** One row for each group and state, because a group's limit is applied to each row. */
-function merged(rows: readonly QueuedCount[]): readonly QueuedCount[] {
+function merged(rows: readonly TimedQueuedCount[]): readonly TimedQueuedCount[] {
   const alike = groupBy(
     rows.filter(({ count }) => count > 0),
     ({ state, hasFailedDependency = false, groupKey }) =>
       `${state} ${hasFailedDependency} ${groupKey}`,
   );
-  return Array.from(alike.values(), (own) => ({ ...(own[0] as QueuedCount), count: totalOf(own) }));
+  return Array.from(alike.values(), (own) => ({
+    ...(own[0] as QueuedCount),
+    count: totalOf(own),
+    dueSince: earliest(own.map(({ dueSince }) => dueSince)),
+  }));
 }
 
 /** Rounds the running total, so that the counts add up exactly. */
@@ -126,5 +146,5 @@ function scaled(rows: readonly QueuedCount[], scale: number): readonly QueuedCou
 }
 
 const totalOf = (rows: readonly QueuedCount[]): number => sumOf(rows, ({ count }) => count);
-const byHandler = (rows: readonly QueuedCount[]): ReadonlyMap<string, readonly QueuedCount[]> =>
+const byHandler = <T extends QueuedCount>(rows: readonly T[]): ReadonlyMap<string, readonly T[]> =>
   groupBy(rows, ({ work }) => work);

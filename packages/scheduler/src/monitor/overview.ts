@@ -13,6 +13,7 @@ import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
+import { internalOf } from "../stores/internal.ts";
 import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
@@ -29,7 +30,7 @@ export async function readOverview(store: Store): Promise<Overview> {
   const { flow, monitor } = partsOf(store);
   const counts = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
-  const censuses = await takeCensus(monitor, queued);
+  const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
   const leases = await flow.leases();
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);

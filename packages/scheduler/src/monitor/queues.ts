@@ -5,6 +5,7 @@ import { compare, groupBy } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord, WorkPause } from "../stores/flow.ts";
+import { internalOf } from "../stores/internal.ts";
 import type { QueuedCount } from "../stores/monitor.ts";
 import { ofQueue, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
@@ -53,7 +54,7 @@ export async function readQueues(
   const { flow, monitor } = partsOf(store);
   const totals = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map(Array.from(totals, ([work, { pending }]) => [work, pending]));
-  const censuses = await takeCensus(monitor, queued);
+  const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
   const whole = (await flow.pauses()).filter(({ groupKey }) => groupKey === NO_GROUP);
   const pauses = groupBy(whole, ({ work }) => work);
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));

@@ -1,3 +1,4 @@
+import { convertInLookups } from "../jobs/requests.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkByName } from "../model/handler-context.ts";
@@ -100,6 +101,7 @@ export function storeOpener(runtime: Runtime): {
   const begin = (): Promise<Runtime> => {
     observed ??= withTelemetry(runtime).then((loaded) => {
       current = loaded;
+      convertInLookups(loaded);
       isObserved = true;
       return loaded;
     });

@@ -77,8 +77,8 @@ export interface Mailbox {
     readonly status: Awaited<ReturnType<WaitStore["send"]>>;
     readonly isLate?: boolean;
   }>;
-  /** Oldest first. Calls `onRequested` if a further message is still a request from SQL. */
-  unread(job: JobRecord, onRequested?: () => void): Promise<readonly UnreadMessage[]>;
+  /** Oldest first. */
+  unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
   /** `Store.loadJobs`, in as many statements. */
   loadJobs(keys: readonly JobKey[]): Promise<readonly JobWithMail[]>;
   /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */
@@ -99,6 +99,8 @@ export interface JobWithMail {
 export interface TimedQueuedCount extends QueuedCount {
   /** The earliest `dueSince` of these Jobs, if they are due. */
   readonly dueSince?: Instant | undefined;
+  /** Set for Jobs that are still requests from SQL. They do not count against the limit. */
+  readonly requested?: "counted" | "estimated" | undefined;
 }
 
 /** The failed Jobs of a schedule, or the other ones of a handler in one namespace. */

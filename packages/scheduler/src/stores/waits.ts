@@ -36,6 +36,9 @@ export const MAX_UNREAD = 1_000;
 /** A message becomes the result of a step, which has this limit too. */
 export const MAX_MESSAGE_BYTES = 64 * 1024;
 
+/** The entry of the kind `log` with the lines about the messages from SQL that were refused. */
+export const REFUSALS_LOG = "messages";
+
 /** An expired Job that is held is checked again after its age, within these bounds. */
 export const HOLD_MS = { min: 60_000, max: 3_600_000 };
 

@@ -72,7 +72,7 @@ const POSTGRES_DEFINITIONS = `
     where attrelid in (select oid from tables) and attnum > 0 and not attisdropped
     union all
     -- From version 18 on, each "not null" is also a constraint.
-    select conrelid, null, pg_get_constraintdef(oid, true) from pg_constraint where contype <> 'n'
+    select conrelid, null, pg_get_constraintdef(oid, true) from pg_constraint where contype not in ('n', 't')
   )
   select relname, 1 as rank, relname as name, relkind::text as kind, concat(
       'create ', case relpersistence when 'u' then 'unlogged ' end,

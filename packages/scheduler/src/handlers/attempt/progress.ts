@@ -1,4 +1,5 @@
 import { type Instant, quote } from "@mesh/input";
+import { sumOf } from "../../model/collections.ts";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
@@ -51,7 +52,7 @@ export function reporterOf(handle: AttemptHandle, number: number, logged: string
   let isClosed = false;
 
   const wholeLog = async (): Promise<string> => {
-    earlier ??= logOf(await data.read(attempt.record, "log"));
+    earlier ??= logOf((await data.read(attempt.record, "log")).filter(({ name }) => name === ""));
     // Each run after a wait repeats the warnings of the run before.
     const isRepeat = ({ text }: StoredLine): boolean | undefined =>
       warnings.has(text) && earlier?.lines.some((line) => line.text === text);
@@ -117,7 +118,12 @@ export function reporterOf(handle: AttemptHandle, number: number, logged: string
   };
 }
 
+/** The handler's own lines, and those about refused messages, which have an entry of their own. */
 export function logOf(entries: readonly JobDataEntry[]): StoredLog {
-  const entry = entries.find(({ kind }) => kind === "log");
-  return entry === undefined ? { lines: [], dropped: 0 } : JSON.parse(entry.value);
+  const logs = entries.flatMap(({ kind, value }): StoredLog[] =>
+    kind === "log" ? [JSON.parse(value)] : [],
+  );
+  const lines = logs.flatMap((log) => log.lines);
+  if (logs.length > 1) lines.sort((a, b) => a.at - b.at);
+  return { lines, dropped: sumOf(logs, ({ dropped }) => dropped) };
 }

@@ -1,11 +1,11 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { unreadWithRequested } from "../../jobs/requests.ts";
 import { isPermanentError } from "../../model/errors.ts";
 import { jobEvent } from "../../model/events.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { partsOf } from "../../stores/custom/fallbacks.ts";
+import { mailboxOf } from "../../stores/custom/mailbox.ts";
 import { deadlineNameOf, type Message } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
@@ -43,9 +43,7 @@ export function receiverOf(handle: AttemptHandle): Receiver {
   return {
     handle,
     oldest: perPoll(async () => {
-      const all = await duringOutage(handle, () =>
-        unreadWithRequested(handle.runtime, handle.attempt.record),
-      );
+      const all = await duringOutage(handle, () => mailboxOf(store).unread(handle.attempt.record));
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),
@@ -194,6 +192,7 @@ async function dropInvalid(
       waits.markRead(job, step, message),
     );
     const text = `${record.id} has discarded a message in ${why}`;
+    handle.tools?.logOnce(`warning: the message ${quote(name)} was discarded in ${why}`);
     emit(jobEvent("job.problem", record, { at: store.now(), message: text }));
   }
 }

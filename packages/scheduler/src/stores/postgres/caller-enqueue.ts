@@ -1,6 +1,7 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
 import { worksOf } from "../notifications.ts";
+import { yieldsToRequests } from "../requests.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
 import { NEW_EDGE } from "../sql/job-data-statements.ts";
 import { isFresh } from "../sql/job-rows.ts";
@@ -15,12 +16,13 @@ export function callerEnqueue(
   const { table, rows } = database;
   const insertMany = jobStatements(database).insert;
   /** The caller's connection plans every statement anew, so the common case is kept minimal. */
-  const insertOne = `insert into ${table("jobs")} (
+  const insertOne = (condition: string): string => `insert into ${table("jobs")} (
       namespace, id, version, work, status, spec, run, created_at, due_at, wake_at)
     select $1, $2, 1, $3, 'pending', $4, $5, $6, $7, $8
-    where true ${GUARD}
+    where ${condition} ${GUARD}
     on conflict do nothing
     returning namespace, id`;
+  const isNotRequested = `not ${database.requests?.hasRequests("$1", "$2")}`;
   /** $1 is the Jobs, $2 their edges, $3 their number. */
   const insertWithEdges = `with added as (${insertMany}),
     edges as (
@@ -38,7 +40,8 @@ export function callerEnqueue(
     }
     const { namespace, id, work, spec, run: facts = null, createdAt } = job;
     const { dueAt = null, wakeAt = null } = job;
-    return run(insertOne, [namespace, id, work, spec, facts, createdAt, dueAt, wakeAt]);
+    const text = insertOne(yieldsToRequests(job) ? isNotRequested : "true");
+    return run(text, [namespace, id, work, spec, facts, createdAt, dueAt, wakeAt]);
   };
   return {
     async insertWithin(transaction, jobs) {

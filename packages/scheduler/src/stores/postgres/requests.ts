@@ -1,62 +1,120 @@
 import { isCallError } from "../../model/errors.ts";
-import type { RequestsLeft, StoredRequest } from "../requests.ts";
+import type { Columns, Run } from "../database.ts";
+import type { Converter, RequestScope, RequestsLeft, StoredRequest } from "../requests.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import { UNIQUE_KEY } from "../sql/flow-statements.ts";
 import { JOB_KEY, keyRows } from "../sql/job-rows.ts";
+import { GUARD, versioned } from "../sql/postgres-dialect.ts";
+import { REFUSALS_LOG } from "../waits.ts";
 import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
-import { versioned } from "./migrations/routines.ts";
-import { type OwnRun, ownRun } from "./transaction.ts";
+import { isOwnRun, type OwnRun, ownRun } from "./transaction.ts";
 
 /** A page ends with the request that reaches this size. */
 const PAGE_BYTES = 4 * 2 ** 20;
+/** The most requests that a lookup converts at a time. */
+const LOOKUP_ROWS = 1_000;
+/** A Job's log keeps this many lines about refused messages. */
+const KEPT_REFUSALS = 200;
 
 /** The SQLSTATE classes of invalid data, a constraint, a size limit, and a trigger's exception. */
 const REFUSED = /^(22|23|54|P0)...$/;
+const isRefused = (error: unknown): boolean =>
+  isCallError(error) || REFUSED.test(sqlStateOf(error));
+
+const REQUEST_KEY: Columns = [...JOB_KEY, ["kind", "kind", "text"], ["seq", "seq", "bigint"]];
 
 /** The requests of `routines/public-calls.sql`. */
 export function postgresRequests(
   database: SqlDatabase,
   calls: Calls,
 ): NonNullable<JobDriver["requests"]> {
-  const { table, rows } = database;
-  const sql = {
-    take: `select * from ${table(versioned("take_requests"))}($1, ${PAGE_BYTES})`,
-    postpone: `select ${table(versioned("postpone_requests"))}($1, $2, $3) as is_done`,
-    find: `select i."namespace", i."id", r.id is not null as "hasRequest"
-      from ${rows(JOB_KEY)} i
-      left join lateral (select id from ${table("requests")}
-        where namespace = i."namespace" and id = i."id" limit 1) r on true
-      left join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"
-      where r.id is not null or j.id is not null
-      ${INDEX_ORDER}`,
-  };
+  const sql = requestStatements(database);
   const transact = <T>(work: (run: OwnRun) => Promise<T>): Promise<T> =>
     calls.withSession((session) => session.transact((run) => work(ownRun(run))), {
       onLock: "split",
     });
+  const announce = async ({ unsent }: OwnRun, within?: Run): Promise<void> => {
+    for (const [topic, works] of unsent) await database.notify(topic, within, [...works]);
+  };
+  /** Returns whether more are left. A caller can commit at any time, so the deletion comes last. */
+  const convertLocked = async (
+    run: OwnRun,
+    { jobs = [], keys = [] }: RequestScope,
+    convert: Converter["convert"],
+  ): Promise<boolean> => {
+    const scope = [keyRows(jobs), { columns: UNIQUE_KEY, items: keys }];
+    const locked = await select<StoredRequest & { has_more: boolean }>(run, sql.lock, scope);
+    if (locked.length === 0) return false;
+    await convert(locked, run);
+    const items = locked.map(({ namespace, id, kind, seq }) => ({ namespace, id, kind, seq }));
+    await run(sql.remove, [{ columns: REQUEST_KEY, items }]);
+    return locked.some(({ has_more }) => has_more);
+  };
+  const convertWithin = async (within: Run, scope: RequestScope, { convert }: Converter) => {
+    const run = ownRun(within);
+    const hasMore = await convertLocked(run, scope, convert);
+    await announce(run, within);
+    return hasMore;
+  };
+  /** It waits for the locks of the requests. Any other obstacle is left to the pages. */
+  const convertAlone = async (scope: RequestScope, { convert, convertAll }: Converter) => {
+    let isBlocked = false;
+    const impatiently: Converter["convert"] = async (requests, run) => {
+      await (run as OwnRun)(sql.shortenLockTimeout, []);
+      await convert(requests, run).catch((error: unknown) => {
+        isBlocked = sqlStateOf(error) === LOCK_TIMEOUT || isRefused(error);
+        throw isBlocked ? new Error("roll back") : error;
+      });
+    };
+    try {
+      const { run, hasMore } = await database.transact(async (send) => {
+        const run = ownRun(send);
+        return { run, hasMore: await convertLocked(run, scope, impatiently) };
+      });
+      await announce(run);
+      return hasMore;
+    } catch (error) {
+      if (!isBlocked) throw error;
+      await convertAll();
+      return false;
+    }
+  };
+  let converter: Converter | undefined;
   let wereSeen = false;
   return {
     wereSeen: () => wereSeen,
     noteProbe(hasRequests) {
       wereSeen = hasRequests;
     },
+    convertWith(given) {
+      converter = given;
+    },
+    isConversion: isOwnRun,
+    async convertFor(scope, within) {
+      const own = converter;
+      if (own === undefined || isOwnRun(within)) return false;
+      for (let hasMore = true; hasMore; ) {
+        hasMore = await (within ? convertWithin(within, scope, own) : convertAlone(scope, own));
+      }
+      return true;
+    },
     async take(limit, convert) {
       let requests: readonly StoredRequest[] = [];
       try {
-        const { outcome, unsent } = await transact(async (run) => {
+        const { outcome, run } = await transact(async (run) => {
           const [first, ...taken] = await run(sql.take, [limit]);
           requests = (taken as unknown as StoredRequest[]).sort((a, b) => a.seq - b.seq);
           if (requests.length > 0) await convert(requests, run);
-          return { outcome: first?.outcome as RequestsLeft, unsent: run.unsent };
+          return { outcome: first?.outcome as RequestsLeft, run };
         });
-        for (const [topic, works] of unsent) void database.notify(topic, undefined, [...works]);
+        void announce(run);
         return { outcome };
       } catch (error) {
         const isLocked = sqlStateOf(error) === LOCK_TIMEOUT;
         if (isLocked && requests.length === 0) return { outcome: "busy" };
-        const isRefused = isCallError(error) || REFUSED.test(sqlStateOf(error));
-        if (requests.length === 0 || !(isLocked || isRefused)) throw error;
+        if (requests.length === 0 || !(isLocked || isRefused(error))) throw error;
         const reason = (error as Error).message;
         return { outcome: isLocked ? "locked" : "refused", requests, reason };
       }
@@ -66,6 +124,56 @@ export function postgresRequests(
         ([row]) => row?.is_done === true,
         (error: unknown) => (sqlStateOf(error) === LOCK_TIMEOUT ? false : Promise.reject(error)),
       ),
+    async range() {
+      const [{ first = null, last = null } = {}] = await database.run(sql.range, []);
+      return first === null ? undefined : { first: Number(first), last: Number(last) };
+    },
+    async logRefusal({ namespace, id, createdAt }, line, transaction) {
+      const values = [namespace, id, createdAt, REFUSALS_LOG, JSON.stringify(line), line.at];
+      await database.within(transaction)(sql.logRefusal, values);
+    },
     find: (jobs) => select(database.run, sql.find, [keyRows(jobs)]),
+  };
+}
+
+function requestStatements({ table, rows }: SqlDatabase) {
+  const requests = table("requests");
+  const routine = (name: string): string => table(versioned(name));
+  return {
+    take: `select * from ${routine("take_requests")}($1, ${PAGE_BYTES})`,
+
+    lock: `select * from ${routine("lock_requests")}($1, $2, ${LOOKUP_ROWS}, ${PAGE_BYTES})`,
+
+    /** A caller's transaction can hold an id or key for long. */
+    shortenLockTimeout: "select set_config('lock_timeout', '10', true)",
+
+    remove: `delete from ${requests} where (namespace, id, kind, seq) in (
+      select i."namespace", i."id", i."kind", i."seq" from ${rows(REQUEST_KEY)} i)`,
+
+    postpone: `select ${routine("postpone_requests")}($1, $2, $3) as is_done`,
+
+    range: `select min(seq) as first, max(seq) as last from ${requests} where retry_at = 0
+      ${INDEX_ORDER}`,
+
+    /** $3 is the Job's creation time, $4 the entry's name, $5 the line and $6 its time. */
+    logRefusal: `insert into ${table("job_data")} as d (
+        namespace, id, created_at, kind, name, value, at)
+      select $1, $2, $3, 'log', $4,
+        jsonb_build_object('lines', jsonb_build_array($5::text::jsonb), 'dropped', 0)::text, $6
+      where true ${GUARD}
+      on conflict (namespace, id, created_at, kind, name) do update set value = (
+        select jsonb_build_object(
+          'lines', jsonb_path_query_array(lines, '$[last - ${KEPT_REFUSALS - 1} to last]'),
+          'dropped', dropped + (jsonb_array_length(lines) > ${KEPT_REFUSALS})::int)::text
+        from (select (d.value::jsonb -> 'lines') || $5::text::jsonb as lines,
+          (d.value::jsonb -> 'dropped')::int as dropped) log)`,
+
+    find: `select i."namespace", i."id"
+      from ${rows(JOB_KEY)} i
+      left join lateral (select id from ${requests}
+        where namespace = i."namespace" and id = i."id" limit 1) r on true
+      left join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"
+      where r.id is not null or j.id is not null
+      ${INDEX_ORDER}`,
   };
 }

@@ -8,7 +8,7 @@ import type { Exchange, QueueStore } from "../exchange.ts";
 import type { FlowTransaction } from "../flow.ts";
 import type { NewEdge } from "../job-data.ts";
 import type { JobScan } from "../listing.ts";
-import type { RequestStore } from "../requests.ts";
+import type { RequestScope, RequestStore } from "../requests.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
 /** A connection with the whole dialect. `Database` and `Dialect` are its released parts. */
@@ -38,8 +38,8 @@ export interface SqlDialect extends Dialect {
   readonly lastFailure: string;
   /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
   readonly lockName?: string;
-  /** The table of the calls from SQL. Absent where there are none. */
-  readonly requests?: string;
+  /** Absent where nothing can be enqueued from SQL. */
+  readonly requests?: RequestSql;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
   /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */
@@ -64,6 +64,19 @@ export interface SqlDialect extends Dialect {
   readonly insertion: Insertion;
   readonly listing: Listing;
   readonly census: CensusSql;
+}
+
+/** How a statement sees the calls from SQL that are not converted yet. The arguments are SQL. */
+export interface RequestSql {
+  readonly table: string;
+  /** A condition: the Job with this key has requests that can be converted now. */
+  hasRequests(namespace: string, id: string): string;
+  /** The same for a unique key. */
+  hasKeyRequest(work: string, uniqueKey: string): string;
+  /** The Jobs that the requests will become, as the rows of `requested_jobs` at this time. */
+  jobs(at: string): string;
+  /** The database's time. */
+  readonly now: string;
 }
 
 /**
@@ -116,10 +129,22 @@ export interface CensusSql {
   sample(columns: string): string;
 }
 
+/** What the SQL store needs of the calls from SQL. */
+export interface RequestDriver extends RequestStore {
+  /** Is told what `wereSeen` is to return. */
+  noteProbe(hasRequests: boolean): void;
+  /**
+   * Converts the requests for these Jobs. A transaction may hold the last connection, so it does
+   * that `within` one if there is one. False if no scheduler is open, or inside a conversion.
+   */
+  convertFor(scope: RequestScope, within: Run | undefined): Promise<boolean>;
+  /** Whether this is the transaction of a conversion. */
+  isConversion(transaction: unknown): boolean;
+}
+
 /** The operations that each database implements itself. */
 export interface JobDriver {
-  /** `noteProbe` is told what `wereSeen` is to return. */
-  readonly requests?: RequestStore & { noteProbe(hasRequests: boolean): void };
+  readonly requests?: RequestDriver;
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
   /** The deprecated methods of a transaction. */

@@ -39,10 +39,9 @@ export function flowStatements(dialect: SqlDialect) {
       `select ${dialect.address} from ${table(name)} where ${column} <= ${time}
         order by ${column} limit ${PRUNED_ROWS}${dialect.skipLocked}`,
     )}`;
-  const findByKey = `select ${JOB_COLUMNS}
-    from ${rows(UNIQUE_KEY)} i
-    join ${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
-    where j.status in ('pending', 'running')`;
+  const holdsKey = `${jobs} j on j.work = i."work" and j.unique_key = i."uniqueKey"
+    and j.status in ('pending', 'running')`;
+  const hasKeyRequest = dialect.requests?.hasKeyRequest('i."work"', 'i."uniqueKey"') ?? "false";
 
   return {
     /**
@@ -80,9 +79,15 @@ export function flowStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} c on c.namespace = i."namespace" and c.id = i."id"`,
 
-    findByKey,
+    /** For `readConverted`. */
+    findByKey: `select ${JOB_COLUMNS},
+        case when j.id is null then ${hasKeyRequest} else false end as is_requested
+      from ${rows(UNIQUE_KEY)} i
+      left join ${holdsKey}`,
 
-    lockByKey: `${findByKey}${locked && `${locked} of j`}`,
+    lockByKey: `select ${JOB_COLUMNS}
+      from ${rows(UNIQUE_KEY)} i
+      join ${holdsKey}${locked && `${locked} of j`}`,
 
     replace: `update ${jobs}
       set version = i."version",

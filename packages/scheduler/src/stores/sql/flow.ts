@@ -32,6 +32,7 @@ import { NEW_EDGE } from "./job-data-statements.ts";
 import { jobOf, keyRows, WORK } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { insertRows, loadJobs, removeWithin, writeJobs } from "./jobs.ts";
+import { readConverted } from "./requested.ts";
 
 type FlowStatements = ReturnType<typeof flowStatements>;
 
@@ -67,8 +68,10 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       else if (insert && caller === undefined) await database.awaitStandby?.();
       return result;
     },
-    findByKey: async (items) =>
-      (await run(sql.findByKey, [{ columns: UNIQUE_KEY, items }])).map(jobOf),
+    async findByKey(keys) {
+      const read = () => run(sql.findByKey, [{ columns: UNIQUE_KEY, items: keys }]);
+      return (await readConverted(driver, { keys }, read)).map(jobOf);
+    },
     async handlers(transaction) {
       const send = transaction === undefined ? run : database.within(transaction);
       return (await send(sql.handlers, [])).map(handlerOf);
@@ -201,7 +204,7 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       works.add(HAS_DEPENDENCIES);
       if (!hasStoredEdges) await send(ofJobs.data.addEdges, edgeRows(edges));
     },
-    load: (keys) => loadJobs(send, ofJobs, keys),
+    load: (keys) => loadJobs(send, ofJobs, keys, { driver, within: send }),
     async save(all) {
       // A Job that is held keeps its id.
       const expired = all.flatMap(({ before, next }) => (next ? [] : before));
@@ -217,9 +220,10 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       for (const { work } of reopened) works.add(work);
       return queueBehindStopping(reopened, await writeJobs(send, ofJobs, writes));
     },
-    async findByKey(items, options) {
+    async findByKey(keys, options) {
       const text = options?.locks ? sql.lockByKey : sql.findByKey;
-      return (await send(text, [{ columns: UNIQUE_KEY, items }])).map(jobOf);
+      const read = () => send(text, [{ columns: UNIQUE_KEY, items: keys }]);
+      return (await readConverted(driver, { keys, within: send }, read)).map(jobOf);
     },
     async superseded(jobs, options) {
       if (options?.locks && driver.lock !== undefined) {

@@ -120,7 +120,7 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /** An edge that is only watched needs no work, until its dependency has ended. */
     findWork: `select (select min(token) from ${table("notices")}) as notice,
-        ${dialect.requests ? `(select min(retry_at) from ${dialect.requests})` : "null"} as request,
+        ${dialect.requests ? `(select min(retry_at) from ${dialect.requests.table})` : "null"} as request,
         case when (select min(namespace) from ${edges}) is not null then coalesce(
           (select 1 from ${edges} where state <> 'watched' order by state limit 1),
           (select 1 from ${jobs} ${indexedBy("jobs_awaited")} where ${HAS_ENDED} limit 1))

@@ -5,6 +5,7 @@ import { dueAtOf, leaseEndOf, phaseOf, remoteMark } from "../../model/phase.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Row, Rows } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
+import { yieldsToRequests } from "../requests.ts";
 
 // The table has a column for each meaning of `JobRecord.dueAt`. Only this file converts them.
 
@@ -184,6 +185,7 @@ export function insertOf(job: JobRecord): Row {
   const parent = parentOf(job);
   row.parentId = parent?.id;
   row.parentCall = parent?.call;
+  if (yieldsToRequests(job)) row.yields = true;
   if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
   return Object.assign(row, job.flow);
 }

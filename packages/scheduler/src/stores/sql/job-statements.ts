@@ -29,7 +29,7 @@ const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)"
  * lost a claim, two workers can have the same version, so the write also compares the worker.
  */
 export function jobStatements(dialect: SqlDialect) {
-  const { table, rows, skipLocked, rowLock } = dialect;
+  const { table, rows, skipLocked, rowLock, requests } = dialect;
   const jobs = table("jobs");
   // SQLite does not accept an alias in `returning`.
   const job = nameWithin(jobs);
@@ -71,14 +71,35 @@ export function jobStatements(dialect: SqlDialect) {
         and coalesce(${job}.worker = i."worker", true)
         and ${condition}
       returning ${job}.namespace, ${job}.id`;
+  /**
+   * Seeks from one handler to the next, so that it never reads a backlog. No seek enters the
+   * handlers in the JSON array $1, because a busy one can begin with many dead rows.
+   */
+  const waitingHandlers = `with recursive skipped(work) as (select value from ${handlers}),
+    w(work) as (
+      select ''
+      union all
+      select coalesce(
+        ${nextHandler(`and j.work < ${NEXT_SKIPPED}`)}, ${NEXT_SKIPPED}, ${nextHandler("")})
+      from w where w.work is not null)
+    select w.work as "work",
+      min((select min(j.due_at) from ${jobs} j
+        where j.work = w.work and j.lane = l.lane
+          and j.due_at is not null and j.worker is null)) as "since"
+    from w, (select 'fifo' as lane union all select 'sorted' union all select 'delayed') l
+    where w.work <> '' and w.work not in (select work from skipped)
+    group by w.work`;
   return {
     data: jobDataStatements(dialect),
 
     insert,
 
-    load: `select ${JOB_COLUMNS}
+    /** For `readConverted`. A request can stand for a missing Job, or replace an expired one. */
+    load: `select ${JOB_COLUMNS},
+        case when j.status in ('pending', 'running') then false
+          else ${requests?.hasRequests('i."namespace"', 'i."id"') ?? "false"} end as is_requested
       from ${rows(JOB_KEY)} i
-      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+      left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
     /**
      * A unique Job that ends while its handler runs gets a `debounce_key`, so that the next Job of
@@ -140,24 +161,18 @@ export function jobStatements(dialect: SqlDialect) {
         where work = handler.value and lease_expires_at is not null)) as at
       from ${handlers} handler`,
 
-    /**
-     * Seeks from one handler to the next, so that it never reads a backlog. No seek enters the
-     * handlers in the JSON array $1, because a busy one can begin with many dead rows.
-     */
-    waitingHandlers: `with recursive skipped(work) as (select value from ${handlers}),
-      w(work) as (
-        select ''
-        union all
-        select coalesce(
-          ${nextHandler(`and j.work < ${NEXT_SKIPPED}`)}, ${NEXT_SKIPPED}, ${nextHandler("")})
-        from w where w.work is not null)
-      select w.work as "work",
-        min((select min(j.due_at) from ${jobs} j
-          where j.work = w.work and j.lane = l.lane
-            and j.due_at is not null and j.worker is null)) as "since"
-      from w, (select 'fifo' as lane union all select 'sorted' union all select 'delayed') l
-      where w.work <> '' and w.work not in (select work from skipped)
-      group by w.work`,
+    waitingHandlers,
+
+    /** The same with the Jobs that are still requests from SQL. */
+    waitingOrRequested: requests
+      ? `select work, min(since) as since
+        from ((${waitingHandlers})
+          union all
+          select work, due_at from ${requests.jobs(requests.now)}
+          where work not in (select value from ${handlers})) waiting
+        group by work
+        order by work`
+      : waitingHandlers,
 
     recordFinalResults: `update ${table("ledger")} as l
       set final_status = i."finalStatus", final_exit_code = i."finalExitCode"

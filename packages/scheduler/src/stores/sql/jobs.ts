@@ -22,6 +22,7 @@ import {
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { newestJobs } from "./manage.ts";
+import { readConverted } from "./requested.ts";
 
 /** A completion in another process sends no notification, so a blocked queue is polled. */
 const BLOCKED_POLL_MS = 250;
@@ -88,8 +89,10 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       }
       return added.map(keyOf);
     },
-    loadJobs: (keys, transaction) =>
-      loadJobs(transaction === undefined ? run : database.within(transaction), sql, keys),
+    loadJobs(keys, transaction) {
+      const within = transaction === undefined ? undefined : database.within(transaction);
+      return loadJobs(within ?? run, sql, keys, { driver, within });
+    },
     async keepJobs(jobs, leaseMs) {
       const values = [updateRows([...jobs]), now() + leaseMs];
       return (await database.urgent(sql.renewLeases, values)).map(keyOf);
@@ -103,7 +106,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
         ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
     listJobs: async (filter) => (await run(...newestJobs(database, filter))).map(jobOf),
-    waitingWorks,
+    waitingWorks: (except = []) =>
+      select<WaitingWork>(run, sql.waitingOrRequested, [JSON.stringify(except)]),
   } satisfies Partial<Store>;
 }
 
@@ -112,12 +116,16 @@ export function insertRows(jobs: readonly JobRecord[]): Rows {
   return { columns: JOB_INSERT, items: jobs.map(insertOf) };
 }
 
+/** Without `lookup`, it finds no Job that is still a request from SQL. */
 export async function loadJobs(
   run: Run,
   sql: JobStatements,
-  keys: readonly JobKey[],
+  jobs: readonly JobKey[],
+  lookup?: { readonly driver: JobDriver; readonly within: Run | undefined },
 ): Promise<readonly JobRecord[]> {
-  return (await run(sql.load, [keyRows(keys)])).map(jobOf);
+  const read = () => run(sql.load, [keyRows(jobs)]);
+  const rows = await readConverted(lookup?.driver ?? {}, { jobs, within: lookup?.within }, read);
+  return rows.map(jobOf);
 }
 
 /** Most writes are one statement, and need no transaction of their own. */

@@ -6,43 +6,54 @@ import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
 import { nameWithin, select } from "./builder.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
+import { readConverted } from "./requested.ts";
 
 /** Sends messages, and finds the unread ones, on a SQL database. */
-export function sqlMailbox(database: SqlDatabase): Mailbox {
+export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
   const { run, now } = database;
   const sql = mailboxStatements(database);
   return {
     async send({ namespace, id }, message, transaction, sentAt) {
-      const caller = transaction === undefined ? undefined : database.within(transaction);
+      const within = transaction === undefined ? undefined : database.within(transaction);
       const key = [namespace, id, entryNameOf(message), deadlineNameOf(message.name)];
-      const [sent] = await (caller ?? run)(sql.send, [...key, message.value, sentAt ?? now()]);
-      if (sent !== undefined) {
-        await database.notify("jobs", caller, [HAS_NOTICES]).catch(ignoreEnded);
-        return { status: "sent", isLate: Boolean(sent.late) };
-      }
-      const [job] = await (caller ?? run)(sql.whyNotSent, key);
-      if (job === undefined) return { status: "unknown" };
-      if (job.earlier === null) {
-        return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
-      }
-      if (caller === undefined) await database.awaitStandby?.();
-      return { status: "repeated", isLate: Boolean(job.late) };
+      const sendBy = async (text: string): ReturnType<Mailbox["send"]> => {
+        const [sent] = await (within ?? run)(text, [...key, message.value, sentAt ?? now()]);
+        if (sent !== undefined) {
+          await database.notify("jobs", within, [HAS_NOTICES]).catch(ignoreEnded);
+          return { status: "sent", isLate: Boolean(sent.late) };
+        }
+        const read = () => (within ?? run)(sql.whyNotSent, key);
+        const [job] = await readConverted(driver, { jobs: [{ namespace, id }], within }, read);
+        if (job === undefined) return { status: "unknown" };
+        if (job.earlier === null) {
+          return { status: isTerminalJob(job.status as JobStatus) ? "finished" : "full" };
+        }
+        if (within === undefined) await database.awaitStandby?.();
+        return { status: "repeated", isLate: Boolean(job.late) };
+      };
+      if (driver.requests === undefined) return sendBy(sql.send);
+      if (driver.requests.isConversion(transaction)) return sendBy(sql.sendAccepted);
+      const result = await sendBy(sql.sendBehindRequests);
+      // The obstacle may have been a request, which is converted now.
+      return result.status === "full" ? sendBy(sql.send) : result;
     },
-    async unread({ namespace, id, createdAt }, onRequested) {
-      const rows = await select<JobDataEntry>(run, sql.unread, [namespace, id, createdAt]);
-      const entries = rows.filter(({ name }) => name !== null);
-      if (entries.length < rows.length) onRequested?.();
+    async unread(job) {
+      const read = () => run(sql.unread, [job.namespace, job.id, job.createdAt]);
+      const rows = await readConverted(driver, { jobs: [job] }, read);
+      const entries = rows.filter(({ name }) => name !== null) as unknown as JobDataEntry[];
       return entries.map(unreadMessageOf);
     },
-    loadJobs: async (keys) =>
-      (await run(sql.load, [keyRows(keys)])).map((row) => ({
+    async loadJobs(jobs) {
+      const rows = await readConverted(driver, { jobs }, () => run(sql.load, [keyRows(jobs)]));
+      return rows.map((row) => ({
         record: jobOf(row),
         mayHaveUnread: row.unread !== null,
         isWatched: Boolean(row.has_waits),
-      })),
+      }));
+    },
     watchEnds: (jobs) => select<JobKey>(run, sql.watchEnds, [keyRows(jobs)]),
     addMark: async ({ namespace, id, createdAt }, name) =>
       (await run(sql.addMark, [namespace, id, createdAt, name, now()])).length > 0,
@@ -58,33 +69,43 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
   const late = (message: string): string => `(select 1 from ${data} d
     where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
       and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
-  const requested = `union all (select null, null, null from ${requests}
-    where namespace = $1 and id = $2 and kind = 'message' limit 1)`;
+  const hasRequests = (namespace: string, id: string): string =>
+    requests?.hasRequests(namespace, id) ?? "false";
+  /** $3 is the entry's name, $5 its value and $6 its time. It does not lock the Job. */
+  const sendIf = (condition: string): string => `insert into ${data} (
+      namespace, id, created_at, kind, name, value, at)
+    select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
+    where namespace = $1 and id = $2 and ${condition}
+      ${GUARD}
+    on conflict do nothing
+    returning ${late(nameWithin(data))} as late`;
+  const hasRoom = `status || '' in ('pending', 'running')
+    and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}`;
   return {
-    /** $3 is the entry's name, $5 its value and $6 its time. It does not lock the Job. */
-    send: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
-      select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
-      where namespace = $1 and id = $2 and status || '' in ('pending', 'running')
-        and (select count(*) from ${messages} and m.value <> '') < ${MAX_UNREAD}
-        ${GUARD}
-      on conflict do nothing
-      returning ${late(nameWithin(data))} as late`,
+    send: sendIf(hasRoom),
 
-    whyNotSent: `select status, (select 1 from ${messages} and m.name = $3) as earlier,
-        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late
-      from ${jobs} j where namespace = $1 and id = $2`,
+    sendBehindRequests: sendIf(`${hasRoom} and not ${hasRequests("$1", "$2")}`),
 
-    /** A row of nulls stands for the messages that are still requests. */
-    unread: `select name, at, ${seq} from ${data}
+    /** The call in SQL has checked the Job's status and its mailbox. */
+    sendAccepted: sendIf("true"),
+
+    whyNotSent: `select j.id, status, (select 1 from ${messages} and m.name = $3) as earlier,
+        (select ${late("m")} from ${messages} and m.name = $3 and m.value <> '') as late,
+        ${hasRequests("$1", "$2")} as is_requested
+      from (select 1) one left join ${jobs} j on namespace = $1 and id = $2`,
+
+    /** A row without a name stands for the messages that are still requests. */
+    unread: `select name, at, ${seq}, false as is_requested from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
-      ${requests === undefined ? "" : requested}
+      ${requests ? `union all select null, null, null, true where ${hasRequests("$1", "$2")}` : ""}
       order by ${seq}`,
 
     /** The order keeps the planner on the primary key. */
     load: `select ${JOB_COLUMNS}, j.has_waits,
-        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread
+        (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread,
+        ${hasRequests('i."namespace"', 'i."id"')} as is_requested
       from ${rows(JOB_KEY)} i
-      join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+      left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
     watchEnds: `update ${jobs} set has_waits = true
       where (namespace, id) in (

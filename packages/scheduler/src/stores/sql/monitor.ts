@@ -1,5 +1,6 @@
 import { FOREVER } from "@mesh/views";
 import { groupBy, sumOf } from "../../model/collections.ts";
+import { groupKeyOf } from "../../model/flow-keys.ts";
 import type { Columns, Statement } from "../database.ts";
 import type { TimedQueuedCount } from "../internal.ts";
 import {
@@ -27,25 +28,28 @@ const RETRY_WINDOW: Columns = [...WORK, ["window", "window", "int"]];
 /** The sample is this many pages, or runs of ten rows. */
 const SAMPLE_BLOCKS = 1_000;
 
+type CountRow = TimedQueuedCount & { readonly failed: number };
+
 export function sqlMonitor(database: SqlDatabase): MonitorStore {
   const { run, now } = database;
   const columns = queuedColumns(database);
   const sql = {
     ...rollupStatements(database),
     ...retryStatements(database),
-    countQueued: counted(database.census.queued(columns)),
-    countDue: counted(dueJobs(database, columns)),
+    countQueued: withRequested(database, counted(database.census.queued(columns))),
+    countDue: withRequested(database, counted(dueJobs(database, columns))),
     sampleQueued: counted(database.census.sample(columns)),
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
-    (await select<TimedQueuedCount & { readonly failed: number }>(run, text, values)).map(
-      ({ work, groupKey, state, count, failed, dueSince }): TimedQueuedCount => ({
+    (await select<CountRow>(run, text, values)).map(
+      ({ work, groupKey, state, count, failed, dueSince, requested }): TimedQueuedCount => ({
         work,
-        groupKey,
+        groupKey: requested ? requestedGroupKey(groupKey) : groupKey,
         state,
         count,
         hasFailedDependency: failed === 1,
         dueSince: dueSince ?? undefined,
+        ...(requested && { requested }),
       }),
     );
   return {
@@ -55,10 +59,12 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
         count(text, [{ columns: WORK, items: Array.from(names, (work) => ({ work })) }, at, limit]);
       const rows = await read(sql.countQueued, works);
       // The census needs the due Jobs first, and no index has that order across lanes.
-      const truncated = handlersWithUnreadDue(rows, limit);
+      const stored = rows.filter(({ requested }) => requested === undefined);
+      const truncated = handlersWithUnreadDue(stored, limit);
       if (truncated.size === 0) return rows;
       const kept = rows.filter(({ work, state }) => state !== "due" || !truncated.has(work));
-      return [...kept, ...(await read(sql.countDue, truncated))];
+      const due = (await read(sql.countDue, truncated)).filter(({ state }) => state === "due");
+      return [...kept, ...due];
     },
     sampleQueued: () => count(sql.sampleQueued, [SAMPLE_BLOCKS, now()]),
     countRequeued(works, window) {
@@ -218,3 +224,24 @@ const counted = (
   from (${jobs}) queued
   group by 1, 2, 3, 4
   ${INDEX_ORDER}`;
+
+/**
+ * Adds the requests from SQL for the handlers in $1. One statement counts both, because a worker
+ * may be converting them. Their `groupKey` is a JSON array for `requestedGroupKey`.
+ */
+function withRequested({ requests, rows }: SqlDialect, counts: string): string {
+  if (requests === undefined) return counts;
+  return `select *, null as requested from (${counts.replace(INDEX_ORDER, "")}) stored
+    union all
+    select work, json_build_array(namespace, group_name)::text,
+      case when is_due then 'due' else 'delayed' end, 0, count,
+      case when is_due then due_at end, case when is_estimate then 'estimated' else 'counted' end
+    from ${requests.jobs("$2")}
+    where work = any(array(select i."work" from ${rows(WORK)} i))
+    ${INDEX_ORDER}`;
+}
+
+function requestedGroupKey(json: string): string {
+  const [namespace, group] = JSON.parse(json) as [string, string | null];
+  return groupKeyOf(namespace, group ?? undefined);
+}

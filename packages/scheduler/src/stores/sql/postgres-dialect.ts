@@ -1,8 +1,14 @@
 import type { Columns } from "../database.ts";
 import { INDEX_ORDER } from "./builder.ts";
-import type { CensusSql, Listing, OutcomeHold, SqlDialect } from "./dialect.ts";
+import type { CensusSql, Listing, OutcomeHold, RequestSql, SqlDialect } from "./dialect.ts";
 import { JOB_INSERT, WORK } from "./job-rows.ts";
 import { where } from "./lists.ts";
+
+/** Raise this with any change of a routine. A test compares it with a hash of their text. */
+export const ROUTINES_VERSION = 10;
+
+/** The installed name of a type, or of a function that is not a trigger's. */
+export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
 
 /** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
 export const GUARD = "/* guard */";
@@ -21,8 +27,22 @@ export const PINNED_PLAN: Readonly<Record<string, string>> = {
   plan_cache_mode: "force_generic_plan",
 };
 
+/** The fields of a new Job, and whether an earlier request for its id or key goes first. */
+const NEW_JOB: Columns = [...JOB_INSERT, ["yields", "yields", "boolean"]];
+
 export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
   const jobs = table("jobs");
+  const call =
+    (routine: string) =>
+    (...values: readonly string[]): string =>
+      `${table(versioned(routine))}(${values.join(", ")})`;
+  const requests: RequestSql = {
+    table: table("requests"),
+    hasRequests: call("is_requested"),
+    hasKeyRequest: call("is_key_requested"),
+    jobs: call("requested_jobs"),
+    now: "(date_part('epoch', statement_timestamp()) * 1000)::bigint",
+  };
   return {
     table,
     isPostgres: true,
@@ -37,7 +57,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
-    requests: table("requests"),
+    requests,
     rowLock: (clause) => clause,
     // Trying a lock is a write, which a row that was never locked does not need.
     isUnlocked: (namespace, id) => `coalesce((select seen.xmax = '0' or (select true
@@ -55,7 +75,9 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     // overlapping batches cannot deadlock.
     insertion: {
       seq: ", seq",
-      batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(JOB_INSERT)} r)`,
+      batch: `(select *, nextval('${jobs}_seq_seq') as seq from ${rows(NEW_JOB)} r
+        where case when r."yields" then not ${requests.hasRequests('r."namespace"', 'r."id"')}
+          and not ${requests.hasKeyRequest('r."work"', 'r."uniqueKey"')} else true end)`,
       order: `order by coalesce(case when strpos(i."run", '"uid"') > 0 then i."id" end,
         i."uniqueKey", i."id") collate "C", i."namespace", seq`,
       hasKeyIndex: `'${jobs}_unique'::text::regclass is not null`,
@@ -188,7 +210,7 @@ function census(jobs: string): CensusSql {
         select ${columns} from ${jobs} c
         where ${BLOCKED}
         order by created_at
-        limit ${MAX_BLOCKED}) blocked
+        limit ${MAX_BLOCKED} * least($3, 1)) blocked
       where work = any(array(select i."work" from ${rows(WORK)} i))`,
 
     sample: (columns) => `select ${columns} from ${jobs} c

@@ -39,7 +39,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
   const { locked, latestRuns } = jobDataStatements(database);
-  const { waits, internal: internalWaits } = sqlWaits(database, jobs.loadJobs);
+  const { waits, internal: internalWaits } = sqlWaits(database, driver, jobs.loadJobs);
   const internal: InternalStore = {
     waits: internalWaits,
     pauses: sqlPauses(database, flow),

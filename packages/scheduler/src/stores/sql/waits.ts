@@ -8,7 +8,7 @@ import type { Store } from "../store.ts";
 import { type ChildRow, entryNameOf, type Notice, type WaitStore } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import { sqlChildSummaries } from "./child-summaries.ts";
-import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { entryValues } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
@@ -20,9 +20,13 @@ const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
 
 /** Children, messages and notices on a SQL database. Triggers add the notices. */
-export function sqlWaits(database: SqlDatabase, loadJobs: Store["loadJobs"]): WaitParts {
+export function sqlWaits(
+  database: SqlDatabase,
+  driver: JobDriver,
+  loadJobs: Store["loadJobs"],
+): WaitParts {
   const { run } = database;
-  const mailbox = sqlMailbox(database);
+  const mailbox = sqlMailbox(database, driver);
   const sql = waitStatements(database);
   const ofJobs = jobStatements(database);
   const { queueBehindStopping } = flowStatements(database);

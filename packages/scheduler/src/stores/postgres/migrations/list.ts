@@ -17,6 +17,7 @@ import { waits } from "./015-waits.ts";
 import { upkeep } from "./016-upkeep.ts";
 import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
 import { requests } from "./018-requests.ts";
+import { requestLookups } from "./019-request-lookups.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
@@ -57,6 +58,7 @@ const MIGRATIONS = [
   upkeep,
   lockOut,
   requests,
+  requestLookups,
 ];
 
 /** The routines need the columns of all migrations, so they are installed with the last one. */

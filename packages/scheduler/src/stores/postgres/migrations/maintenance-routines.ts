@@ -32,7 +32,7 @@ export const recount = (schema: string): string => `perform pg_advisory_xact_loc
       having sum(count) <> 0`;
 
 /** A sequence is set this far beyond the rows that were read, which covers all others. */
-const SEQ_GAP = 2 ** 32;
+export const SEQ_GAP = 2 ** 32;
 
 /** For each table with a sequence, an index order that begins with recent rows. */
 const RECENT_ROWS = {

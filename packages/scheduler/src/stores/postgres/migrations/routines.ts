@@ -5,28 +5,40 @@
 
 import { HAS_REQUESTS } from "../../notifications.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
-import { COUNTED_STATUS, GUARD, PINNED_PLAN, postgresDialect } from "../../sql/postgres-dialect.ts";
+import {
+  COUNTED_STATUS,
+  GUARD,
+  PINNED_PLAN,
+  postgresDialect,
+  ROUTINES_VERSION,
+  versioned,
+} from "../../sql/postgres-dialect.ts";
+import { MAX_UNREAD } from "../../waits.ts";
 import { SQL_FILES } from "../routines/sql-files.ts";
 import { TURN_LIST } from "./016-upkeep.ts";
+import { REQUEST } from "./019-request-lookups.ts";
 import {
   namesOwnSchema,
   recount,
   refuseOtherSchema,
   renumberAfterRestart,
+  SEQ_GAP,
 } from "./maintenance-routines.ts";
 import type { PostgresMigration } from "./script.ts";
 
-/** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 9;
-
-/** The installed name of a type, or of a function that is not a trigger's. */
-export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
+export { ROUTINES_VERSION, versioned };
 
 const read = (...names: readonly string[]): string =>
   names.map((name) => SQL_FILES[`${name}.sql`]).join("\n");
 const TYPES = read("types");
-const CALLED = read("limits", "picks", "turns", "inspect", "claim", "operations", "requests");
-const TRIGGERS = read("wake-triggers", "notice-triggers", "maintenance-triggers");
+const CLAIM = ["limits", "picks", "turns", "inspect", "claim"];
+const CALLED = read(...CLAIM, "operations", "requests", "request-lookups");
+const TRIGGERS = read(
+  "wake-triggers",
+  "notice-triggers",
+  "maintenance-triggers",
+  "request-triggers",
+);
 const PUBLIC = read("public-calls");
 
 /** The functions that applications call, with their arguments. Their names have no version. */
@@ -52,6 +64,7 @@ export const TRIGGER_TABLES: readonly string[] = [
   "job_counts",
   "job_data",
   "dependencies",
+  "requests",
 ];
 
 /** The functions and triggers of the latest migration. They need its columns. */
@@ -114,6 +127,12 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     channel: `'${schema.replaceAll('"', "")}_news'`,
     has_requests: `chr(${HAS_REQUESTS.charCodeAt(0)})`,
     requests_lock: `hashtext('mesh:requests'), '${schema}.requests'::regclass::int`,
+    requests_table: `'${schema}.requests'`,
+    request_due_at: REQUEST.dueAt,
+    request_group: REQUEST.group,
+    request_key: REQUEST.key,
+    max_unread: `${MAX_UNREAD}`,
+    seq_gap: `${SEQ_GAP}`,
     check_called_schema: refuseOtherSchema(schema, "called_schema"),
     check_trigger_schema: `-- routines version ${ROUTINES_VERSION}
       ${refuseOtherSchema(schema, "tg_table_schema")}`,
@@ -161,7 +180,7 @@ const REMOVED_TRIGGERS = {
 
 /** Drops the triggers that the files create or replace. `if exists` would print notices. */
 export function dropTriggers(schema: string): string {
-  const created = TRIGGERS.matchAll(/^create trigger (\w+) .* on mesh\.(\w+)/gm);
+  const created = TRIGGERS.matchAll(/^create (?:constraint )?trigger (\w+) .* on mesh\.(\w+)/gm);
   const removed = Object.entries(REMOVED_TRIGGERS).flatMap(([table, names]) =>
     names.map((name) => [name, table]),
   );

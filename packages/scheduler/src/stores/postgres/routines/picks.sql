@@ -188,23 +188,28 @@ begin
 end $$;
 
 -- The waiting Job of a group that was enqueued first. While it waits for its debounce key, it has
--- no free_at.
+-- no free_at. An earlier call in SQL holds it back until that call has become a Job.
 create or replace function mesh.ordered_head(
   q mesh.queue_facts, r mesh.claim_request, of_group text,
   out address tid, out handler text, out free_at bigint, out is_startable boolean)
 language plpgsql as $$
 declare
+  -- A call that turns out to be a duplicate wakes no group.
+  recheck_ms constant int := 500;
   job record;
 begin
-  select first.* into job from unnest(q.members) member, lateral (
-    select ctid, work, seq, due_at, reserved_until, debounce_key from mesh.jobs
-    where work = member and group_key = of_group and group_key <> ''
-      and due_at is not null and worker is null
-    order by seq limit 1) first
-  order by seq limit 1;
-  address := job.ctid;
+  select *, mesh.has_earlier_request(q.members, of_group, seq) as is_behind into job
+  from (select first.* from unnest(q.members) member, lateral (
+      select ctid as address, work, seq, due_at, reserved_until, debounce_key from mesh.jobs
+      where work = member and group_key = of_group and group_key <> ''
+        and due_at is not null and worker is null
+      order by seq limit 1) first
+    order by seq limit 1) head;
+  address := job.address;
   handler := job.work;
-  if job.debounce_key is null or mesh.is_first_of_key(job.work, job.debounce_key, job.seq) then
+  if job.is_behind then
+    free_at := greatest(job.due_at, job.reserved_until, r.now + recheck_ms);
+  elsif job.debounce_key is null or mesh.is_first_of_key(job.work, job.debounce_key, job.seq) then
     free_at := greatest(job.due_at, job.reserved_until);
     is_startable := job.due_at <= r.now and coalesce(job.reserved_until <= r.expired_by, true)
       and (job.debounce_key is null or q.has_debounce);

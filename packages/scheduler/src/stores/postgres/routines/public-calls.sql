@@ -45,6 +45,8 @@ begin
   into job
   from (select) one left join mesh.jobs j on j.namespace = job_namespace and j.id = job_id;
   if job.is_requested or job.status in ('pending', 'running') then
+    perform mesh.check_mailbox(job_namespace, job_id, job.created_at,
+      name || chr(10) || (checked ->> 'idempotencyKey'));
     perform mesh.add_request(
       'message', job_id, name, mesh.checked_size('value', value, 64), checked);
   elsif job.status is null then
@@ -57,6 +59,31 @@ begin
     raise object_not_in_prerequisite_state using
       message = format('the message %s was not sent to %s: the Job has finished', name, job_id),
       hint = 'Send messages only to a Job that is pending or running.';
+  end if;
+end $$;
+
+-- Raises an error if the Job has as many unread messages as it may, unless the new one repeats an
+-- idempotencyKey. entry_name is that of the new message in job_data, or null without such a key.
+create or replace function mesh.check_mailbox(
+  job_namespace text, job_id text, job_created_at bigint, entry_name text)
+returns void language plpgsql as $$
+begin
+  if (select count(*) filter (where is_unread) >= :max_unread
+      and bool_or(name = entry_name) is not true
+    from (select name, bool_and(is_unread) as is_unread
+      from (select name collate "C", value <> '' as is_unread from mesh.job_data
+        where namespace = job_namespace and id = job_id and created_at = job_created_at
+          and kind = 'message'
+        union all
+        select name || chr(10) || coalesce(options::jsonb ->> 'idempotencyKey', chr(10) || seq), true
+        from mesh.requests
+        where namespace = job_namespace and id = job_id and kind = 'message') sent
+      group by name) messages)
+  then
+    raise program_limit_exceeded using
+      message = format('no message was sent to %s: a Job can have at most %s unread messages',
+        job_id, :max_unread),
+      hint = 'Send it once some were received.';
   end if;
 end $$;
 

@@ -1,8 +1,8 @@
--- The functions with which a worker takes the requests of public-calls.sql. One transaction at a
--- time does so, which keeps their order.
+-- The functions with which the requests of public-calls.sql are converted. Workers take them in
+-- pages, one transaction at a time, which keeps their order. A lookup locks only those that it needs.
 
 -- Deletes a page of requests, and returns them after a row that has only the outcome: see
--- RequestPage. Postponed ones come last, and hold back the later requests for their Job.
+-- RequestPage. Postponed and locked ones hold back the later requests for their Job.
 create or replace function mesh.take_requests(max_rows int, max_bytes int)
 returns table (outcome text, namespace text, id text, kind text, name text, value text,
   options text, "calledAt" bigint, seq bigint)
@@ -12,6 +12,7 @@ declare
   now_ms constant bigint := date_part('epoch', clock_timestamp()) * 1000;
   request record;
   picked tid[] := '{}';
+  locked_jobs jsonb := '{}';
   bytes bigint := 0;
 begin
   if not pg_try_advisory_xact_lock(:requests_lock) then
@@ -25,16 +26,26 @@ begin
   select case when max(retry_at) > 0 then 'waiting' else 'none' end into outcome
   from mesh.requests;
   for request in
-    select ctid, coalesce(octet_length(value), 0) + octet_length(options) as size
+    select ctid, xmax = '0' as is_untouched, namespace || '/' || id as job,
+      coalesce(octet_length(value), 0) + octet_length(options) as size
     from mesh.requests
     where retry_at <= now_ms and (retry_at > 0
       or (namespace, id) not in (select namespace, id from mesh.requests where retry_at > 0))
     order by retry_at, seq
-    limit max_rows
   loop
+    continue when locked_jobs -> request.job is not null;
+    -- Trying a lock is a write, which a row that was never locked does not need.
+    if not request.is_untouched then
+      perform from mesh.requests where ctid = request.ctid for update skip locked;
+      if not found then
+        locked_jobs := locked_jobs || jsonb_build_object(request.job, true);
+        outcome := 'waiting';
+        continue;
+      end if;
+    end if;
     picked := picked || request.ctid;
     bytes := bytes + request.size;
-    exit when bytes >= max_bytes;
+    exit when cardinality(picked) = max_rows or bytes >= max_bytes;
   end loop;
   if cardinality(picked) = max_rows or bytes >= max_bytes
     or (outcome = 'waiting' and picked <> '{}')
@@ -44,6 +55,47 @@ begin
   return next;
   return query delete from mesh.requests where ctid = any(picked)
     returning null::text, namespace, id, kind, name, value, options, called_at, seq;
+end $$;
+
+-- Locks and returns the first requests for these Jobs and unique keys. Of the requests for a key,
+-- only the earliest becomes a Job, so that one is always included. has_more marks a full page.
+create or replace function mesh.lock_requests(jobs text, keys text, max_rows int, max_bytes int)
+returns table (namespace text, id text, kind text, name text, value text, options text,
+  "calledAt" bigint, seq bigint, has_more boolean)
+language plpgsql :pinned_plans as $$
+#variable_conflict use_column
+begin
+  for namespace, id, kind, name, value, options, "calledAt", seq in
+    with asked as (select * from json_to_recordset(jobs::json) as job(namespace text, id text)),
+    asked_keys (handler, job_key) as (
+      select work, "uniqueKey" collate "C"
+      from json_to_recordset(keys::json) as key(work text, "uniqueKey" text)
+      union
+      select own.* from asked, lateral (select name, :request_key from mesh.requests
+        where namespace = asked.namespace and id = asked.id and kind = 'job'
+        order by seq limit 1) own),
+    wanted as (
+      select * from asked
+      union
+      select earliest.* from asked_keys, lateral (select namespace, id from mesh.requests
+        where name = handler and :request_key = job_key
+        order by seq limit 1) earliest)
+    select namespace, id, kind, name, value, options, called_at, seq
+    from mesh.requests
+    where ctid = any(array(select own.ctid from wanted, lateral (
+      select ctid from mesh.requests
+      where namespace = wanted.namespace and id = wanted.id
+      offset 0) own
+      where mesh.is_requested(wanted.namespace, wanted.id)))
+    order by seq
+    for update
+  loop
+    max_rows := max_rows - 1;
+    max_bytes := max_bytes - coalesce(octet_length(value), 0) - octet_length(options);
+    has_more := max_rows <= 0 or max_bytes <= 0;
+    return next;
+    exit when has_more;
+  end loop;
 end $$;
 
 -- Lets all other requests go before those for one Job. False if a worker is taking requests.

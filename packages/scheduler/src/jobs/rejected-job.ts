@@ -1,0 +1,41 @@
+import { createJob, currentTask, type TransitionEvent } from "@mesh/jobs";
+import type { EnqueuedJob } from "../model/enqueued-job.ts";
+import { newRecord, readJob, type WorkSpec } from "../model/job-state.ts";
+import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
+import { advanceByAll } from "../model/writes.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { nameOf } from "./enqueue.ts";
+import { withFollowUp } from "./follow-up.ts";
+
+interface Rejection extends JobKey {
+  readonly uid: string | undefined;
+  readonly reason: string;
+}
+
+/**
+ * The failed Job that stands for an invalid call in SQL, and the Job of its `onFailed`. It keeps
+ * the input, and has the handler's defaults in place of the policy of the call, so `retry` runs it.
+ */
+export function rejectedJob(
+  runtime: Runtime,
+  { work, input, group, priority, unique }: EnqueuedJob,
+  { namespace, id, uid, reason }: Rejection,
+): { readonly record: JobRecord; readonly hook: JobRecord | undefined } {
+  const { store, definitions, retention } = runtime;
+  const at = store.now();
+  const given = { work, input, group, priority };
+  const spec: WorkSpec = { ...(definitions?.withDefaults(given) ?? given), name: nameOf(work) };
+  const awaitsDefaults = definitions?.awaitsDefaults(given);
+  const created = createJob(spec, { jobId: id, namespace, now: at });
+  const pending = newRecord(created, { uid, unique, awaitsDefaults });
+  const state = readJob(pending);
+  const taskId = currentTask(state).id;
+  const message = `the call in SQL was invalid: ${reason}`;
+  const events: readonly TransitionEvent[] = [
+    { type: "taskAssigned", taskId, nodeId: "sql", at },
+    { type: "taskReported", taskId, status: "failed", exitCode: 1, message, isPermanent: true, at },
+  ];
+  const write = advanceByAll(pending, state, events, retention).write as JobWrite;
+  const record = { ...(write.next as JobRecord), flow: pending.flow };
+  return { record, hook: withFollowUp(runtime, write).followUp };
+}

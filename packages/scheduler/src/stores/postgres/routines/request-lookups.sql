@@ -1,0 +1,110 @@
+-- What other statements must know of the requests of public-calls.sql. The functions are stable, so
+-- they use their caller's snapshot, in which a conversion has either happened or not.
+
+-- Whether a lookup must convert requests for this Job first. Postponed ones cannot be converted.
+create or replace function mesh.is_requested(job_namespace text, job_id text)
+returns boolean language plpgsql stable :pinned_plans as $$
+begin
+  return (select retry_at <= date_part('epoch', statement_timestamp()) * 1000 from mesh.requests
+    where namespace = job_namespace collate "C" and id = job_id collate "C"
+    order by kind, seq limit 1) is true;
+end $$;
+
+-- The same for a unique key.
+create or replace function mesh.is_key_requested(handler text, job_key text)
+returns boolean language plpgsql stable :pinned_plans as $$
+begin
+  return (select retry_at <= date_part('epoch', statement_timestamp()) * 1000 from mesh.requests
+    where name = handler collate "default" and :request_key = job_key collate "C"
+    order by seq limit 1) is true;
+end $$;
+
+-- Whether a Job of an ordered group must wait for an earlier call. A group's key is a hash of four
+-- digits, a colon, the namespace, a slash and the name: see model/flow-keys.ts.
+create or replace function mesh.has_earlier_request(handlers text[], of_group text, job_seq bigint)
+returns boolean language plpgsql stable :pinned_plans as $$
+declare
+  slash constant int := strpos(of_group, '/');
+begin
+  return exists (select from unnest(handlers) handler, lateral (
+    select from mesh.requests
+    where name = handler collate "default"
+      and namespace = substr(of_group, 6, slash - 6) collate "C"
+      and :request_group = substr(of_group, slash + 1) collate "default" and place < job_seq
+    order by place limit 1) earlier);
+end $$;
+
+-- Counts the Jobs that the requests will become, by handler, group and whether they are due. It
+-- reads each handler's first requests by due time, and estimates the others from a sample.
+create or replace function mesh.requested_jobs(at bigint)
+returns table (namespace text, work text, group_name text, is_due boolean, due_at bigint,
+  count bigint, is_estimate boolean)
+language plpgsql stable :pinned_plans as $$
+#variable_conflict use_column
+declare
+  sample_pages constant int := 500;
+  handler text := '';
+  handlers text[];
+  max_rows int;
+  share float8;
+begin
+  loop
+    select name into handler from mesh.requests where kind = 'job' and name > handler
+    order by name limit 1;
+    exit when not found;
+    handlers := handlers || handler;
+  end loop;
+  if handlers is null then
+    return;
+  end if;
+  max_rows := greatest(200, 10000 / cardinality(handlers));
+  share := least(1, sample_pages / (1.0 + pg_relation_size(to_regclass(:requests_table)) / 8192));
+  return query
+  with first as materialized (
+    select page.* from unnest(handlers) one, lateral (
+      select namespace, id, name, options, seq, :request_due_at as due
+      from mesh.requests where kind = 'job' and name = one
+      order by :request_due_at, seq limit max_rows) page),
+  last as materialized (
+    select name, max(array[due, seq]) as position from first
+    group by name having count(*) = max_rows),
+  sample as materialized (
+    select namespace, id, name, options, seq, :request_due_at as due
+    from mesh.requests tablesample system (100 * share) repeatable (0)
+    where kind = 'job' and exists (select from last)),
+  weighted as (
+    select *, 1 as weight, false as is_sampled from first
+    union all
+    select sample.*, 1 / share, share < 1 from last join sample using (name)
+    where array[due, seq] > position)
+  select namespace, name, :request_group, due <= at, min(due)::bigint, sum(weight)::bigint,
+    bool_or(is_sampled)
+  from weighted
+  where options = '{}' or not mesh.is_duplicate(
+    namespace, case when options::jsonb ->> 'id' is not null then id end, name, :request_key, seq, at)
+  group by 1, 2, 3, 4;
+end $$;
+
+-- Whether a Job or an earlier request has the id or the unique key. An expired Job holds no id.
+create or replace function mesh.is_duplicate(
+  job_namespace text, job_id text, handler text, job_key text, request_seq bigint, at bigint)
+returns boolean language plpgsql stable as $$
+begin
+  if job_id is not null then
+    if exists (select from mesh.jobs where namespace = job_namespace and id = job_id
+        and (status in ('pending', 'running') or coalesce(wake_at > at, true)))
+      or exists (select from mesh.requests
+        where namespace = job_namespace and id = job_id and kind = 'job' and seq < request_seq)
+    then
+      return true;
+    end if;
+  end if;
+  if job_key is null then
+    return false;
+  end if;
+  return exists (select from mesh.jobs
+      where work = handler collate "default" and unique_key = job_key
+        and status in ('pending', 'running'))
+    or exists (select from mesh.requests
+      where name = handler collate "default" and :request_key = job_key and seq < request_seq);
+end $$;

@@ -1,0 +1,28 @@
+-- A Job of an ordered group gets the place that its call in SQL has drawn, so it goes before the
+-- Jobs that were enqueued since. Until then, ordered_head holds those back. As a trigger at the
+-- commit of the conversion, this also serves the workers of the previous release.
+create or replace function mesh.restore_place() returns trigger
+language plpgsql :pinned_plans as $$
+begin
+  :check_trigger_schema;
+  -- A handler that no worker has declared yet may turn out to be ordered.
+  if (select not coalesce(q.override, q.limits, '{}')::jsonb @> '{"ordered": true}'
+    from mesh.handlers h join mesh.handlers q on q.work = coalesce(h.queue, h.work)
+    where h.work = old.name)
+  then
+    return null;
+  end if;
+  -- The setting spares the triggers of the table, because no count or turn changes.
+  perform set_config('mesh.claim_step', 'place', true);
+  -- A place from before a restarted sequence was advanced says nothing of the order.
+  update mesh.jobs set seq = old.place
+  where namespace = old.namespace and id = old.id and version = 1
+    and seq - old.place between 1 and :seq_gap - 1;
+  perform set_config('mesh.claim_step', '', true);
+  return null;
+end $$;
+
+create constraint trigger restore_place_on_delete after delete on mesh.requests
+deferrable initially deferred
+for each row when (old.options::jsonb ->> 'group' is not null)
+execute function mesh.restore_place();
