@@ -8,22 +8,22 @@ import { migrate, postgresStore } from "../src/postgres.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 import { WAIT } from "./sql-calls-fixture.ts";
 
-const IDS = ["a", "b", "c", "d", "e"];
+const IDS = ["a", "b", "c", "d", "e", "f"];
 const id = fc.constantFrom(...IDS);
-const work = fc.constantFrom("mail", "change", "unserved");
-const way = fc.constantFrom("sql", "sql", "sql", "typescript", "transaction");
+const work = fc.constantFrom("mail", "change", "change", "change", "unserved");
+const way = fc.constantFrom("sql", "sql", "typescript", "transaction");
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });
 const named = <T extends string>(...names: T[]) => fc.constantFrom(...names);
 
 const call = fc.oneof(
   {
-    weight: 5,
+    weight: 8,
     arbitrary: fc.record({
       name: named("enqueue"),
       way,
       id,
       work,
-      group: optional(named("acme", "zeta")),
+      group: fc.constantFrom("acme", "acme", "acme", "zeta", undefined),
       priority: optional(fc.constant(3)),
       delaySeconds: fc.oneof(fc.constant(undefined), optional(fc.constant(3_600))),
     }),
@@ -174,6 +174,16 @@ async function openWorld(hasSql: boolean) {
   };
 }
 
+/** A Job from TypeScript behind a request in an ordered group, which few generated programs have. */
+const examples = [undefined, 3_600].flatMap((delaySeconds) => {
+  const job = { name: "enqueue", work: "change", group: "acme" };
+  const first = { ...job, way: "sql", id: "a", delaySeconds };
+  const second = { ...job, way: "typescript", id: "b" };
+  return [{ name: "whyJob", id: "b" }, { name: "metrics" }].map(
+    (read) => [[first, second, read]] as [Call[]],
+  );
+});
+
 it.each([false, true])(
   "calls in SQL and in TypeScript give the same results, with a worker: %s",
   async (hasWorker) => {
@@ -186,9 +196,9 @@ it.each([false, true])(
         expect(runs[0]).toEqual(runs[1]);
       },
     );
-    const numRuns = Number(process.env.FC_RUNS ?? 15);
+    const numRuns = Number(process.env.FC_RUNS ?? 20);
     await fc
-      .assert(law, { numRuns, endOnFailure: true })
+      .assert(law, { numRuns, examples, endOnFailure: true })
       .finally(() => Promise.all([mixed.stop(), plain.stop()]));
   },
   600_000,

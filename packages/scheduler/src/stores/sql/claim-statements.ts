@@ -43,6 +43,8 @@ export interface Scan {
 export interface QueueSql {
   /** A condition: `column` names the queue or one of its handlers. */
   has(column: string, queue: string): string;
+  /** The queue's handlers as an array, on PostgreSQL. */
+  array(queue: string): string;
   /** The least of the values that `query` gives for the handlers. */
   least(queue: string, query: (work: string) => string): string;
   /** A query without its select list. */
@@ -60,11 +62,13 @@ export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "share
   return {
     single: {
       has: (column, queue) => `${column} = ${queue}`,
+      array: (queue) => `array[${queue}]`,
       least: (queue, query) => `(${query(queue)})`,
       first: (scan) => scanOf(`= ${scan.queue}`, scan),
     },
     shared: {
       has: (column, queue) => `${column} in (${members(queue)})`,
+      array: (queue) => `array(${members(queue)})`,
       least: (queue, query) =>
         `(select min((${query("member.name")})) from (${members(queue)}) member)`,
       first(scan) {
@@ -92,6 +96,12 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const { has, least, first } = queues;
   const [jobs, handlers] = [table("jobs"), table("handlers")];
   const firstOfGroup = firstOfGroupIn(dialect, queues);
+  /** A column of the group's first Job, which can still be a request from SQL. */
+  const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string => {
+    const stored = (name: string): string => `(${firstOfGroup(name, queue, groupKey)})`;
+    const request = dialect.requests?.earlierRequest(queues.array(queue), groupKey, stored(seq));
+    return request ? `coalesce((${request}).${column}, ${stored(column)})` : stored(column);
+  };
   const nextGroup = nextGroupIn(dialect);
   const firstDueAt = (lane: string): string =>
     least(
@@ -158,14 +168,14 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
 
     /** $1 is the groups with their queues, $2 now. */
     stalledGroups: `select i."work" as work, i."groupKey" as "groupKey" from ${rows(SCOPE)} i
-      where (${firstOfGroup("due_at", 'i."work"', 'i."groupKey"')}) > $2`,
+      where ${headOfGroup("due_at", 'i."work"', 'i."groupKey"')} > $2`,
 
     addStarts: `insert into ${table("rate_starts")} as s (work, group_key, expires_at, count)
       select $2, i."groupKey", i."expiresAt", i."count" from ${rows(GROUP)} i where true
       on conflict (work, group_key, expires_at) do update set count = s.count + excluded.count`,
 
     predecessors: `select (${sameKeyAheadOf(dialect)}) as same_key,
-        nullif((${firstOfGroup("id", "own.queue_name", "own.own_group")}), c.id) as in_group,
+        nullif(${headOfGroup("id", "own.queue_name", "own.own_group")}, c.id) as in_group,
         ${dialect.isRowLocked ?? "null"} as is_locked
       from ${jobs} c
       join (select coalesce(h.queue, j.work) as queue_name, j.group_key as own_group

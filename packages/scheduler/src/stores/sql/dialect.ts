@@ -73,6 +73,8 @@ export interface RequestSql {
   hasRequests(namespace: string, id: string): string;
   /** The same for a unique key. */
   hasKeyRequest(work: string, uniqueKey: string): string;
+  /** The `id` and `due_at` of the first request in a group, if it goes before this `seq`. */
+  earlierRequest(handlers: string, groupKey: string, seq: string): string;
   /** The Jobs that the requests will become, as the rows of `requested_jobs` at this time. */
   jobs(at: string): string;
   /** The database's time. */

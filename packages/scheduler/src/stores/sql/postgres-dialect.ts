@@ -40,6 +40,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     table: table("requests"),
     hasRequests: call("is_requested"),
     hasKeyRequest: call("is_key_requested"),
+    earlierRequest: call("earlier_request"),
     jobs: call("requested_jobs"),
     now: "(date_part('epoch', statement_timestamp()) * 1000)::bigint",
   };

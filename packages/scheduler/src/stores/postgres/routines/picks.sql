@@ -198,7 +198,7 @@ declare
   recheck_ms constant int := 500;
   job record;
 begin
-  select *, mesh.has_earlier_request(q.members, of_group, seq) as is_behind into job
+  select *, (mesh.earlier_request(q.members, of_group, seq)).id is not null as is_behind into job
   from (select first.* from unnest(q.members) member, lateral (
       select ctid as address, work, seq, due_at, reserved_until, debounce_key from mesh.jobs
       where work = member and group_key = of_group and group_key <> ''

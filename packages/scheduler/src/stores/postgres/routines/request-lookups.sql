@@ -19,19 +19,24 @@ begin
     order by seq limit 1) is true;
 end $$;
 
--- Whether a Job of an ordered group must wait for an earlier call. A group's key is a hash of four
--- digits, a colon, the namespace, a slash and the name: see model/flow-keys.ts.
-create or replace function mesh.has_earlier_request(handlers text[], of_group text, job_seq bigint)
-returns boolean language plpgsql stable :pinned_plans as $$
+-- The first request of a group, if it goes before the Job with this seq or there is no such Job.
+-- A group's key is a hash of four digits, a colon, the namespace, a slash and the name: see
+-- model/flow-keys.ts.
+create or replace function mesh.earlier_request(
+  handlers text[], of_group text, job_seq bigint, out id text, out due_at bigint)
+language plpgsql stable :pinned_plans as $$
+#variable_conflict use_column
 declare
   slash constant int := strpos(of_group, '/');
 begin
-  return exists (select from unnest(handlers) handler, lateral (
-    select from mesh.requests
+  select first.id, first.due into id, due_at from unnest(handlers) handler, lateral (
+    select id, :request_due_at as due, place from mesh.requests
     where name = handler collate "default"
-      and namespace = substr(of_group, 6, slash - 6) collate "C"
-      and :request_group = substr(of_group, slash + 1) collate "default" and place < job_seq
-    order by place limit 1) earlier);
+      and namespace = substr(of_group, 6, greatest(0, slash - 6)) collate "C"
+      and :request_group = substr(of_group, slash + 1) collate "default"
+      and place < coalesce(job_seq, 9223372036854775807)
+    order by place limit 1) first
+  order by place limit 1;
 end $$;
 
 -- Counts the Jobs that the requests will become, by handler, group and whether they are due. It
