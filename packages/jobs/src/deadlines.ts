@@ -16,5 +16,6 @@ export {
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
 export { mergeDefaults } from "./policy/defaults.ts";
+export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { ruleFor } from "./policy/retry.ts";
 export { freezeSuspicion, isLossTimeout } from "./queries/lost-attempts.ts";

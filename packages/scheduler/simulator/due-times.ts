@@ -37,7 +37,7 @@ export function* dueTimes(journal: Journal): Iterable<Due> {
         const at = Math.max(last.to, wakeUpAt(journal, job, last, endOf));
         yield { attempt, cause: "wake-up", at };
       } else {
-        const seconds = last.refusal?.seconds ?? SNOOZE_SECONDS;
+        const seconds = last.refusal ? last.refusal.seconds * pausesAfter(earlier) : SNOOZE_SECONDS;
         yield { attempt, cause: "snooze", at: endedAt(last) + seconds * 1_000 };
       }
     }
@@ -60,6 +60,12 @@ export function endFinder(journal: Journal): (runId: string) => number {
 
 const isInterrupted = ({ outcome, abortCode }: Attempt): boolean =>
   abortCode !== undefined || (outcome !== "threw" && outcome !== "snoozed");
+
+/** From its third refusal in a row, a Job waits one more pause each time. */
+function pausesAfter(earlier: readonly Attempt[]): number {
+  const inARow = earlier.length - 1 - earlier.findLastIndex(({ refusal }) => !refusal);
+  return Math.max(1, inARow - 1);
+}
 
 /** An attempt waits for a step that runs beside its handler. */
 const endedAt = ({ to, step }: Attempt): number => Math.max(to, step?.to ?? 0);

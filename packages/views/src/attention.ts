@@ -32,10 +32,12 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
   const span = count === 1 ? `at ${last}` : `${total} times, ${when}`;
   const several = count === 1 ? "" : `${total} times; the newest Job failed `;
   const failures = failedAt && `${several}at ${latestTime(Date.parse(failedAt))}`;
+  const jobs = `${item.countIsExact ? "" : "at least "}${count} Jobs`;
   const summaries = {
     failed: `failed ${failures ?? span}${attempts > 1 ? `, after ${attempts} attempts` : ""}`,
     missed: `did not run ${span}`,
     waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
+    rateLimited: `has been rate limited since ${since}${count === 1 ? "" : `, for ${jobs}`}`,
     problem: "cannot be evaluated",
     blocked: `has been blocked since ${time(firstAt)}`,
     overdue: `has been overdue since ${since}`,

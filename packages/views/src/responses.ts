@@ -106,6 +106,7 @@ export type Attention = {
     | "lost"
     | "unhealthy"
     | "duplicated"
+    | "rateLimited"
     | undefined;
   /** The node concerned, or the one that has the blocking run. */
   readonly node?: string | undefined;
@@ -122,13 +123,13 @@ export type Attention = {
   readonly work: string;
   /**
    * The first and last occurrence concerned; for Jobs without a schedule, their creation; for Jobs
-   * that wait for a node, since when the first of them does.
+   * that wait for a node, since when the first of them does; for rate-limited Jobs, their refusals.
    */
   readonly firstAt: At;
   readonly lastAt: At;
   readonly count: number;
   readonly countIsExact: boolean;
-  /** The last run that failed, the Job that waits longest, or the run that blocks a schedule. */
+  /** The last run that failed, the Job that waits longest or was refused most, or a blocking run. */
   readonly jobId?: string | undefined;
   /** When that Job failed, if it has no schedule. */
   readonly failedAt?: At | undefined;

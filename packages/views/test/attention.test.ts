@@ -27,6 +27,14 @@ it.each<[Partial<Attention>, string]>([
   ],
   [{ kind: "waiting", work: "", count: 2 }, "2 Jobs have waited for a node since 01:00"],
   [{ kind: "waiting", schedule: "sync", count: 2 }, "sync has waited for a node since 01:00"],
+  [
+    { kind: "waiting", condition: "rateLimited", jobId: "backup-1" },
+    "backup-1 has been rate limited since 01:00",
+  ],
+  [
+    { kind: "waiting", condition: "rateLimited", jobId: "backup-1", count: 3, countIsExact: false },
+    "backup has been rate limited since 01:00, for at least 3 Jobs",
+  ],
   [{ kind: "problem" }, "backup cannot be evaluated"],
   [{ kind: "problem", condition: "blocked" }, "backup has been blocked since 01:00"],
   [{ kind: "node", condition: "lost", work: "n1" }, "n1 is lost, last seen 01:00"],

@@ -1,6 +1,6 @@
 import { type Attention, describeAttention, formatCount } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { retry, runAgain, runAllMissed, runMissed } from "../api/actions.ts";
+import { cancel, retry, runAgain, runAllMissed, runMissed } from "../api/actions.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { type AttentionFold, foldAttention } from "../api/folds.ts";
@@ -14,7 +14,8 @@ import { ActionButton, to } from "./kit.tsx";
 /** After a bad night the schedules should still be in sight. */
 const SHOWN = 5;
 
-const LINKS: Partial<Record<Attention["kind"], string>> = {
+const LINKS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string>> = {
+  rateLimited: "Show Job",
   waiting: "Queued Jobs",
   problem: "Blocking run",
 };
@@ -208,13 +209,13 @@ function Remedies(props: {
   readonly lastTime: string;
 }) {
   const { one, hasQueue, lastTime } = props;
-  const { kind, namespace, schedule, jobId } = one;
+  const { kind, condition, namespace, schedule, jobId } = one;
   const at = schedule === undefined ? undefined : one.lastAt;
   return (
     <div class="row">
       {jobId === undefined ? null : (
         <a class="button" href={to.job(namespace, jobId)}>
-          {LINKS[kind] ?? "History"}
+          {LINKS[condition ?? kind] ?? LINKS[kind] ?? "History"}
         </a>
       )}
       {kind === "failed" && jobId !== undefined ? (
@@ -227,6 +228,11 @@ function Remedies(props: {
           }
         >
           {hasQueue && one.count > 1 ? `Retry ${lastTime}` : undefined}
+        </ActionButton>
+      ) : null}
+      {condition === "rateLimited" && jobId !== undefined ? (
+        <ActionButton kind="danger" action={cancel({ namespace, id: jobId }, hasQueue)}>
+          Cancel Job
         </ActionButton>
       ) : null}
       {kind === "missed" ? <ActionButton action={runMissed(one)} /> : null}

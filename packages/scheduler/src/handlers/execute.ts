@@ -81,8 +81,8 @@ async function endRefused(
   ]);
   if (ending.error !== thrown.error) return ending;
   const refusal = { record: attempt.record, seconds: limit.seconds };
-  const { completion } = ending;
-  return { ...refusedEnding(refusal, { isPaused, now: runtime.store.now() }), completion };
+  const run = { isPaused, hasProgressed: source.hasProgressed === true, now: runtime.store.now() };
+  return { ...refusedEnding(refusal, run), completion: ending.completion };
 }
 
 function successOf(source: AttemptSource, value: unknown): AttemptEnding {

@@ -20,6 +20,7 @@ import { type DependentsOf, readDependents } from "./dependents.ts";
 import { lastErrorOf, withoutKey } from "./error-pattern.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
+import { findRefusedJobs } from "./refused-jobs.ts";
 import { summaryOf, whyNotRun } from "./views.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
@@ -32,7 +33,7 @@ export const FAILURE_WINDOW_MS = 7 * DAY;
 /** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
 
-/** Unresolved failures, missed occurrences, and schedules that cannot be decided. */
+/** Unresolved failures, missed occurrences, refused Jobs, and schedules that cannot be decided. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
   cached(runtime, "attention", () => findAttention(runtime, naming));
 
@@ -69,7 +70,8 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
-  const all = [...problems, ...found.flatMap((one) => one ?? [])];
+  const refused = await findRefusedJobs(runtime);
+  const all = [...problems, ...refused, ...found.flatMap((one) => one ?? [])];
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
 }
 

@@ -1,5 +1,5 @@
 import { archiveTasks, type Task } from "@mesh/jobs";
-import { readJob, type WorkState } from "../model/job-state.ts";
+import { readJob, refusalsOf, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
@@ -30,7 +30,7 @@ export async function archiveAttempts(store: Store, write: JobWrite): Promise<Jo
   const value = JSON.stringify({ tasks });
   const entry = { kind: "attempts", name, value, at: store.now() } as const;
   if (!(await partsOf(store).jobData.writeStep(before, entry))) return write;
-  return { ...write, next: { ...next, history: historyText(state) } };
+  return { ...write, next: { ...next, history: historyText(state, refusalsOf(next)) } };
 }
 
 /** All attempts of a Job, the oldest first. */

@@ -1,9 +1,10 @@
 // What a `RateLimitError` does: it pauses a queue or group, and then snoozes its Job.
 
 import type { Instant } from "@mesh/input";
+import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/deadlines";
 import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import { flowOf } from "../model/job-state.ts";
+import { flowOf, refusalsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { headlineOf } from "../model/thrown.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -68,19 +69,32 @@ export function pauserOf(runtime: Runtime): Pauser {
   });
 }
 
+interface RefusedRun {
+  /** The pause was stored. */
+  readonly isPaused: boolean;
+  readonly hasProgressed: boolean;
+  readonly now: Instant;
+}
+
 /**
  * The snooze of a refused attempt. Behind a stored pause the Job is due at once, so that it keeps
- * its place, and `resumeWork` lets it start. Without one it waits by itself.
+ * its place, and `resumeWork` lets it start. Without one, or if it keeps being refused, it waits by
+ * itself. A snoozed Job stays the first of an ordered group.
  */
 export function refusedEnding(
   { record, seconds }: Omit<Refusal, "scope">,
-  { isPaused, now }: { readonly isPaused: boolean; readonly now: Instant },
+  { isPaused, hasProgressed, now }: RefusedRun,
 ): AttemptEnding {
+  const refusals = addRefusal(refusalsOf(record), { at: now, hasProgressed });
+  const keepsPlace = isPaused && !isPersistent(refusals);
+  const pauseMs = seconds * 1000;
+  const times = isPersistent(refusals) ? ` ${refusals.count} times in a row` : "";
   return {
     status: "failed",
-    snoozeUntil: isPaused ? now : now + seconds * 1000,
-    snooze: { reason: reasonOf(record) },
-    keepsPlace: isPaused,
+    snoozeUntil: keepsPlace ? now : now + pauseMs + extraDelayMs(refusals, pauseMs),
+    snooze: { reason: `${reasonOf(record)}${times}` },
+    keepsPlace,
+    refusals,
   };
 }
 

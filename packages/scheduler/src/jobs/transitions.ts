@@ -1,6 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
+import type { Refusals } from "@mesh/jobs/deadlines";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
@@ -9,7 +10,13 @@ import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
 import { inFirstPlace } from "../model/waits.ts";
-import { type Advance, advanceByAll, type Retention, withResult } from "../model/writes.ts";
+import {
+  type Advance,
+  advanceByAll,
+  type Retention,
+  withRefusals,
+  withResult,
+} from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
@@ -27,6 +34,8 @@ export interface PendingEvent {
   readonly error?: unknown;
   /** As in `AttemptEnding`. */
   readonly keepsPlace?: boolean | undefined;
+  /** As in `AttemptEnding`. */
+  readonly refusals?: Refusals | undefined;
   /** Stored if the event makes the Job succeed. */
   readonly result?: string | undefined;
   /**
@@ -124,7 +133,11 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
   const keepsPlace = items.find(({ pending }) => pending.keepsPlace)?.pending.event;
   const placed = keepsPlace ? inFirstPlace(write, keepsPlace.at) : write;
-  return { items, steps, write: withResult(placed, returned?.pending.result) };
+  const refused = withRefusals(
+    placed,
+    items.find(({ pending }) => pending.refusals)?.pending.refusals,
+  );
+  return { items, steps, write: withResult(refused, returned?.pending.result) };
 }
 
 /** Adds the Job that calls `onFailed` to each write that needs it. */
@@ -253,6 +266,8 @@ export type AttemptEnding = TaskEnding & {
   readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
   /** With a snooze that is over at once: the Job goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
+  /** With the snooze of a `RateLimitError`: the Job's refusals, including this one. */
+  readonly refusals?: Refusals | undefined;
   /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
   readonly completion?: JobWrite | undefined;
 };
@@ -260,14 +275,15 @@ export type AttemptEnding = TaskEnding & {
 /** The end of the current attempt, as an event of its Job. */
 export function endOf(
   { record }: { readonly record: JobRecord },
-  { error, result, snoozeUntil: until, snooze, keepsPlace, completion, ...ending }: AttemptEnding,
+  { snoozeUntil: until, snooze, ...given }: AttemptEnding,
   at: Instant,
 ): PendingEvent {
+  const { error, result, keepsPlace, refusals, completion, ...ending } = given;
   const state = readJob(record);
   const taskId = currentTask(state).id;
   const event: TransitionEvent =
     until === undefined
       ? { type: "taskReported", taskId, at, ...ending }
       : { type: "taskSnoozed", taskId, at, until, ...snooze };
-  return { record, state, event, error, result, keepsPlace, completion };
+  return { record, state, event, error, result, keepsPlace, refusals, completion };
 }

@@ -3,7 +3,7 @@ import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/deadlines";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
-import { factsOf, flowOf, readJob } from "../model/job-state.ts";
+import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
 import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { waitsOf } from "../model/waits.ts";
@@ -67,7 +67,7 @@ function withStart(job: JobRecord, startAt: Instant, now: Instant): JobRecord {
     ...job,
     spec: specWith(job, { activeDeadlineSeconds: state.job.spec.activeDeadlineSeconds }),
     run: awaitsFirstStart(state) ? JSON.stringify({ ...facts, startAt }) : job.run,
-    history: job.history && historyText(state),
+    history: job.history && historyText(state, refusalsOf(job)),
   };
   if (isBlocked(job)) return next;
   // A Job that stays due keeps its place in the queue.

@@ -11,7 +11,7 @@ import type {
   Transition,
 } from "@mesh/jobs";
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
-import { deadlineWithoutDelay, type StartTimes } from "@mesh/jobs/deadlines";
+import { deadlineWithoutDelay, type Refusals, type StartTimes } from "@mesh/jobs/deadlines";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 
@@ -246,6 +246,16 @@ function pastState({ history, spec }: JobRecord): WorkState {
 function parseHistory(text: string): Pick<WorkState, "job" | "tasks"> {
   const { job, tasks, snooze } = JSON.parse(text);
   return { job: snooze === undefined ? job : { ...job, snooze }, tasks };
+}
+
+/** How a history with refusals begins: `historyText` makes them the first field. */
+export const REFUSALS_PREFIX = '{"refusals":';
+
+/** Undefined unless the Job's last run ended with a `RateLimitError`. */
+export function refusalsOf({ history }: Pick<JobRecord, "history">): Refusals | undefined {
+  if (!history?.startsWith(REFUSALS_PREFIX)) return undefined;
+  // The object is flat, so the first closing brace ends it, and the attempts need not be parsed.
+  return JSON.parse(history.slice(REFUSALS_PREFIX.length, history.indexOf("}") + 1));
 }
 
 function specOf(text: string): WorkSpec {

@@ -8,16 +8,17 @@ import {
   promoteJob,
   transitionJob,
 } from "@mesh/jobs";
-import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { type Refusals, ttlSecondsOf } from "@mesh/jobs/deadlines";
 import {
   factsOf,
   readJob,
+  refusalsOf,
   startsOf,
   storedState,
   type WorkSpec,
   type WorkState,
 } from "./job-state.ts";
-import { dueAtOf, isClaimed, isRemote, remoteMark } from "./phase.ts";
+import { dueAtOf, isClaimed, isQueued, isRemote, remoteMark } from "./phase.ts";
 import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
 
 /** How long ended Jobs are kept. */
@@ -201,7 +202,7 @@ export function rewoundDelay(
 export function promotion(before: JobRecord, now: Instant): JobWrite | undefined {
   if ((dueAtOf(before) ?? now) <= now) return undefined;
   const state = promoteJob(readJob(before), now);
-  const history = state === undefined ? before.history : historyText(state);
+  const history = state === undefined ? before.history : historyText(state, refusalsOf(before));
   return { before, next: { ...before, version: before.version + 1, dueAt: now, history } };
 }
 
@@ -212,6 +213,15 @@ export function withResult(
 ): JobWrite | undefined {
   if (result === undefined || write?.next?.status !== "succeeded") return write;
   return { ...write, next: { ...write.next, result } };
+}
+
+/** Adds refusals to a write that leaves its Job queued. The Job's next transition drops them. */
+export function withRefusals(
+  write: JobWrite | undefined,
+  refusals: Refusals | undefined,
+): JobWrite | undefined {
+  if (refusals === undefined || write?.next === undefined || !isQueued(write.next)) return write;
+  return { ...write, next: { ...write.next, history: historyText(readJob(write.next), refusals) } };
 }
 
 /** The removal of a Job that is no longer kept. */
@@ -289,9 +299,12 @@ function remainingStartOf(record: JobRecord, state: WorkState): Instant {
 }
 
 /** The state without its spec, as the `history` column stores it. */
-export function historyText({ job: { spec: _, snooze, ...job }, tasks }: WorkState): string {
-  // `snooze` is stored beside the Job, where released code reads it.
-  return JSON.stringify({ snooze, job, tasks: withoutOldMessages(tasks) });
+export function historyText(
+  { job: { spec: _, snooze, ...job }, tasks }: WorkState,
+  refusals?: Refusals,
+): string {
+  // Both are stored beside the Job, where released code reads `snooze` and ignores other fields.
+  return JSON.stringify({ refusals, snooze, job, tasks: withoutOldMessages(tasks) });
 }
 
 function dueAtOnWorker(job: JobRecord, desired: "running" | "removed"): Instant | undefined {

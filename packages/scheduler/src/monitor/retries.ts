@@ -2,13 +2,14 @@ import type { RetryGroup, RetryGroups } from "@mesh/views";
 import { lastErrorOf } from "../inspect/error-pattern.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
+import { countRequeued, type Requeued } from "../inspect/requeued.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { MonitorStore, RequeuedCount, RetryWindow } from "../stores/monitor.ts";
+import type { MonitorStore } from "../stores/monitor.ts";
 import { fairShare } from "./census.ts";
 
 // During an outage no Job has failed yet: the errors are those of Jobs that wait for a retry.
@@ -16,8 +17,6 @@ import { fairShare } from "./census.ts";
 
 /** How many Jobs the sample is drawn from, on either side of now. */
 const MAX_EXAMINED = 10_000;
-
-type Requeued = RequeuedCount & RetryWindow;
 
 interface Sample extends Requeued {
   readonly records: readonly JobRecord[];
@@ -37,7 +36,9 @@ export async function readRetryGroups(
   const { store } = runtime;
   const { monitor } = partsOf(store);
   const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
-  const found = (await countRequeued(monitor, works)).filter(({ count }) => count > 0);
+  const found = (await countRequeued(monitor, works, MAX_EXAMINED)).filter(
+    ({ count }) => count > 0,
+  );
   const samples = await readSamples(monitor, found, maxJobs);
   await runtime.redactor?.prepare(samples.flatMap(({ records }) => records));
   const groups = samples.flatMap(({ work, count, window, records, isCut }) => {
@@ -51,22 +52,6 @@ export async function readRetryGroups(
     groups: groups.slice(0, MAX_GROUPS),
     others: sumOf(groups.slice(MAX_GROUPS), ({ count }) => count),
   };
-}
-
-/** Handlers that fill their share are examined again, with a larger one. */
-async function countRequeued(
-  monitor: MonitorStore,
-  works: readonly string[],
-): Promise<readonly Requeued[]> {
-  if (works.length === 0) return [];
-  const window = Math.ceil(MAX_EXAMINED / works.length);
-  const rows = (await monitor.countRequeued?.(works, window)) ?? [];
-  const counts = rows.map((row) => ({ ...row, window }));
-  const large = counts.filter(({ count }) => count >= window).map(({ work }) => work);
-  // A further round must at least double the window, so there are few rounds.
-  if (large.length > works.length / 2) return counts;
-  const small = counts.filter(({ count }) => count < window);
-  return [...small, ...(await countRequeued(monitor, large))];
 }
 
 /** The counts include snoozed Jobs, so a second read hands out the shares that were not used. */

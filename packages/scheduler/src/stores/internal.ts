@@ -7,12 +7,15 @@ import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/record
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
-import type { QueuedCount } from "./monitor.ts";
+import type { QueuedCount, RetryWindow } from "./monitor.ts";
 import type { RequestStore } from "./requests.ts";
 import type { Store } from "./store.ts";
 import type { Message, UnreadMessage, WaitStore } from "./waits.ts";
 
-/** What only built-in stores provide. The memory store has `waits`, `pauses` and `beginRound`. */
+/**
+ * What only built-in stores provide. The memory store has `waits`, `pauses`, `beginRound` and
+ * `listRefused`.
+ */
 export interface InternalStore {
   readonly waits: InternalWaits;
   readonly pauses: InternalPauses;
@@ -21,6 +24,8 @@ export interface InternalStore {
    * their priority and due time: a virtual clock cannot tell that a retry became due after them.
    */
   readonly beginRound?: ((request: ExchangeRequest) => Promise<readonly JobKey[]>) | undefined;
+  /** The Jobs that have refusals, among those in each window of `MonitorStore.countRequeued`. */
+  listRefused(handlers: readonly RetryWindow[]): Promise<readonly RefusedJob[]>;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
   /** Present where Jobs can be enqueued from SQL. */
@@ -94,6 +99,8 @@ export interface JobWithMail {
   /** True if its end is known to add a notice. */
   readonly isWatched: boolean;
 }
+
+export type RefusedJob = Pick<JobRecord, "namespace" | "id" | "work" | "history">;
 
 /** What the built-in stores return from `countQueued`. */
 export interface TimedQueuedCount extends QueuedCount {

@@ -1,11 +1,15 @@
 import { postgresStore } from "../../src/postgres.ts";
 import { burstContract, rateLimitContract } from "../../test/contracts/rate-limit.ts";
+import { refusedJobsContract } from "../../test/contracts/refused-jobs.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
-rateLimitContract("PostgreSQL", (now) => {
+function storeAt(now: () => number) {
   const { newPool, schema } = postgresFixture();
   return postgresStore(newPool(), { schema, now });
-});
+}
+
+rateLimitContract("PostgreSQL", storeAt);
+refusedJobsContract("PostgreSQL", storeAt);
 
 burstContract("PostgreSQL", () => {
   const { newPool, schema } = postgresFixture();

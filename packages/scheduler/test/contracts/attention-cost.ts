@@ -53,6 +53,7 @@ const FLOODS: readonly (readonly [string, (seeds: Seeds) => Promise<unknown>, Re
     },
     /^default\/flood 1000\+$/,
   ],
+  ["Jobs that keep being refused", (seeds) => seeds.refusedJobs(), /^default\/flood 2000\+$/],
   ["Jobs that one failed Job blocks", (seeds) => seeds.dependents("'rare'"), /^$/],
   [
     "schedules that have missed a run",
@@ -215,6 +216,13 @@ function seedsOf(store: Store, count: number) {
   return {
     count,
     jobs,
+    refusedJobs: () =>
+      insert(`${table("jobs")}
+          (namespace, id, version, work, status, spec, history, created_at, due_at)
+        select namespace, 'flood-' || i, version, 'flood', 'pending', spec,
+          '{"refusals":{"count":3,"firstAt":${START},"lastAt":${START}},' || substr(history, 2),
+          ${at}, ${at}
+        from n, ${table("jobs")} where namespace = 'default' and id = 'rare'`),
     async failedRuns(): Promise<void> {
       await jobs({ uid: floodUid });
       await ledger(floodUid, at, "'create', 'due', 'flood-' || i, 'failed'");

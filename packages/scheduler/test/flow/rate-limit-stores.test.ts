@@ -1,6 +1,7 @@
 import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { burstContract, rateLimitContract } from "../contracts/rate-limit.ts";
+import { refusedJobsContract } from "../contracts/refused-jobs.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -8,6 +9,9 @@ useVirtualTime();
 rateLimitContract("the test scheduler");
 rateLimitContract("memory", memoryStore);
 rateLimitContract("SQLite", (now) => sqliteStore(":memory:", { now }));
+
+refusedJobsContract("memory", memoryStore);
+refusedJobsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 burstContract("memory", () => {
   const store = memoryStore(Date.now);

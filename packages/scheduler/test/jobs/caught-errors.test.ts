@@ -158,18 +158,18 @@ describe("a handler that turns a step's error into a RateLimitError calls that s
   type Translate = (context: HandlerContext, error: unknown) => Promise<unknown>;
   const note = ({ step }: HandlerContext) => step("note", () => {});
   it.each<[string, Translate, number, unknown[]]>([
-    ["directly", async () => refusal(), 8, ["invoice", 8, []]],
+    ["directly", async () => refusal(), 8, ["invoice", 29, []]],
     [
       "after a step, with a cause",
       (context, error) => note(context).then(() => refusal(error)),
       8,
-      ["invoice", 8, ["caughtStepRepeated"]],
+      ["invoice", 29, ["caughtStepRepeated"]],
     ],
     [
       "after a step, without one",
       (context) => note(context).then(() => refusal()),
       1,
-      ["invoice", 5, ["errorNotReplayed", "caughtStepRepeated"]],
+      ["invoice", 11, ["errorNotReplayed", "caughtStepRepeated"]],
     ],
   ])("%s", async (_, translate, refusals, expected) => {
     const [card, mail] = [failing(1), failing(refusals)];

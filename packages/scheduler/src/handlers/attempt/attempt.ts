@@ -19,6 +19,8 @@ export interface AttemptHandle {
   readonly tools?: { logOnce(text: string): void } | undefined;
   /** Ends the attempt without waiting for its handler. `runHandler` sets it. */
   endAsSnoozed?: () => void;
+  /** Set once this run has stored the outcome of a step or a wait. */
+  hasProgressed?: boolean;
 }
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */

@@ -112,6 +112,7 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     async save(name, json, fields = {}, write = undefined) {
       const entry = { ...JSON.parse(json), ...fields };
       await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
+      if (fields.position) handle.hasProgressed = true;
       // An outcome is read once, so only what later calls look up is kept.
       if (!fields.position)
         entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });

@@ -1,8 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { earliest } from "../../model/collections.ts";
-import { storedState } from "../../model/job-state.ts";
-import { isActive, isFinished, leaseEndOf } from "../../model/phase.ts";
+import { refusalsOf, storedState } from "../../model/job-state.ts";
+import { isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
 import type {
   JobRecord,
   JobWrite,
@@ -65,7 +65,9 @@ export function memoryStore(now: () => Instant): Store {
     ...listMethods(tables),
     ...retentionMethods(tables, now),
   };
-  return Object.assign(store, { [INTERNAL]: { waits: internal, pauses, beginRound } });
+  const listRefused: InternalStore["listRefused"] = async () =>
+    [...tables.jobs.values()].filter((job) => isQueued(job) && refusalsOf(job));
+  return Object.assign(store, { [INTERNAL]: { waits: internal, pauses, beginRound, listRefused } });
 }
 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {

@@ -1,8 +1,9 @@
 import { FOREVER } from "@mesh/views";
 import { groupBy, sumOf } from "../../model/collections.ts";
 import { groupKeyOf } from "../../model/flow-keys.ts";
+import { REFUSALS_PREFIX } from "../../model/job-state.ts";
 import type { Columns, Statement } from "../database.ts";
-import type { TimedQueuedCount } from "../internal.ts";
+import type { InternalStore, RefusedJob, TimedQueuedCount } from "../internal.ts";
 import {
   type MonitorStore,
   type QueuedCount,
@@ -98,6 +99,12 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
   };
 }
 
+export function refusedJobsReader(database: SqlDatabase): InternalStore["listRefused"] {
+  const { run, now } = database;
+  const { listRefused } = retryStatements(database);
+  return (items) => select<RefusedJob>(run, listRefused, [{ columns: RETRY_WINDOW, items }, now()]);
+}
+
 /** The handlers whose read reached the limit with other Jobs, which may hide due ones. */
 function handlersWithUnreadDue(rows: readonly QueuedCount[], limit: number): ReadonlySet<string> {
   const works = new Set<string>();
@@ -145,7 +152,7 @@ function rollupStatements({ table, rows }: SqlDialect) {
   };
 }
 
-/** Both read a window of the index `jobs_requeued` on either side of the time $2. */
+/** All read a window of the index `jobs_requeued` on either side of the time $2. */
 function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
   const jobs = table("jobs");
   const near = (window: string, columns: string): string => {
@@ -178,6 +185,13 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
       )} found
       cross join ${jobs} j
       where j.${address} = found.address
+      ${INDEX_ORDER}`,
+
+    listRefused: `select refused.* from ${forEachRow(
+      RETRY_WINDOW,
+      `select * from ${near('i."window"', "namespace, id, work, history")}
+        where substr(history, 1, ${REFUSALS_PREFIX.length}) = '${REFUSALS_PREFIX}'`,
+    )} refused
       ${INDEX_ORDER}`,
   };
 }

@@ -13,7 +13,7 @@ import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
 import { listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
-import { sqlMonitor } from "./monitor.ts";
+import { refusedJobsReader, sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
 import { sqlSweeps } from "./sweeps.ts";
@@ -43,6 +43,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const internal: InternalStore = {
     waits: internalWaits,
     pauses: sqlPauses(database, flow),
+    listRefused: refusedJobsReader(database),
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,

@@ -255,9 +255,20 @@ function withOneLoss(all: readonly Interruption[]): Interruption[] {
   return all.filter(({ kind }, index) => kind !== "loss" || index === first);
 }
 
+/** A third refusal in a row delays its Job beyond the pause, which takes virtual time too. */
+function withTwoRefusals(all: readonly Interruption[]): Interruption[] {
+  const [, second = Infinity] = all.flatMap(({ kind }, index) =>
+    kind === "rateLimit" ? index : [],
+  );
+  return all.filter(({ kind }, index) => kind !== "rateLimit" || index <= second);
+}
+
 /** Programs of both kinds, with up to three interruptions. */
 export const interruptedPrograms: fc.Arbitrary<Program> = fc
-  .tuple(oneOf([3, programs], [1, programsWithOutage]), listOf(interruption, 1, 3).map(withOneLoss))
+  .tuple(
+    oneOf([3, programs], [1, programsWithOutage]),
+    listOf(interruption, 1, 3).map(withOneLoss).map(withTwoRefusals),
+  )
   .map(([program, interruptions]) => ({ ...program, interruptions }));
 
 const TIME_FIELDS = ["delay", "startAt", "timeout", "at", "from", "to"];
