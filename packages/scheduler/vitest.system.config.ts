@@ -14,6 +14,7 @@ const SERIAL = [
   "flow/limits",
   "flow/scenarios",
   "harmful-jobs",
+  "migration-locks",
   "migration-operations",
   "pools",
   "replication",

@@ -58,7 +58,7 @@ const NEWER = {
   reason: "the tables were written by a newer release of the server",
   help: "start that release, or a newer one",
 };
-/** These migrations lock tables as they go, so a retry repeats work: they wait longer instead. */
+/** The transactions of a running server can be much longer than those of a worker. */
 const LOCK_TIMEOUT_MS = 5_000;
 
 function migrationTarget(

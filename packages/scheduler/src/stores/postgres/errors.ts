@@ -5,6 +5,7 @@ import { quoteName } from "../sql/builder.ts";
 import { type Index, indexesOf } from "../sql/migrate.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { RENAMED } from "./migrations/maintenance-routines.ts";
+import { OWN_TRANSACTION } from "./names.ts";
 
 export const IDLE_TIMEOUT = "25P03";
 export const LOCK_TIMEOUT = "55P03";
@@ -109,9 +110,6 @@ export function poolExhausted(waitMs: number): StoreError {
     "raise the pool's max, or release its clients sooner",
   );
 }
-
-/** The key of a shared advisory lock that tells the store's own transactions from a service's. */
-export const OWN_TRANSACTION = 0x6d657368;
 
 /**
  * The wait is over by now, so this is an estimate: a stalled session, then the strongest lock, then

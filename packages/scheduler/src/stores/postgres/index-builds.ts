@@ -107,7 +107,7 @@ const checkOwner = (set: WithLargeTable): string => `do $$ begin
 /** A build that is about to commit looks interrupted, so it checks again under the lock. */
 const dropInterrupted = (set: WithLargeTable, index: Index): string => `do $$ begin
     if ${isInvalid(set, index)} then
-      ${lockTables([largeTableOf(set)]).join(";\n      ")};
+      ${lockTables([{ table: largeTableOf(set) }])};
       ${dropIfInvalid(set, index)};
     end if;
   end $$`;

@@ -79,7 +79,7 @@ export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"):
   const statements = [
     `drop table ${unfinishedTable(quoteName(set.schema))}`,
     `if not (${["true", ...indexes.map((index) => isBuilt(set, index))].join(" and ")}) then
-      ${lockTables([table]).join(";\n      ")};
+      ${lockTables([{ table }])};
     end if`,
     ...indexes.map(
       (index) => `if not ${isBuilt(set, index)} then

@@ -61,6 +61,33 @@ const MIGRATIONS = [
   requestLookups,
 ];
 
+/**
+ * The order in which an upgrade first tries to lock tables: see `lockTables`. A decision takes
+ * `schedules` before `jobs`, and a claim takes `handlers`, `jobs`, `work_pauses` and `turns`. A
+ * claim reads `requests` after those. A conversion takes it first, but gives way within 10 ms.
+ */
+const LOCK_ORDER: readonly string[] = [
+  "schedules",
+  "pauses",
+  "handlers",
+  "jobs",
+  "job_view",
+  "work_pauses",
+  "job_counts",
+  "turns",
+  "rate_starts",
+  "workers",
+  "key_locks",
+  "dependencies",
+  "job_data",
+  "notices",
+  "requests",
+  "ledger",
+  "decisions",
+  "rollups",
+  "sweeps",
+];
+
 /** The routines need the columns of all migrations, so they are installed with the last one. */
 function migrationsOf(schema: string): readonly PostgresMigration[] {
   return MIGRATIONS.map((migration, i) => ({
@@ -78,6 +105,7 @@ export const schedulerMigrations = (schema: string): PostgresMigrations & WithLa
   schema,
   stepsTable: "steps",
   lockKey: `mesh:${schema}`,
+  lockOrder: LOCK_ORDER,
   largeTable: "jobs",
   migrations: migrationsOf(quoteName(schema)),
   newer: {

@@ -56,7 +56,7 @@ const declaredIn = (text: string): readonly string[] =>
 /** The functions that a restricted role must be able to call. */
 export const FUNCTIONS: readonly string[] = declaredIn(CALLED + TRIGGERS + PUBLIC).map(versioned);
 
-/** The tables that have triggers, in the order in which migrations lock them. */
+/** The tables that have triggers, which an upgrade of the routines locks. */
 export const TRIGGER_TABLES: readonly string[] = [
   "jobs",
   "handlers",

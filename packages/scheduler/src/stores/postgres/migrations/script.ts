@@ -6,11 +6,11 @@ import {
   immediateStatements,
   type WithLargeTable,
 } from "./deferred.ts";
-import { LOCK_MS, lockTables } from "./table-lock.ts";
+import { LOCK_MS, lockTables, type TableLock } from "./table-lock.ts";
 
 /** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
 export type PostgresMigration = Deferrable & {
-  /** Existing tables that it alters. They are locked before any expensive work. */
+  /** Tables that it alters, beside those that `tablesLockedBy` finds in its statements. */
   readonly locks?: readonly string[];
   /** What it creates that a restricted role needs privileges on. */
   readonly tables?: readonly string[];
@@ -33,6 +33,8 @@ export type PostgresMigration = Deferrable & {
     | { readonly isCompatible: true; readonly marker: string }
   );
 
+type Routines = NonNullable<PostgresMigration["routines"]>;
+
 /** The migrations of one set of tables. The names must be safe inside a string literal. */
 export interface PostgresMigrations {
   readonly schema: string;
@@ -40,8 +42,10 @@ export interface PostgresMigrations {
   readonly stepsTable: string;
   /** Names the advisory lock that serializes migrations. All releases must use the same. */
   readonly lockKey: string;
-  /** The wait for each table lock; `LOCK_MS` if absent. */
+  /** The wait for a table lock; `LOCK_MS` if absent. */
   readonly lockTimeoutMs?: number;
+  /** The order in which running processes usually take the tables. Others are locked last. */
+  readonly lockOrder?: readonly string[];
   /** The table that grows without bound, if any: see deferred.ts. */
   readonly largeTable?: string;
   readonly migrations: readonly PostgresMigration[];
@@ -100,6 +104,7 @@ begin
   end if;
   create table if not exists ${schema}.${set.stepsTable} (step int primary key);
   applied_step := ${recordedStep(set)};
+  ${lockTables(pendingLocks(set), set.lockTimeoutMs)};
 ${blocks.join("\n")}
   perform set_config('lock_timeout', previous_lock_timeout, true);
 end
@@ -131,20 +136,48 @@ const ifExists = (grant: string): string =>
   `do 'begin ${grant.replaceAll("'", "''")};
     exception when undefined_table or undefined_function then null; end'`;
 
+/** The start of a statement that locks a table or view against writes, up to its name. */
+const ALTERS =
+  /^(?:(?:alter|drop) table|create or replace view|create (?:unique )?index \w+ on|(?:create|drop) trigger .*? on)\s+(?:if exists )?[^\s.]+\.(\w+)/s;
+
+/** The tables and views that must be locked before the migration, if they exist by then. */
+export const tablesLockedBy = ({
+  locks = [],
+  statements,
+}: PostgresMigration): readonly string[] => [
+  ...locks,
+  ...statements.flatMap((statement) => ALTERS.exec(statement)?.[1] ?? []),
+];
+
+/**
+ * The locks of all pending migrations, which are taken before the first. Locks that were taken
+ * step by step would deadlock with workers, and a timeout would waste the earlier steps.
+ */
+function pendingLocks(set: PostgresMigrations): readonly TableLock[] {
+  const lockedBy = set.migrations.map(tablesLockedBy);
+  return [...new Set([...(set.lockOrder ?? []), ...lockedBy.flat()])].flatMap((name) => {
+    const lastStep = lockedBy.findLastIndex((names) => names.includes(name)) + 1;
+    if (lastStep === 0) return [];
+    const stale = set.migrations.flatMap(({ routines }, i) =>
+      routines !== undefined && lockedBy[i]?.includes(name) ? isStale(set, routines) : [],
+    );
+    const when = [`applied_step < ${lastStep}`, ...stale].join(" or ");
+    return { table: `${quoteName(set.schema)}.${name}`, when };
+  });
+}
+
 function applyIfPending(
   set: PostgresMigrations,
   migration: PostgresMigration,
   step: number,
 ): string {
   const schema = quoteName(set.schema);
-  const tables = (migration.locks ?? []).map((table) => `${schema}.${table}`);
-  const locks = lockTables(tables, set.lockTimeoutMs);
   const record = `insert into ${schema}.${set.stepsTable}
       select generate_series(1, ${step}) except select step from ${schema}.${set.stepsTable}
       on conflict do nothing`;
   const when = (condition: string, statements: readonly string[]): string =>
     `  if ${condition} then
-    ${[...locks, ...statements].join(";\n    ")};
+    ${statements.join(";\n    ")};
   end if;`;
   const { isCompatible, routines } = migration;
   const statements = hasLargeTable(set)
@@ -152,9 +185,11 @@ function applyIfPending(
     : migration.statements;
   const once = when(`applied_step < ${step}`, isCompatible ? statements : [...statements, record]);
   if (routines === undefined) return once;
-  const isStale = `applied_step <= ${set.migrations.length} and not (${routines.areCurrent})`;
-  return `${once}\n${when(isStale, routines.statements)}`;
+  return `${once}\n${when(isStale(set, routines), routines.statements)}`;
 }
+
+const isStale = ({ migrations }: PostgresMigrations, { areCurrent }: Routines): string =>
+  `applied_step <= ${migrations.length} and not (${areCurrent})`;
 
 /**
  * An expression for the last applied step. Markers count too, because the steps table is empty
