@@ -8,7 +8,7 @@ import { LOCK_TIMEOUT, PERMISSION_DENIED, sqlStateOf } from "./errors.ts";
 import { advance, type BuildDecision, findBlocker, hasDeferredWork } from "./index-builds.ts";
 import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
-import { postgresTarget } from "./migrations/script.ts";
+import { migrationLock, postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
@@ -58,7 +58,7 @@ export async function migrateWithRetries(
         await withReminder(warn, () => upgrade(calls, schema, { warn, isCancelled })).catch(
           (error) => explainDenial(schema, error),
         );
-      }
+      } else await repair(calls, schema);
       return;
     } catch (error) {
       if (sqlStateOf(error) !== LOCK_TIMEOUT) throw failure(schema, error);
@@ -146,6 +146,16 @@ async function upgrade(
     if (kind === "done") return;
     if (kind === "wait") await sleep(RETRY_MS);
   }
+}
+
+/** Makes the repair that an upgrade includes, in a schema that needs none. */
+async function repair(calls: Calls, schema: string): Promise<void> {
+  const set = schedulerMigrations(schema);
+  if (set.repair === undefined) return;
+  const [row] = await calls.run(`select ${set.repair.isNeeded} as is_needed`, []);
+  if (!row?.is_needed) return;
+  const text = `do $$ begin perform ${migrationLock(set)}; ${set.repair.statement}; end $$`;
+  await withMigrationSession(calls, ({ run }) => run(text, []));
 }
 
 /** Stops waiting for a build once `check` throws. The server may still complete that build. */

@@ -18,6 +18,7 @@ import { upkeep } from "./016-upkeep.ts";
 import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
 import { requests } from "./018-requests.ts";
 import { requestLookups } from "./019-request-lookups.ts";
+import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
@@ -108,6 +109,7 @@ export const schedulerMigrations = (schema: string): PostgresMigrations & WithLa
   lockOrder: LOCK_ORDER,
   largeTable: "jobs",
   migrations: migrationsOf(quoteName(schema)),
+  repair: revokeDefault(quoteName(schema)),
   newer: {
     reason: `the schema ${schema} was written by a newer release of @mesh/scheduler`,
     help: "install that release, or a newer one, in every process",

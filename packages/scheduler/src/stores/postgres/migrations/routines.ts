@@ -199,15 +199,19 @@ const dropUnusedFunction = (schema: string): string =>
       and strpos(prosrc, 'routines version') > 0)
     then drop function ${schema}.notice_deletion(); end if`;
 
+/** A query for the quoted names of the roles that may write Jobs. */
+export const listWriters = (schema: string): string =>
+  `select distinct case grantee when 0 then 'public' else grantee::regrole::text end
+        from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
+        where oid = '${schema}.jobs'::regclass
+          and privilege_type in ('INSERT', 'UPDATE', 'DELETE')`;
+
 /** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
 const grantToWriters = (schema: string): string => `declare
       writer text;
       routine text;
     begin
-      for writer in
-        select distinct case grantee when 0 then 'public' else grantee::regrole::text end
-        from pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner)))
-        where oid = '${schema}.jobs'::regclass and privilege_type in ('INSERT', 'UPDATE', 'DELETE')
+      for writer in ${listWriters(schema)}
       loop
         execute 'grant select, insert, update, delete
           on ${schema}.turns, ${schema}.key_locks, ${schema}.notices, ${schema}.sweeps,

@@ -35,6 +35,14 @@ export type PostgresMigration = Deferrable & {
 
 type Routines = NonNullable<PostgresMigration["routines"]>;
 
+/** Restores what a current schema can lose. It locks no table, and no store depends on it. */
+export interface Repair {
+  /** An SQL condition, which is false in a session that may not make the repair. */
+  readonly isNeeded: string;
+  /** PL/pgSQL that does nothing unless it is needed. */
+  readonly statement: string;
+}
+
 /** The migrations of one set of tables. The names must be safe inside a string literal. */
 export interface PostgresMigrations {
   readonly schema: string;
@@ -49,6 +57,7 @@ export interface PostgresMigrations {
   /** The table that grows without bound, if any: see deferred.ts. */
   readonly largeTable?: string;
   readonly migrations: readonly PostgresMigration[];
+  readonly repair?: Repair;
   readonly newer: MigrationTarget["newer"];
 }
 
@@ -89,6 +98,7 @@ const hasLargeTable = (set: PostgresMigrations): set is PostgresMigrations & Wit
 function stepsStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
   const schema = quoteName(set.schema);
   const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
+  if (set.repair !== undefined) blocks.push(`  ${set.repair.statement};`);
   if (hasLargeTable(set)) blocks.push(finishingBlock(set, finishes));
   return `do $migration$
 declare
@@ -136,9 +146,17 @@ const ifExists = (grant: string): string =>
   `do 'begin ${grant.replaceAll("'", "''")};
     exception when undefined_table or undefined_function then null; end'`;
 
-/** The start of a statement that locks a table or view against writes, up to its name. */
-const ALTERS =
-  /^(?:(?:alter|drop) table|create or replace view|create (?:unique )?index \w+ on|(?:create|drop) trigger .*? on)\s+(?:if exists )?[^\s.]+\.(\w+)/s;
+/** The commands that lock a table or view against writes, up to its name. */
+const ALTERING = [
+  "(?:alter|drop) table",
+  "create or replace view",
+  "create (?:unique )?index \\w+ on",
+  "(?:create|drop) trigger .*? on",
+];
+const ALTERS = /* @__PURE__ */ new RegExp(
+  `^(?:${ALTERING.join("|")})\\s+(?:if exists )?[^\\s.]+\\.(\\w+)`,
+  "s",
+);
 
 /** The tables and views that must be locked before the migration, if they exist by then. */
 export const tablesLockedBy = ({
