@@ -11,4 +11,10 @@ export interface ChangedTest {
   readonly reason: string;
 }
 
-export const CHANGED_TESTS: readonly ChangedTest[] = [];
+export const CHANGED_TESTS: readonly ChangedTest[] = [
+  {
+    path: "packages/scheduler/system/failover.test.ts",
+    title: "a queued request that becomes a silent connection attempt frees its place",
+    reason: "It pins the closing of connection attempts, which also hit those of the application.",
+  },
+];

@@ -1,10 +1,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import type pg from "pg";
-import { expect, it, onTestFinished, vi } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { createScheduler } from "../src/index.ts";
+import { migrate, postgresStore } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
+import { connect, release } from "../src/stores/postgres/pool.ts";
 import type { Store } from "../src/stores/store.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
@@ -278,3 +280,87 @@ it.each(["before", "after"])(
     expect({ calls, rows }).toEqual({ calls: 2, rows: [{ one: 1 }] });
   },
 );
+
+it("an enqueue that is stored while the event loop is blocked resolves", async () => {
+  const { newPool, newScheduler, admin, schema } = postgresFixture();
+  const pool = newPool({ query_timeout: 2_000 });
+  const { scheduler } = newScheduler(pool);
+  await scheduler.enqueue({ work: "mail" });
+  // With an idle client, a cancellation is sent before the response is read.
+  const clients = await Promise.all([1, 2, 3].map(() => pool.connect()));
+  let blocks = 0;
+  for (const client of clients) {
+    const query = client.query.bind(client) as (config: pg.QueryConfig) => never;
+    vi.spyOn(client, "query").mockImplementation(((config: pg.QueryConfig) => {
+      const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_800);
+      if (config.text.includes(".enqueue_new") && ++blocks === 1) setImmediate(block);
+      return query(config);
+    }) as never);
+    client.release();
+  }
+  expect(await scheduler.enqueue({ work: "mail" })).toMatchObject({ isNew: true });
+  expect([blocks, (await admin.query(`select from ${schema}.jobs`)).rowCount]).toEqual([1, 2]);
+});
+
+it("a pool with binary results runs Jobs, and keeps them for the application", async () => {
+  const { newPool, newScheduler, codes } = postgresFixture();
+  const pool = newPool({ binary: true, max: 3 } as pg.PoolConfig);
+  const { scheduler } = newScheduler(pool);
+  await scheduler.start();
+  const transaction = await pool.connect();
+  await transaction.query("begin");
+  await scheduler.enqueue({ work: "mail", id: "größe" }, { transaction });
+  await transaction.query("commit").finally(() => transaction.release());
+  const { id } = await scheduler.enqueue({ work: "mail", priority: 200 });
+  for (const one of ["größe", id]) {
+    expect(await scheduler.waitFor(one)).toMatchObject({ id: one, status: "succeeded" });
+  }
+  expect(codes("store.unreachable")).toEqual([]);
+  expect((await pool.query("select $1::int", [1])).fields[0]?.format).toBe("binary");
+});
+
+describe("a role that may not read pg_stat_activity", () => {
+  async function setUp(config: pg.PoolConfig = {}) {
+    const { newPool } = postgresFixture();
+    const url = new URL(await freshDatabase());
+    const admin = newPool({ connectionString: url.href });
+    const database = url.pathname.slice(1);
+    const role = `blind_${database}`;
+    await admin.query(`create role ${role} login; grant create on database ${database} to ${role};
+      revoke select on pg_stat_activity from public`);
+    onTestFinished(async () => {
+      await admin.query(`drop owned by ${role} cascade; drop role ${role}`);
+    });
+    url.username = role;
+    const pool = newPool({ connectionString: url.href, ...config });
+    const scheduler = createScheduler({ store: postgresStore(pool) });
+    onTestFinished(() => scheduler.stop());
+    await scheduler.enqueue({ work: "mail" });
+    return { admin, pool, scheduler };
+  }
+
+  it("recovers from a dropped connection", async () => {
+    const { pool, scheduler } = await setUp();
+    release(pool, await connect(pool), true);
+    expect(await scheduler.enqueue({ work: "mail" })).toMatchObject({ isNew: true });
+  });
+
+  it("still cancels a slow call", async () => {
+    const { admin, scheduler } = await setUp({ query_timeout: 5_000 });
+    await admin.query(`create function mesh.slow() returns trigger language plpgsql
+        as 'begin perform pg_sleep(8); return null; end';
+      create trigger slow after insert on mesh.jobs execute function mesh.slow()`);
+    const enqueued = scheduler.enqueue({ work: "mail" });
+    await expect(enqueued).rejects.toMatchObject({ cause: { code: "57014" } });
+  });
+
+  it("builds the indexes of an upgrade", async () => {
+    const { pool } = await setUp();
+    await pool.query(`drop index mesh.jobs_failed_newest;
+      create table mesh.unfinished_migration (
+        index_name text, started_at timestamptz default now())`);
+    await migrate(pool);
+    const built = await pool.query("select from pg_indexes where indexname = 'jobs_failed_newest'");
+    expect(built.rowCount).toBe(1);
+  });
+});

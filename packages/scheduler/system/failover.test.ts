@@ -164,14 +164,36 @@ it("an enqueue fails if its handler holds the last client of a pool with a timeo
   expect(await outcomes()).toEqual([expect.stringMatching(/exhausted/)]);
 });
 
-it("a queued request that becomes a silent connection attempt frees its place", async () => {
-  const { pool, proxy } = await setUp({}, { max: 1 });
+it.each(["before", "after"])(
+  "silent attempts of the application stay open and are named: made %s the store",
+  async (when) => {
+    const proxy = await startProxy();
+    const config = { connectionString: proxy.url, query_timeout: 200, max: 2 };
+    const pool = postgresFixture().newPool(config);
+    onTestFinished(proxy.cut);
+    proxy.silenceNew();
+    let failures = 0;
+    const attempt = () => [1, 2].map(() => pool.connect().catch(() => failures++));
+    if (when === "before") attempt();
+    const { run } = postgresStore(pool).database as Database;
+    if (when === "after") attempt();
+    // Only the first call of each round waits in the pool, and the others wait for it.
+    for (let round = 0; round < 3; round++) {
+      const errors = await Promise.all([1, 2, 3].map(() => run("select", []).catch((e) => e)));
+      for (const { code, help } of errors) {
+        expect(help).toContain("connectionTimeoutMillis");
+        if (when === "after") expect(code).toBe("unreachable");
+      }
+    }
+    expect([failures, pool.totalCount]).toEqual([0, 2]);
+  },
+);
+
+it("calls that compete for one idle client leave no silent attempt in the pool", async () => {
+  const { pool, proxy } = await setUp({});
   const { run } = postgresStore(pool).database as Database;
-  const client = await pool.connect();
+  await run("select", []);
   proxy.silenceNew();
-  const queued = run("select", []);
-  await waitUntil(() => pool.waitingCount === 1);
-  client.release(true);
-  await expect(queued).rejects.toMatchObject({ code: "unreachable" });
-  await waitUntil(() => pool.totalCount === 0, "the end of the attempt");
+  await Promise.allSettled([1, 2, 3].map(() => run("select pg_sleep(0.1)", [])));
+  await waitUntil(() => pool.totalCount === pool.idleCount, "the end of the attempts");
 });

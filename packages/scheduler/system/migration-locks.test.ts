@@ -153,7 +153,7 @@ it.each([
   "create index second_id on mesh.second (id)",
   `create trigger skip before update of id
     on mesh.second for each row execute function suppress_redundant_updates_trigger()`,
-])("a migration of a server's tables needs one try beside a transaction (%#)", async (statement) => {
+])("a migration of a server's tables needs one try (%#)", async (statement) => {
   const pool = await outdatedStore(ROUTINES_ONLY);
   await pool.query(`create table mesh.first (id int); create table mesh.second (id int);
     create sequence mesh.tries`);

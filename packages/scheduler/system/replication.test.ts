@@ -4,7 +4,10 @@ import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers, type SchedulerEvent } from "../src/index.ts";
 import { migrate, postgresStore } from "../src/postgres.ts";
+import type { Run } from "../src/stores/database.ts";
+import { lockError } from "../src/stores/postgres/errors.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
+import { connect, release } from "../src/stores/postgres/pool.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { type ReplicatedCluster, startReplicatedCluster } from "./replicated-cluster.ts";
@@ -251,5 +254,37 @@ it("a call that commits after its cancellation was sent has an unknown outcome",
   await expect(scheduler.enqueue(mail)).rejects.toMatchObject({
     code: "unreachable",
     reason: "the outcome of a call to PostgreSQL is unknown: it was cancelled while it committed",
+  });
+});
+
+it.each([
+  [
+    "commits in a loop",
+    "for i in 1..2 loop perform pg_sleep(1.5); insert into backfill values (i); commit; end loop",
+  ],
+  ["commits once", "perform pg_sleep(1.5); insert into backfill values (1)"],
+])("an application's long statement that %s is no sign of a lost standby", async (_, body) => {
+  const { open, loseStandby, schema } = await setUp({ config: { query_timeout: 2_000 } });
+  const { scheduler, pool } = await open();
+  await admin.query(`create table ${schema}.backfill (n int)`);
+  // The pause keeps the commit in its wait, which a healthy standby ends within milliseconds.
+  await loseStandby();
+  void admin.query(`do $$ begin ${body.replace("backfill", `${schema}.backfill`)}; end $$`);
+  await waitUntil(async () => (await waitingCommits()) === 1, "the commit");
+  release(pool, await connect(pool), true);
+  expect(await outcomeOf(scheduler.job("absent"))).toBe("resolved");
+});
+
+it("a lock of a statement that commits in a loop is not part of an outage", async () => {
+  const { loseStandby, restoreStandby, schema } = await setUp({ config: {} });
+  onTestFinished(restoreStandby);
+  await loseStandby();
+  void admin.query(`do $$ begin
+    perform pg_sleep(4); commit; insert into ${schema}.key_locks values (1); commit; end $$`);
+  await waitUntil(async () => (await waitingCommits()) === 1, "the commit");
+  const run: Run = async (text, values) => (await admin.query(text, [...values])).rows;
+  expect(await lockError(run, { schema, retryMs: 8_000 }, undefined)).toMatchObject({
+    code: "locked",
+    reason: expect.stringContaining("on key_locks"),
   });
 });

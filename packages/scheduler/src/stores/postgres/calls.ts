@@ -6,7 +6,6 @@ import {
   LOCK_TIMEOUT,
   lockError,
   noResponse,
-  poolExhausted,
   READ_ONLY,
   sqlStateOf,
   translate,
@@ -15,8 +14,8 @@ import type { PostgresPool, Timeouts } from "./pool.ts";
 import {
   checkoutsOn,
   connect,
+  fullPoolError,
   ignore,
-  isHeldByService,
   release,
   sharedOn,
   sizeOf,
@@ -87,9 +86,11 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   const checkouts = checkoutsOn(pool);
   /** Why a call has had no turn since `queuedAt`. Calls that wait for a lock keep timing out. */
   const queueError = (queuedAt: number): unknown => {
-    if (isHeldByService(pool, queuedAt)) return poolExhausted(defaults.responseMs);
+    const full = fullPoolError(pool, queuedAt, defaults.responseMs);
+    if (full?.code === "poolExhausted") return full;
     const { error, at = -Infinity } = usage.lastLock ?? {};
-    return performance.now() - at < lockRetryMs(pool) ? error : noResponse(defaults.responseMs);
+    if (performance.now() - at < lockRetryMs(pool)) return error;
+    return full ?? noResponse(defaults.responseMs);
   };
   const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);

@@ -67,6 +67,10 @@ export function sqlStateOf(error: unknown): string {
   return String((original as { code?: unknown } | undefined)?.code);
 }
 
+/** For a read of a system view that an operator may have revoked: a denial returns no rows. */
+export const noRowsIfDenied = (error: unknown): Promise<readonly never[]> =>
+  sqlStateOf(error) === PERMISSION_DENIED ? Promise.resolve([]) : Promise.reject(error);
+
 /** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
 export function translate(error: unknown): unknown {
   if (isStoreError(error)) return error;
@@ -102,14 +106,30 @@ export function unconfirmedCommit(why: string, cause?: unknown): StoreError {
   return new StoreError("unreachable", reason, help, cause);
 }
 
-export function poolExhausted(waitMs: number): StoreError {
+const LIMIT_ATTEMPTS =
+  "set connectionTimeoutMillis on the pool, or a silent connection attempt keeps its slot";
+
+export function poolExhausted(waitMs: number, mayBeAttempts = false): StoreError {
   const reason = `the PostgreSQL pool is exhausted: no client became free within ${waitMs} ms`;
+  const help = "raise the pool's max, or release its clients sooner";
   return new StoreError(
     "poolExhausted",
     reason,
-    "raise the pool's max, or release its clients sooner",
+    mayBeAttempts ? `${help}; ${LIMIT_ATTEMPTS}` : help,
   );
 }
+
+/** For a full pool that has connection attempts without a timeout. */
+export function silentAttempts(waitMs: number): StoreError {
+  const { reason, help } = noResponse(waitMs);
+  return new StoreError("unreachable", reason, `${help}; ${LIMIT_ATTEMPTS}`);
+}
+
+/**
+ * The earliest start of a wait of the session `a` in `pg_stat_activity`. A procedure that commits
+ * begins transactions without a change of its state.
+ */
+export const WAITS_SINCE = "greatest(a.state_change, a.xact_start)";
 
 /**
  * The wait is over by now, so this is an estimate: a stalled session, then the strongest lock, then
@@ -117,7 +137,7 @@ export function poolExhausted(waitMs: number): StoreError {
  */
 const LOCK_HOLDER = `
   select l.pid, l.mode, c.relname, a.application_name,
-    case when a.state_change < clock_timestamp() - $2::float8 * interval '1 ms' then
+    case when ${WAITS_SINCE} < clock_timestamp() - $2::float8 * interval '1 ms' then
       case when a.wait_event = 'SyncRep' then 'a synchronous standby'
         when a.wait_event_type = 'Client' and a.pid in (select pid from pg_locks
           where locktype = 'advisory' and (classid, objid, objsubid) = (0, ${OWN_TRANSACTION}, 1))

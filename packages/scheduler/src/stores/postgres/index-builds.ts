@@ -5,6 +5,7 @@
 import type { Run } from "../database.ts";
 import { quoteName } from "../sql/builder.ts";
 import type { Index } from "../sql/migrate.ts";
+import { noRowsIfDenied } from "./errors.ts";
 import {
   canFinish,
   deferredIndexes,
@@ -42,8 +43,9 @@ export async function advance(
   await run("select from pg_namespace limit 1", []);
   if (!(await hasDeferredWork(run, set))) return { kind: "done" };
   await run(checkOwner(set), []);
+  const [{ sees_activity } = {}] = await run(SEES_ACTIVITY, []);
   // Read first: a build that ends after this must not be taken for an interrupted one.
-  const isTableBusy = (await run(listBuilders(set), [])).length > 0;
+  const isTableBusy = (await run(listBuilders(set, sees_activity === true), [])).length > 0;
   const index = await firstMissing(run, set);
   if (index === undefined) {
     await run(migrationStatement(set), []);
@@ -62,7 +64,7 @@ export async function advance(
 
 /** The process of the oldest transaction that a build would have to wait for, if it is visible. */
 export async function findBlocker(run: Run): Promise<number | undefined> {
-  const [row] = await run(OLDEST_SNAPSHOT, []);
+  const [row] = await run(OLDEST_SNAPSHOT, []).catch(noRowsIfDenied);
   return row?.pid as number | undefined;
 }
 
@@ -79,11 +81,18 @@ async function firstMissing(run: Run, set: WithLargeTable): Promise<Index | unde
   return indexes.find(({ name }) => !built[name]);
 }
 
-/** Autovacuum takes the same lock as a build, but has no user, and yields. */
-const listBuilders = (set: WithLargeTable): string => `select pid
-  from pg_locks join pg_stat_activity using (pid)
-  where relation = '${largeTableOf(set)}'::regclass and datname = current_database()
-    and mode = 'ShareUpdateExclusiveLock' and usesysid is not null`;
+const SEES_ACTIVITY = "select has_table_privilege('pg_stat_activity', 'select') as sees_activity";
+const HAS_USER = "pid in (select pid from pg_stat_activity where usesysid is not null)";
+
+/**
+ * Autovacuum takes the same lock as a build, but has no user, and yields. A role that cannot see
+ * the users waits for both.
+ */
+const listBuilders = (set: WithLargeTable, seesActivity: boolean): string => `select pid
+  from pg_locks
+  where relation = '${largeTableOf(set)}'::regclass and mode = 'ShareUpdateExclusiveLock'
+    and database = (select oid from pg_database where datname = current_database())
+    and ${seesActivity ? HAS_USER : "true"}`;
 
 /** $1 is the name of the index. It returns no row if another process is about to build it. */
 function recordBuild({ schema }: WithLargeTable): string {

@@ -1,12 +1,12 @@
 import { randomInt } from "node:crypto";
 import type { Row } from "../database.ts";
 import type { Calls } from "./calls.ts";
-import { sqlStateOf, unconfirmedCommit } from "./errors.ts";
+import { noRowsIfDenied, PERMISSION_DENIED, sqlStateOf, unconfirmedCommit } from "./errors.ts";
 import { versioned } from "./migrations/routines.ts";
 import { quoteIfReserved } from "./names.ts";
 import { ignore } from "./pool.ts";
 import type { Session } from "./session.ts";
-import { clearTimer, setTimer } from "./waiting.ts";
+import { setTimerWithGrace } from "./waiting.ts";
 
 /** Calls a function of `routines/operations.sql`, optionally with a shorter wait for locks. */
 export type CallOperation = (
@@ -19,14 +19,18 @@ export type CallOperation = (
 /** The SQLSTATE with which a function asks to be called again in a transaction block. */
 const NEEDS_BLOCK = "MSH02";
 
-/**
- * $1 is the id of a call. Its lock finds the backend also behind a pooler. A commit that waits for
- * a standby is left waiting, because a cancellation would make its rows visible without one.
- */
-const CANCEL = `select pg_cancel_backend(pid) from pg_locks
+/** $1 is the id of a call. Its lock finds the backend also behind a pooler. */
+const cancelIf = (condition: string): string => `select pg_cancel_backend(pid) from pg_locks
   where locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'
     and (classid::bigint << 32) + objid::bigint = $1
-    and pid not in (select pid from pg_stat_activity where wait_event = 'SyncRep')`;
+    and ${condition}`;
+
+/** A commit that waits for a standby is left waiting, or its rows would be visible without one. */
+const CANCEL = cancelIf(
+  "pid not in (select pid from pg_stat_activity where wait_event = 'SyncRep')",
+);
+/** For a role that may not read `pg_stat_activity`. */
+const CANCEL_WITHOUT_STANDBY = cancelIf("current_setting('synchronous_standby_names') = ''");
 
 /** A call is one statement, unless the defaults of the database or role need to be overridden. */
 export function operationCaller(calls: Calls, schema: string): CallOperation {
@@ -38,28 +42,54 @@ export function operationCaller(calls: Calls, schema: string): CallOperation {
     const values = [schema, Math.min(lockMs, timeouts.lockMs), timeouts.statementMs, id, ...given];
     const text = `select * from ${prefix}.${versioned(name)}(${values.map((_, i) => `$${i + 1}`)})`;
     if (!needsBlock) {
-      let isCancelSent = false;
-      const cancel = ({ run }: Session): Promise<unknown> => {
-        isCancelSent = true;
-        return run(CANCEL, [id]);
-      };
-      const timer = setTimer(
-        // Slow calls may hold all ordinary slots.
-        () => calls.withSession(cancel, { isUrgent: true }).catch(ignore),
-        timeouts.statementMs,
-      );
       try {
-        const rows = await session.runBare(text, values);
-        // The commit may have begun to wait just before the cancellation arrived.
-        if (isCancelSent) throw unconfirmedCommit("it was cancelled while it committed");
-        return rows;
+        return await withCancellation(
+          calls,
+          session.runBare(text, values),
+          id,
+          timeouts.statementMs,
+        );
       } catch (error) {
         if (sqlStateOf(error) !== NEEDS_BLOCK) throw error;
         needsBlock = true;
-      } finally {
-        clearTimer(timer);
       }
     }
     return session.run(text, values);
   };
+}
+
+/** Settles like the call with this id, and cancels it on the server after `timeoutMs`. */
+async function withCancellation<T>(
+  calls: Calls,
+  call: Promise<T>,
+  id: number,
+  timeoutMs: number,
+): Promise<T> {
+  let isSettled = false;
+  let mayBeCancelled: Promise<boolean> | undefined;
+  const cancel = async (session: Session): Promise<void> => {
+    if (isSettled) return;
+    const found = sendCancellation(session, id);
+    mayBeCancelled = found.catch(() => true);
+    await found;
+  };
+  // Slow calls may hold all ordinary slots.
+  const onTimeout = () => void calls.withSession(cancel, { isUrgent: true }).catch(ignore);
+  const clear = setTimerWithGrace(onTimeout, timeoutMs);
+  const result = await call.finally(() => {
+    isSettled = true;
+    clear();
+  });
+  // The commit may have begun to wait just before the cancellation arrived.
+  if (await mayBeCancelled) throw unconfirmedCommit("it was cancelled while it committed");
+  return result;
+}
+
+/** False if the call has already ended, or may not be cancelled. */
+async function sendCancellation({ run }: Session, id: number): Promise<boolean> {
+  const rows = await run(CANCEL, [id]).catch((error: unknown) => {
+    if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;
+    return run(CANCEL_WITHOUT_STANDBY, [id]).catch(noRowsIfDenied);
+  });
+  return rows.length > 0;
 }

@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { StoreError, typeError } from "../../model/errors.ts";
-import { connectionError, noResponse, poolExhausted } from "./errors.ts";
-import { setTimer, UNLIMITED_MS, withTimeout } from "./waiting.ts";
+import { connectionError, noResponse, poolExhausted, silentAttempts } from "./errors.ts";
+import { nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
 export interface PostgresClient {
@@ -42,13 +42,6 @@ interface PoolState {
   readonly idleCount?: number;
   readonly waitingCount?: number;
   readonly ending?: boolean;
-  /** Private to `pg`, which has no other way to reach a connection attempt. */
-  readonly _clients?: readonly PoolMember[];
-}
-
-interface PoolMember {
-  readonly _connecting?: boolean;
-  readonly connection?: { readonly stream?: { destroy(): void } };
 }
 
 /** The server's limits are shorter than the client's, so no abandoned statement keeps running. */
@@ -95,6 +88,7 @@ export function adoptPool(name: string, pool: PostgresPool): void {
     throw typeError("invalidArgument", `${name} uses pg-native, which is not supported: ${fix}`);
   }
   sharedOn(pool, "errorListener", () => pool.on("error", ignore));
+  holdersOn(pool);
   sharedOn(pool, "releaseListener", () => {
     const events = pool as unknown as NodeJS.EventEmitter;
     events.on("acquire", (client) => Reflect.set(Object(client), IS_RELEASED, false));
@@ -128,32 +122,63 @@ interface Checkouts {
 export const checkoutsOn = (pool: PostgresPool): Checkouts =>
   sharedOn(pool, "checkouts.1", () => ({ inCalls: 0, discardedAt: -Infinity }));
 
-/**
- * Whether the service's own clients explain a wait that began at `since`. In an outage, the pool is
- * full too: of unanswered calls, connection attempts, or clients that have lost their server.
- */
-export function isHeldByService(pool: PostgresPool, since: number): boolean {
-  const { totalCount = 0, idleCount = 0 } = pool as PoolState;
-  const { inCalls, discardedAt } = checkoutsOn(pool);
-  const isFull = idleCount === 0 && totalCount >= sizeOf(pool);
-  return isFull && inCalls === 0 && discardedAt < since && connectingOn(pool).length === 0;
+/** The clients of a pool that anybody has checked out, as its events report them. */
+interface Holders {
+  readonly clients: Set<unknown>;
+  /** At most this many slots are in use since before the first store: by clients or attempts. */
+  unknown: number;
 }
 
-const connectingOn = (pool: PostgresPool): readonly PoolMember[] =>
-  (pool as PoolState)._clients?.filter((client) => client._connecting) ?? [];
+function holdersOn(pool: PostgresPool): Holders {
+  return sharedOn(pool, "holders.1", () => {
+    const holders: Holders = { clients: new Set(), unknown: slotsInUse(pool) };
+    const events = pool as unknown as NodeJS.EventEmitter;
+    events.on("acquire", (client) => {
+      holders.clients.add(client);
+      holders.unknown = Math.min(holders.unknown, slotsInUse(pool) - holders.clients.size);
+    });
+    events.on("release", (_, client) => {
+      if (!holders.clients.delete(client)) holders.unknown = Math.max(holders.unknown - 1, 0);
+    });
+    return holders;
+  });
+}
+
+function slotsInUse(pool: PostgresPool): number {
+  const { totalCount = 0, idleCount = 0 } = pool as PoolState;
+  return totalCount - idleCount;
+}
 
 /**
- * A queued request can become a connection attempt, which then has no timeout and keeps its place
- * in the pool forever. This ends the current attempts that get no response for another `waitMs`.
+ * The error for a wait that began at `since`, if a full pool explains it. The service is blamed
+ * only if it holds the clients. In an outage, the pool is full too: of unanswered calls, connection
+ * attempts, or clients that have lost their server.
  */
-function limitAttempts(pool: PostgresPool, waitMs: number): void {
-  for (const client of connectingOn(pool)) {
-    setTimer(() => client._connecting && client.connection?.stream?.destroy(), waitMs).unref();
-  }
+export function fullPoolError(
+  pool: PostgresPool,
+  since: number,
+  waitMs: number,
+): StoreError | undefined {
+  if (slotsInUse(pool) < sizeOf(pool)) return undefined;
+  const { connectionTimeoutMillis }: PoolOptions = pool.options ?? {};
+  const { clients, unknown } = holdersOn(pool);
+  const hasAttempts = slotsInUse(pool) > clients.size + unknown;
+  if (hasAttempts) return connectionTimeoutMillis ? undefined : silentAttempts(waitMs);
+  const { inCalls, discardedAt } = checkoutsOn(pool);
+  if (inCalls > 0 || discardedAt >= since) return undefined;
+  return poolExhausted(waitMs, unknown > 0 && !connectionTimeoutMillis);
 }
 
 /** Checks out a client within a time limit, or rejects with a `StoreError`. */
 export function connect(pool: PostgresPool): Promise<PostgresClient> {
+  const { idleCount = 0, waitingCount = 0 } = pool as PoolState;
+  // The pool hands out its idle clients on the next tick. A request behind those that get them
+  // would be queued, and could become a connection attempt without our timeout.
+  const areIdlePromised = idleCount > 0 && idleCount <= waitingCount;
+  return areIdlePromised ? nextTick().then(() => checkOut(pool)) : checkOut(pool);
+}
+
+function checkOut(pool: PostgresPool): Promise<PostgresClient> {
   const options: PoolOptions = pool.options ?? {};
   const configuredMs = options.connectionTimeoutMillis;
   const waitMs = configuredMs || timeoutsOf(pool).responseMs;
@@ -163,9 +188,8 @@ export function connect(pool: PostgresPool): Promise<PostgresClient> {
   let isAbandoned = false;
   const timedOut = (cause?: unknown): unknown => {
     isAbandoned = true;
-    if (isQueued && !configuredMs) limitAttempts(pool, waitMs);
-    if (!isQueued || !isHeldByService(pool, startedAt)) return noResponse(waitMs, cause);
-    const error = poolExhausted(waitMs);
+    const error = isQueued ? fullPoolError(pool, startedAt, waitMs) : undefined;
+    if (error === undefined) return noResponse(waitMs, cause);
     // Callers know the expiry of the pool's own timeout by the code `unreachable`.
     return configuredMs ? new StoreError("unreachable", error.reason, error.help, error) : error;
   };

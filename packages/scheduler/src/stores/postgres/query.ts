@@ -11,6 +11,7 @@ export interface Result {
 
 /** What this file reads of a client of `pg`. */
 interface Driver {
+  readonly binary?: boolean;
   readonly connectionParameters?: { readonly query_timeout?: number | false };
 }
 
@@ -26,8 +27,20 @@ export async function sendStatement(
   isPrepared: boolean,
 ): Promise<readonly Row[]> {
   const name = isPrepared ? nameOf(text) : undefined;
-  const { rows } = await client.query({ name, text, values, types: TYPES, ...untimed(client) });
-  return rows as readonly Row[];
+  const query = { name, text, values, types: TYPES, ...untimed(client) };
+  return (await queryAsText(client, query)).rows as readonly Row[];
+}
+
+/** A query cannot override the client's option `binary`, which `pg` reads synchronously. */
+function queryAsText(client: PostgresClient, query: object): ReturnType<PostgresClient["query"]> {
+  const { binary } = client as Driver;
+  if (!binary) return client.query(query);
+  Reflect.set(client, "binary", false);
+  try {
+    return client.query(query);
+  } finally {
+    Reflect.set(client, "binary", binary);
+  }
 }
 
 /**

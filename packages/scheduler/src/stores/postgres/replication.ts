@@ -5,7 +5,8 @@
 import { randomInt } from "node:crypto";
 import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
-import { unconfirmedCommit } from "./errors.ts";
+import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
+import { IS_OWN_LOCK } from "./names.ts";
 import type { PostgresClient } from "./pool.ts";
 
 /** Without this setting, the defaults of a role or database could suppress that warning. */
@@ -53,9 +54,13 @@ export async function awaitStandby({ runBare, transact }: Sender, prefix: string
   });
 }
 
-/** $1 is a duration in milliseconds. A role sees only the waits of its own sessions. */
-const STALLED_COMMIT = `select exists (select from pg_stat_activity
-  where wait_event = 'SyncRep' and state_change < clock_timestamp() - $1::float8 * interval '1 ms'
+/**
+ * $1 is a duration in milliseconds. A role sees only the waits of its own sessions. Those of the
+ * application do not count, because a long statement looks old as soon as it commits.
+ */
+const STALLED_COMMIT = `select exists (select from pg_stat_activity a
+  where wait_event = 'SyncRep' and ${WAITS_SINCE} < clock_timestamp() - $1::float8 * interval '1 ms'
+    and pid in (select pid from pg_locks where ${IS_OWN_LOCK})
   ) as is_stalled`;
 
 /**
@@ -63,7 +68,8 @@ const STALLED_COMMIT = `select exists (select from pg_stat_activity
  * times out, so each further write would use up one of the server's connections.
  */
 export async function checkStandby({ runBare }: Sender, stalledMs: number): Promise<void> {
-  if (!(await runBare(STALLED_COMMIT, [stalledMs]))[0]?.is_stalled) return;
+  const [row] = await runBare(STALLED_COMMIT, [stalledMs]).catch(noRowsIfDenied);
+  if (!row?.is_stalled) return;
   const reason = "PostgreSQL cannot commit: an earlier call still waits for a synchronous standby";
   throw new StoreError("unreachable", reason, "check the standbys in pg_stat_replication");
 }

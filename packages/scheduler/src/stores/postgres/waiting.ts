@@ -14,6 +14,14 @@ export const UNLIMITED_MS = 2 ** 31 - 1;
 /** After a blocked event loop, timers fire before a response that has arrived is read. */
 const GRACE_MS = 50;
 
+/** Sets the timeout of a response, and returns the function that clears it. */
+export function setTimerWithGrace(onTimeout: () => void, timeoutMs: number): () => void {
+  let timer = setTimer(() => {
+    timer = setTimer(onTimeout, GRACE_MS);
+  }, timeoutMs);
+  return () => clearTimer(timer);
+}
+
 /** Settles like `promise`, or rejects with the result of `onTimeout`. */
 export function withTimeout<T>(
   promise: Promise<T>,
@@ -21,10 +29,8 @@ export function withTimeout<T>(
   onTimeout: () => unknown,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    let timer = setTimer(() => {
-      timer = setTimer(() => reject(onTimeout()), GRACE_MS);
-    }, timeoutMs);
-    void promise.then(resolve, reject).then(() => clearTimer(timer));
+    const clear = setTimerWithGrace(() => reject(onTimeout()), timeoutMs);
+    void promise.then(resolve, reject).then(clear);
   });
 }
 
