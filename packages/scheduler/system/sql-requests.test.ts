@@ -32,6 +32,22 @@ describe("an invalid call", () => {
     expect(inputs.toSorted()).toEqual([1, 2]);
   });
 
+  it("that is too deep blocks no other, and shows on its Job", async () => {
+    const { sql, enqueue, newWorker, inputs } = await sqlCallsFixture();
+    const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
+    const deep = await sql("select mesh.enqueue('mail', $1)", [nested(33)]);
+    const id = await enqueue("approve", null);
+    await sql("select mesh.send($1, 'approval', $2)", [id, nested(8_000)]);
+    await enqueue("mail", 1);
+    const worker = newWorker();
+    await worker.runDue();
+    expect([inputs, await worker.job(deep), await worker.job(id)]).toMatchObject([
+      [1],
+      { status: "failed", input: nested(33) },
+      { status: "pending", logs: [{ text: expect.stringContaining("was refused") }] },
+    ]);
+  });
+
   it("displaces no run of a schedule", async () => {
     const { enqueue, newWorker, problems } = await sqlCallsFixture();
     const worker = newWorker();
@@ -163,6 +179,17 @@ describe("an ordered group", () => {
     await expect.poll(() => order, WAIT).toEqual([...Array(60).keys()]);
   });
 
+  it("gets its earlier Jobs with the one that is looked up, for older workers", async () => {
+    const { enqueue, worker, count } = await orderedFixture();
+    await worker.runDue();
+    const ids = [];
+    for (const group of ["a", "b", "a", "a"]) ids.push(await enqueue("change", 0, { group }));
+    await worker.job(ids[2] as string);
+    expect([await count("jobs where group_key like '%/a'"), await count("requests")]).toEqual([
+      2, 2,
+    ]);
+  });
+
   it.each(["commit", "rollback"])(
     "waits for a transaction that has converted its first Job, and no other does: %s",
     async (end) => {
@@ -200,6 +227,34 @@ it("a transaction that holds the only connection finds a requested Job", async (
   ]);
 });
 
+it("a transaction that has converted a message delays no other Job's wake-up", async () => {
+  const { sql, newWorker, begin } = await sqlCallsFixture();
+  const worker = newWorker();
+  for (const id of ["held", "other"]) await worker.enqueue({ work: "approve", id });
+  await worker.runDue();
+  await worker.send("held", "note", 1);
+  await sql("select mesh.send('held', 'note')");
+  await worker.send("held", "note", 3, { transaction: await begin() });
+  await worker.send("other", "approval", "yes");
+  await worker.runDue();
+  expect(await worker.waitFor("other")).toMatchObject({ result: "yes" });
+});
+
+it("a child does not take the id of an earlier call", async () => {
+  const { enqueue, newWorker } = await sqlCallsFixture();
+  const handler = async ({ children }: HandlerContext) => {
+    await enqueue("mail", "from SQL", { id: "taken" });
+    await children("parts", [{ work: "mail", id: "taken", input: "child" }]);
+  };
+  const worker = newWorker({ parent: { handler }, mail() {} });
+  const { id } = await worker.enqueue({ work: "parent" });
+  await worker.runDue();
+  expect([await worker.job(id), await worker.job("taken")]).toMatchObject([
+    { status: "failed" },
+    { input: "from SQL" },
+  ]);
+});
+
 it("a commit at any point of a conversion loses and repeats nothing", async () => {
   const { enqueue, sql, begin, newWorker, count } = await sqlCallsFixture();
   const web = newWorker({});
@@ -207,7 +262,7 @@ it("a commit at any point of a conversion loses and repeats nothing", async () =
   const client = await begin();
   const outcomes = new Set<unknown>();
   for (let last = 1; !outcomes.has("sent"); last += 1) {
-    const id = await enqueue("mail", last);
+    const id = await enqueue("mail", last, { unique: `${last}` });
     await sql("select mesh.send($1, 'first')", [id]);
     let statements = 0;
     const query = async (text: string, values: unknown[]) => {
@@ -222,6 +277,7 @@ it("a commit at any point of a conversion loses and repeats nothing", async () =
     );
     outcomes.add(outcome);
     await client.query("commit; begin");
+    await sql("update mesh.jobs set status = 'succeeded', due_at = null, unique_key = null");
     const names = (await web.job(id))?.unreadMessages?.map(({ name }) => name);
     expect(names).toEqual(outcome === "sent" ? ["first", "second"] : ["first"]);
     expect([await count("jobs"), await count("requests")]).toEqual([last, 0]);
@@ -231,6 +287,7 @@ it("a commit at any point of a conversion loses and repeats nothing", async () =
 
 it("a backlog has its age in the metrics, and its figures read a bounded part of it", async () => {
   const { sql, schema, newPool, count } = await sqlCallsFixture();
+  // `MESH_REQUESTS=1000000` shows the same bound for a larger backlog, in about a minute.
   const size = Number(process.env.MESH_REQUESTS ?? 200_000);
   await sql(`insert into mesh.requests (namespace, id, kind, name, options, called_at)
     select 'default', n, 'job', case when n > ${size} - 50 then 'rare' else 'mail' end, '{}',

@@ -3,7 +3,7 @@ import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
-import { type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
+import { behindRequests, type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import {
   type BulkFilter,
@@ -39,8 +39,6 @@ import { batched } from "../runtime/batcher.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
-import { internalOf } from "../stores/internal.ts";
-import { yieldToRequests } from "../stores/requests.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, expectedWork, type InNamespace, jobKey } from "./arguments.ts";
@@ -175,7 +173,7 @@ export function jobCalls<W extends WorkByName>(
       const runtime = await ready();
       const { store, definitions } = runtime;
       const work = expectedWork(definitions, options);
-      const [found] = await mailboxOf(store).loadJobs([key]);
+      const [found] = await mailboxOf(store).loadJobs([key], true);
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
       const { record, mayHaveUnread } = found;
@@ -206,7 +204,10 @@ export interface ManageCalls {
   jobs<D = never, Any extends string = Unchecked>(
     query?: JobsQuery | FilterByDefinition<JobsQuery, D, Any>,
   ): Promise<JobsPage>;
-  /** Returns exact counts by handler and status, of all namespaces unless one is given. */
+  /**
+   * Returns counts by handler and status, of all namespaces unless one is given. They are exact
+   * unless thousands of calls from SQL wait for a worker.
+   */
   counts(options?: InNamespace): Promise<JobCounts>;
   /**
    * Reopens a failed Job with a fresh retry budget and deadline; its id and `idempotencyKey` stay.
@@ -346,8 +347,7 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
     job?.id === undefined ? undefined : runtime.newId(),
   );
   if (record.flow !== undefined) checkPart(runtime.store, "flow");
-  const mayBeRequested = internalOf(runtime.store).requests && lockOf(record) !== undefined;
-  return mayBeRequested ? yieldToRequests(record) : record;
+  return behindRequests(runtime, record);
 }
 
 /** Creates the record of a request, with the id that it had in an earlier try of its call. */

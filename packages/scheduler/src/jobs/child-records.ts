@@ -10,7 +10,7 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
-import { keyHolders } from "./insert.ts";
+import { behindRequests, keyHolders } from "./insert.ts";
 import { checkOrder } from "./ordered-children.ts";
 
 const MAX_CHILDREN = 10_000;
@@ -45,7 +45,8 @@ export async function childRecords(
     }
     const id = childIdOf(call, index);
     const child = { id, trace, parent: { id: parent.id, call, index, depth } };
-    return recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
+    const record = recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
+    return behindRequests(runtime, record);
   };
   const records = recordsOfJobs(jobs, recordOf, "children");
   for (const [index, record] of records.entries()) {

@@ -10,6 +10,8 @@ import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
+import { internalOf } from "../stores/internal.ts";
+import { yieldToRequests } from "../stores/requests.ts";
 import type { Store } from "../stores/store.ts";
 import {
   edgesOf,
@@ -115,6 +117,10 @@ export function lockOf(job: JobRecord): string | undefined {
   if (job.flow?.uniqueKey !== undefined) return fullKey(job);
   return hasOwnId(job) ? keyText(job) : undefined;
 }
+
+/** The new Job, marked so that an earlier call in SQL keeps its id or key. */
+export const behindRequests = ({ store }: Runtime, job: JobRecord): JobRecord =>
+  internalOf(store).requests && lockOf(job) !== undefined ? yieldToRequests(job) : job;
 
 /**
  * A list takes its rows in several statements, so it first locks its keys in one order. A single

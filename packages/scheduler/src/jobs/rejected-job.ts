@@ -1,4 +1,4 @@
-import { createJob, currentTask, type TransitionEvent } from "@mesh/jobs";
+import { createJob, currentTask, isJobSpecError, type TransitionEvent } from "@mesh/jobs";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { newRecord, readJob, type WorkSpec } from "../model/job-state.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
@@ -26,7 +26,7 @@ export function rejectedJob(
   const given = { work, input, group, priority };
   const spec: WorkSpec = { ...(definitions?.withDefaults(given) ?? given), name: nameOf(work) };
   const awaitsDefaults = definitions?.awaitsDefaults(given);
-  const created = createJob(spec, { jobId: id, namespace, now: at });
+  const created = createWithInput(spec, { jobId: id, namespace, now: at });
   const pending = newRecord(created, { uid, unique, awaitsDefaults });
   const state = readJob(pending);
   const taskId = currentTask(state).id;
@@ -38,4 +38,14 @@ export function rejectedJob(
   const write = advanceByAll(pending, state, events, retention).write as JobWrite;
   const record = { ...(write.next as JobRecord), flow: pending.flow };
   return { record, hook: withFollowUp(runtime, write).followUp };
+}
+
+/** An input that no Job can have, such as one that is too deep, is kept as its JSON text. */
+function createWithInput(spec: WorkSpec, options: Parameters<typeof createJob>[1]) {
+  try {
+    return createJob(spec, options);
+  } catch (error) {
+    if (!isJobSpecError(error)) throw error;
+    return createJob({ ...spec, input: JSON.stringify(spec.input) }, options);
+  }
 }

@@ -9,10 +9,12 @@ import type { SchedulerEvent } from "../model/events.ts";
 import { parseExactJson } from "../model/exact-json.ts";
 import { readJob } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
+import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { internalOf } from "../stores/internal.ts";
 import type { StoredRequest } from "../stores/requests.ts";
+import { MAX_MESSAGE_BYTES } from "../stores/waits.ts";
 import { checkMessage } from "../validation/schema.ts";
 import { checkNoOwner, possibleOwner, recordOfJob } from "./enqueue.ts";
 import { type Enqueued, insertJobs } from "./insert.ts";
@@ -74,8 +76,10 @@ async function storeJobs(
   for (const request of requests) {
     calledAt = timeOf(runtime, request);
     const job = jobOf(request);
-    // Only an id of the caller's can be reused, and so needs a uid.
-    const uid = JSON.parse(request.options).id === undefined ? undefined : runtime.newId();
+    // A Job with a uid is found by its id: the caller's may be in use, and a commit can have cut an
+    // earlier conversion short. Without a unique key, the insert then just does nothing.
+    const { id, unique } = JSON.parse(request.options);
+    const uid = (id ?? unique) === undefined ? undefined : runtime.newId();
     const owned = possibleOwner(request.id)
       ? await problemOf(() => checkNoOwner(store, request, transaction))
       : undefined;
@@ -130,10 +134,8 @@ async function storeMessages(
 ): Promise<void> {
   if (requests.length === 0) return;
   const { runtime, transaction, refusal, report } = conversion;
-  const { store, definitions } = runtime;
-  const mayRefuse = definitions?.listsMessages() || refusal !== undefined;
-  const keys = [...byKeyText(requests).values()];
-  const jobs = byKeyText(mayRefuse ? await store.loadJobs(keys, transaction) : []);
+  const { store } = runtime;
+  const jobs = byKeyText(await store.loadJobs([...byKeyText(requests).values()], transaction));
   for (const request of requests) {
     const job = jobs.get(keyText(request));
     const value = parseExactJson(request.value ?? "null");
@@ -177,11 +179,14 @@ async function storeMessage(
   request: StoredRequest,
   value: unknown,
 ): Promise<string | undefined> {
+  // The call has checked the size, to which the quotes around large integers add a little.
+  const json = encodeOutcome(value, 2 * MAX_MESSAGE_BYTES);
+  if (errorOf(json) !== undefined) return errorOf(json);
   // The same key each time, because a caller's commit can cut a conversion short.
   const { idempotencyKey: key = `\n${request.calledAt}.${request.seq}` } = JSON.parse(
     request.options,
   );
-  const message = { name: request.name, key, value: JSON.stringify({ value }) };
+  const message = { name: request.name, key, value: json };
   const sentAt = timeOf(runtime, request);
   const { status } = await mailboxOf(runtime.store).send(request, message, transaction, sentAt);
   if (status !== "unknown") return undefined;

@@ -82,10 +82,10 @@ export interface Mailbox {
     readonly status: Awaited<ReturnType<WaitStore["send"]>>;
     readonly isLate?: boolean;
   }>;
-  /** Oldest first. */
-  unread(job: JobRecord): Promise<readonly UnreadMessage[]>;
-  /** `Store.loadJobs`, in as many statements. */
-  loadJobs(keys: readonly JobKey[]): Promise<readonly JobWithMail[]>;
+  /** Oldest first. Only `awaitsRequests` waits for a call from SQL that a transaction has locked. */
+  unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
+  /** `Store.loadJobs`, in as many statements. `awaitsRequests` is that of `unread`. */
+  loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;
   /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */
   watchEnds(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /** Adds an empty entry of the kind `outcome`. False if it exists, or the Job does not. */

@@ -102,7 +102,7 @@ export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
 
 /** The part of a store that lists and counts Jobs. */
 export interface ManageStore {
-  /** Exact counts, without those of 0. */
+  /** The counts, without those of 0. */
   count(namespace: string | undefined): Promise<readonly StatusCount[]>;
   /** Jobs in the order of their positions. */
   scan(query: JobScan): Promise<ScannedJobs>;

@@ -43,7 +43,9 @@ export function receiverOf(handle: AttemptHandle): Receiver {
   return {
     handle,
     oldest: perPoll(async () => {
-      const all = await duringOutage(handle, () => mailboxOf(store).unread(handle.attempt.record));
+      const all = await duringOutage(handle, () =>
+        mailboxOf(store).unread(handle.attempt.record, true),
+      );
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),

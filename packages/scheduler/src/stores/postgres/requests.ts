@@ -1,8 +1,9 @@
+import { isJobSpecError } from "@mesh/jobs";
 import { isCallError } from "../../model/errors.ts";
 import type { Columns, Run } from "../database.ts";
 import type { Converter, RequestScope, RequestsLeft, StoredRequest } from "../requests.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
-import type { JobDriver, SqlDatabase } from "../sql/dialect.ts";
+import type { JobDriver, Lookup, SqlDatabase } from "../sql/dialect.ts";
 import { UNIQUE_KEY } from "../sql/flow-statements.ts";
 import { JOB_KEY, keyRows } from "../sql/job-rows.ts";
 import { GUARD, versioned } from "../sql/postgres-dialect.ts";
@@ -21,7 +22,7 @@ const KEPT_REFUSALS = 200;
 /** The SQLSTATE classes of invalid data, a constraint, a size limit, and a trigger's exception. */
 const REFUSED = /^(22|23|54|P0)...$/;
 const isRefused = (error: unknown): boolean =>
-  isCallError(error) || REFUSED.test(sqlStateOf(error));
+  isCallError(error) || isJobSpecError(error) || REFUSED.test(sqlStateOf(error));
 
 const REQUEST_KEY: Columns = [...JOB_KEY, ["kind", "kind", "text"], ["seq", "seq", "bigint"]];
 
@@ -58,26 +59,32 @@ export function postgresRequests(
     await announce(run, within);
     return hasMore;
   };
-  /** It waits for the locks of the requests. Any other obstacle is left to the pages. */
-  const convertAlone = async (scope: RequestScope, { convert, convertAll }: Converter) => {
+  /** Converts in a transaction of its own. Requests that it cannot store are left to the pages. */
+  const convertAlone = async (lookup: Lookup, { convert, convertAll }: Converter) => {
     let isBlocked = false;
-    const impatiently: Converter["convert"] = async (requests, run) => {
-      await (run as OwnRun)(sql.shortenLockTimeout, []);
-      await convert(requests, run).catch((error: unknown) => {
-        isBlocked = sqlStateOf(error) === LOCK_TIMEOUT || isRefused(error);
+    const unlessBlocked = <T>(work: Promise<T>): Promise<T> =>
+      work.catch((error: unknown) => {
+        isBlocked ||= sqlStateOf(error) === LOCK_TIMEOUT || isRefused(error);
+        // The store would retry after the database's own error.
         throw isBlocked ? new Error("roll back") : error;
       });
-    };
+    const withLockTimeout = <T>(run: Run, work: () => Promise<T>): Promise<T> =>
+      unlessBlocked(run(sql.shortenLockTimeout, []).then(work));
     try {
       const { run, hasMore } = await database.transact(async (send) => {
         const run = ownRun(send);
-        return { run, hasMore: await convertLocked(run, scope, impatiently) };
+        const hasMore = await (lookup.skipsLocked
+          ? withLockTimeout(run, () => convertLocked(run, lookup, convert))
+          : convertLocked(run, lookup, (locked) =>
+              withLockTimeout(run, () => convert(locked, run)),
+            ));
+        return { run, hasMore };
       });
       await announce(run);
       return hasMore;
     } catch (error) {
       if (!isBlocked) throw error;
-      await convertAll();
+      if (!lookup.skipsLocked) await convertAll();
       return false;
     }
   };
@@ -92,11 +99,12 @@ export function postgresRequests(
       converter = given;
     },
     isConversion: isOwnRun,
-    async convertFor(scope, within) {
+    async convertFor(lookup) {
+      const { within } = lookup;
       const own = converter;
       if (own === undefined || isOwnRun(within)) return false;
       for (let hasMore = true; hasMore; ) {
-        hasMore = await (within ? convertWithin(within, scope, own) : convertAlone(scope, own));
+        hasMore = await (within ? convertWithin(within, lookup, own) : convertAlone(lookup, own));
       }
       return true;
     },

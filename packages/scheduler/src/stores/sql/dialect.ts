@@ -131,15 +131,20 @@ export interface CensusSql {
   sample(columns: string): string;
 }
 
+/** What a statement has looked up, and how it may convert the requests that it has met. */
+export interface Lookup extends RequestScope {
+  /** Its transaction, which may hold the last connection. The conversion then runs in it too. */
+  readonly within?: Run | undefined;
+  /** Set for a read that many Jobs share, which must not wait for a caller's transaction. */
+  readonly skipsLocked?: boolean;
+}
+
 /** What the SQL store needs of the calls from SQL. */
 export interface RequestDriver extends RequestStore {
   /** Is told what `wereSeen` is to return. */
   noteProbe(hasRequests: boolean): void;
-  /**
-   * Converts the requests for these Jobs. A transaction may hold the last connection, so it does
-   * that `within` one if there is one. False if no scheduler is open, or inside a conversion.
-   */
-  convertFor(scope: RequestScope, within: Run | undefined): Promise<boolean>;
+  /** Converts the lookup's requests. False if no scheduler is open, or inside a conversion. */
+  convertFor(lookup: Lookup): Promise<boolean>;
   /** Whether this is the transaction of a conversion. */
   isConversion(transaction: unknown): boolean;
 }

@@ -163,7 +163,7 @@ export function jobStatements(dialect: SqlDialect) {
 
     waitingHandlers,
 
-    /** The same with the Jobs that are still requests from SQL. */
+    /** `waitingHandlers` with the Jobs that are still requests from SQL. */
     waitingOrRequested: requests
       ? `select work, min(since) as since
         from ((${waitingHandlers})

@@ -40,14 +40,16 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
       // The obstacle may have been a request, which is converted now.
       return result.status === "full" ? sendBy(sql.send) : result;
     },
-    async unread(job) {
+    async unread(job, awaitsRequests) {
       const read = () => run(sql.unread, [job.namespace, job.id, job.createdAt]);
-      const rows = await readConverted(driver, { jobs: [job] }, read);
+      const rows = await readConverted(driver, { jobs: [job], skipsLocked: !awaitsRequests }, read);
       const entries = rows.filter(({ name }) => name !== null) as unknown as JobDataEntry[];
       return entries.map(unreadMessageOf);
     },
-    async loadJobs(jobs) {
-      const rows = await readConverted(driver, { jobs }, () => run(sql.load, [keyRows(jobs)]));
+    async loadJobs(jobs, awaitsRequests) {
+      const rows = await readConverted(driver, { jobs, skipsLocked: !awaitsRequests }, () =>
+        run(sql.load, [keyRows(jobs)]),
+      );
       return rows.map((row) => ({
         record: jobOf(row),
         mayHaveUnread: row.unread !== null,

@@ -2,15 +2,8 @@
 // key also reports whether it has seen a request for them, and runs through `readConverted`.
 
 import { isStoreError } from "../../model/errors.ts";
-import type { Row, Run } from "../database.ts";
-import type { RequestScope } from "../requests.ts";
-import type { JobDriver } from "./dialect.ts";
-
-/** What a lookup reads. */
-export interface Lookup extends RequestScope {
-  /** The transaction in which it runs, if any. */
-  readonly within?: Run | undefined;
-}
+import type { Row } from "../database.ts";
+import type { JobDriver, Lookup } from "./dialect.ts";
 
 /**
  * Returns the rows of `read`. If one has `is_requested`, it converts the requests and reads again.
@@ -18,17 +11,18 @@ export interface Lookup extends RequestScope {
  */
 export async function readConverted(
   { requests }: Pick<JobDriver, "requests">,
-  { within, ...scope }: Lookup,
+  lookup: Lookup,
   read: () => Promise<readonly Row[]>,
 ): Promise<readonly Row[]> {
   let rows = await read();
   const requested = rows.filter(({ is_requested }) => is_requested);
   if (requests !== undefined && requested.length > 0) {
     try {
-      if (await requests.convertFor(scope, within)) rows = await read();
+      if (await requests.convertFor(lookup)) rows = await read();
     } catch (error) {
-      // A role that cannot write still reads a stored Job, without its newest messages.
-      const isReadOnly = isStoreError(error) && error.code === "permissionDenied";
+      // A connection that cannot write still reads a stored Job, without its newest messages.
+      const isReadOnly =
+        isStoreError(error) && ["permissionDenied", "notWritable"].includes(error.code);
       if (!isReadOnly || requested.some(({ id }) => id === null)) throw error;
     }
   }

@@ -1,6 +1,7 @@
 -- The two functions that applications call: see docs/library/sql.md. Their names, arguments and
--- results never change. They check names, types and sizes, and write a request. A worker applies
--- all other rules: see jobs/requests.ts. No block catches an error, which needs a subtransaction.
+-- results never change. They check names, types and sizes, and write a request. The conversion
+-- applies all other rules: see jobs/requests.ts. No block catches an error, which needs a
+-- subtransaction.
 
 create or replace function :schema.enqueue(
   work text, input jsonb default null, options jsonb default '{}')

@@ -19,6 +19,22 @@ begin
     order by seq limit 1) is true;
 end $$;
 
+-- The handlers of this one's queue if that is ordered, or else null. A handler that no worker has
+-- declared yet may turn out to be ordered.
+create or replace function mesh.ordered_handlers(handler text)
+returns text[] language plpgsql stable as $$
+declare
+  own record;
+begin
+  select h.queue, coalesce(q.override, q.limits, '{}')::jsonb @> '{"ordered": true}' as is_ordered
+  into own
+  from mesh.handlers h join mesh.handlers q on q.work = coalesce(h.queue, h.work)
+  where h.work = handler collate "default";
+  return case when not own.is_ordered then null
+    when own.queue is null then array[handler]
+    else array(select work from mesh.handlers where queue = own.queue) end;
+end $$;
+
 -- The first request of a group, if it goes before the Job with this seq or there is no such Job.
 -- A group's key is a hash of four digits, a colon, the namespace, a slash and the name: see
 -- model/flow-keys.ts.

@@ -5,11 +5,7 @@ create or replace function mesh.restore_place() returns trigger
 language plpgsql :pinned_plans as $$
 begin
   :check_trigger_schema;
-  -- A handler that no worker has declared yet may turn out to be ordered.
-  if (select not coalesce(q.override, q.limits, '{}')::jsonb @> '{"ordered": true}'
-    from mesh.handlers h join mesh.handlers q on q.work = coalesce(h.queue, h.work)
-    where h.work = old.name)
-  then
+  if mesh.ordered_handlers(old.name) is null then
     return null;
   end if;
   -- The setting spares the triggers of the table, because no count or turn changes.

@@ -57,8 +57,9 @@ begin
     returning null::text, namespace, id, kind, name, value, options, called_at, seq;
 end $$;
 
--- Locks and returns the first requests for these Jobs and unique keys. Of the requests for a key,
--- only the earliest becomes a Job, so that one is always included. has_more marks a full page.
+-- Locks and returns the first requests for these Jobs and unique keys, and those that must not come
+-- after them: the earliest for each key, which alone becomes a Job, and the earlier ones of an
+-- ordered group, for which the previous release does not wait. has_more marks a full page.
 create or replace function mesh.lock_requests(jobs text, keys text, max_rows int, max_bytes int)
 returns table (namespace text, id text, kind text, name text, value text, options text,
   "calledAt" bigint, seq bigint, has_more boolean)
@@ -67,25 +68,36 @@ language plpgsql :pinned_plans as $$
 begin
   for namespace, id, kind, name, value, options, "calledAt", seq in
     with asked as (select * from json_to_recordset(jobs::json) as job(namespace text, id text)),
+    own as (select first.* from asked, lateral (
+      select namespace, name, :request_key as job_key, :request_group as group_name, place
+      from mesh.requests where namespace = asked.namespace and id = asked.id and kind = 'job'
+      order by seq limit 1) first),
     asked_keys (handler, job_key) as (
       select work, "uniqueKey" collate "C"
       from json_to_recordset(keys::json) as key(work text, "uniqueKey" text)
       union
-      select own.* from asked, lateral (select name, :request_key from mesh.requests
-        where namespace = asked.namespace and id = asked.id and kind = 'job'
-        order by seq limit 1) own),
+      select name, job_key from own),
     wanted as (
       select * from asked
       union
       select earliest.* from asked_keys, lateral (select namespace, id from mesh.requests
         where name = handler and :request_key = job_key
-        order by seq limit 1) earliest)
+        order by seq limit 1) earliest
+      union
+      select earlier.*
+      from (select namespace, name, group_name, max(place) as place from own
+          where group_name is not null group by 1, 2, 3) last,
+        unnest(mesh.ordered_handlers(last.name)) handler,
+        lateral (select namespace, id from mesh.requests
+          where name = handler and namespace = last.namespace
+            and :request_group = last.group_name and place < last.place
+          order by place limit max_rows) earlier)
     select namespace, id, kind, name, value, options, called_at, seq
     from mesh.requests
-    where ctid = any(array(select own.ctid from wanted, lateral (
+    where ctid = any(array(select found.ctid from wanted, lateral (
       select ctid from mesh.requests
       where namespace = wanted.namespace and id = wanted.id
-      offset 0) own
+      offset 0) found
       where mesh.is_requested(wanted.namespace, wanted.id)))
     order by seq
     for update
