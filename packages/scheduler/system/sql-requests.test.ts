@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { createScheduler, defineWork, type HandlerContext } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import { versioned } from "../src/stores/sql/postgres-dialect.ts";
 import { sqlCallsFixture, WAIT } from "./sql-calls-fixture.ts";
 
 describe("an invalid call", () => {
@@ -285,6 +286,33 @@ it("a commit at any point of a conversion loses and repeats nothing", async () =
   expect([outcomes.size, (await count("jobs")) > 5]).toEqual([2, true]);
 });
 
+it("requests with ids, keys and groups read no other Jobs or requests", async () => {
+  const { sql, schema, begin, newWorker } = await sqlCallsFixture();
+  const web = newWorker({});
+  await web.enqueueMany(Array(5_000).fill({ work: "stored" }));
+  await sql(`select count(mesh.enqueue('requested')) from generate_series(1, 5000);
+    select count(mesh.enqueue('change', null, jsonb_build_object('id', n::text, 'unique', n::text,
+      'group', 'a'))) from generate_series(1, 20) n;
+    analyze mesh.jobs, mesh.requests`);
+  const transaction = await begin();
+  const readOf = async (table: string) =>
+    Number(
+      await sql(
+        `select seq_tup_read + (select sum(pg_stat_get_xact_tuples_returned(indexrelid))
+          from pg_index where indrelid = relid)
+        from pg_stat_xact_user_tables where relid = '${schema}.${table}'::regclass`,
+        [],
+        transaction,
+      ),
+    );
+  const [jobs, requests] = [await readOf("jobs"), await readOf("requests")];
+  await web.send("10", "note", null, { transaction });
+  await transaction.query("set constraints all immediate");
+  expect((await readOf("requests")) - requests).toBeLessThan(1_000);
+  await sql(`select from mesh.${versioned("requested_jobs")}(0)`, [], transaction);
+  expect((await readOf("jobs")) - jobs).toBeLessThan(1_000);
+});
+
 it("a backlog has its age in the metrics, and its figures read a bounded part of it", async () => {
   const { sql, schema, newPool, count } = await sqlCallsFixture();
   // `MESH_REQUESTS=1000000` shows the same bound for a larger backlog, in about a minute.
@@ -313,11 +341,9 @@ it("a backlog has its age in the metrics, and its figures read a bounded part of
   const read = `select seq_tup_read + idx_tup_fetch from pg_stat_xact_user_tables
     where relid = 'mesh.requests'::regclass`;
   const client = await pool.connect();
-  const routine = await sql(`select proname from pg_proc
-    where pronamespace = '${schema}'::regnamespace and proname like 'requested_jobs%'`);
   await client.query("begin");
   const before = Number(await sql(read, [], client));
-  await sql(`select from mesh.${routine}(0)`, [], client);
+  await sql(`select from mesh.${versioned("requested_jobs")}(0)`, [], client);
   const rows = Number(await sql(read, [], client)) - before;
   client.release(true);
   expect([rows > 5_000, rows < 65_000]).toEqual([true, true]);

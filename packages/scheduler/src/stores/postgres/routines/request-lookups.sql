@@ -1,5 +1,6 @@
 -- What other statements must know of the requests of public-calls.sql. The functions are stable, so
 -- they use their caller's snapshot, in which a conversion has either happened or not.
+-- The keys of requests and of jobs differ in their collation, and an index serves only its own.
 
 -- Whether a lookup must convert requests for this Job first. Postponed ones cannot be converted.
 create or replace function mesh.is_requested(job_namespace text, job_id text)
@@ -112,7 +113,8 @@ create or replace function mesh.is_duplicate(
 returns boolean language plpgsql stable as $$
 begin
   if job_id is not null then
-    if exists (select from mesh.jobs where namespace = job_namespace and id = job_id
+    if exists (select from mesh.jobs
+      where namespace = job_namespace collate "default" and id = job_id collate "default"
         and (status in ('pending', 'running') or coalesce(wake_at > at, true)))
       or exists (select from mesh.requests
         where namespace = job_namespace and id = job_id and kind = 'job' and seq < request_seq)

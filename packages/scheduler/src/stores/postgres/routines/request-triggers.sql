@@ -12,8 +12,8 @@ begin
   perform set_config('mesh.claim_step', 'place', true);
   -- A place from before a restarted sequence was advanced says nothing of the order.
   update mesh.jobs set seq = old.place
-  where namespace = old.namespace and id = old.id and version = 1
-    and seq - old.place between 1 and :seq_gap - 1;
+  where namespace = old.namespace collate "default" and id = old.id collate "default"
+    and version = 1 and seq - old.place between 1 and :seq_gap - 1;
   perform set_config('mesh.claim_step', '', true);
   return null;
 end $$;
