@@ -151,7 +151,7 @@ async function storeMessages(
       attempt: currentTask(readJob(job)).restartCount + 1,
       text: `warning: the message ${quote(request.name)} from SQL was refused: ${problem}`,
     };
-    await internalOf(store).requests?.logRefusal(job, line, transaction);
+    await internalOf(store).requests?.logRefusal?.(job, line, transaction);
   }
 }
 

@@ -91,20 +91,20 @@ export function startConverter(runtime: Runtime, onJobs: (works: readonly string
 /** Converts the requests that exist now, other than those that an open transaction holds back. */
 export async function convertAll(runtime: Runtime): Promise<void> {
   const { requests } = internalOf(runtime.store);
-  let range = await requests?.range();
+  let range = await requests?.range?.();
   const last = range?.last ?? 0;
   for (let busyRounds = 0; range !== undefined && range.first <= last; ) {
     const left = await convertPage(runtime);
     if (left === "none" || left === "waiting") return;
     busyRounds = left === "busy" ? busyRounds + 1 : 0;
     if (busyRounds > 0) await sleep(systemClock, Math.min(2 ** busyRounds, BUSY_MS.last));
-    range = await requests?.range();
+    range = await requests?.range?.();
   }
 }
 
 /** Lets the store convert the requests that its lookups meet. */
 export function convertInLookups(runtime: Runtime): void {
-  internalOf(runtime.store).requests?.convertWith({
+  internalOf(runtime.store).requests?.convertWith?.({
     convert: (requests, transaction) => convertRequests(runtime, requests, transaction),
     convertAll: () => convertAll(runtime),
   });

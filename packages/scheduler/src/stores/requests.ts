@@ -47,9 +47,10 @@ export interface Converter {
   convertAll(): Promise<void>;
 }
 
+/** A store of release 531be66c lacks the optional members. */
 export interface RequestStore {
   /** From now on, the store's lookups convert the requests that they meet. */
-  convertWith(converter: Converter): void;
+  convertWith?(converter: Converter): void;
   /** Whether the last `JobDataStore.settle` saw a request. It costs no statement. */
   wereSeen(): boolean;
   /**
@@ -60,15 +61,15 @@ export interface RequestStore {
   /** Skips the requests for this Job for a while. False if that is not possible now. */
   postpone(job: JobKey, delayMs: number): Promise<boolean>;
   /** The lowest and highest `seq` of the requests that were never postponed, if there are any. */
-  range(): Promise<{ readonly first: number; readonly last: number } | undefined>;
+  range?(): Promise<{ readonly first: number; readonly last: number } | undefined>;
   /** Adds a line about a refused message to the Job's log. */
-  logRefusal(
+  logRefusal?(
     job: JobRecord,
     line: { readonly at: Instant; readonly attempt: number; readonly text: string },
     transaction: unknown,
   ): Promise<void>;
   /** Those of the Jobs that are stored or have a request, as of one instant. */
-  find(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
+  find(jobs: readonly JobKey[]): Promise<readonly (JobKey & { readonly hasRequest: boolean })[]>;
 }
 
 /** Each entry point of the CommonJS build has its own copy of this module, so it is global. */

@@ -176,7 +176,7 @@ function requestStatements({ table, rows }: SqlDatabase) {
         from (select (d.value::jsonb -> 'lines') || $5::text::jsonb as lines,
           (d.value::jsonb -> 'dropped')::int as dropped) log)`,
 
-    find: `select i."namespace", i."id"
+    find: `select i."namespace", i."id", r.id is not null as "hasRequest"
       from ${rows(JOB_KEY)} i
       left join lateral (select id from ${requests}
         where namespace = i."namespace" and id = i."id" limit 1) r on true

@@ -16,10 +16,12 @@ export const REQUEST = {
  */
 export const requestLookups = (schema: string): PostgresMigration => ({
   isCompatible: true,
-  marker: "requests_of_handler",
+  marker: "requests_have_places",
   locks: ["requests"],
   statements: [
     `alter table ${schema}.requests add column place bigint`,
+    // The sequence only marks the column. An index cannot, because an operator may drop it.
+    `create sequence ${schema}.requests_have_places owned by ${schema}.requests.place`,
     `update ${schema}.requests r set place = numbered.place
       from (select address, nextval('${schema}.jobs_seq_seq') as place
         from (select ctid as address from ${schema}.requests

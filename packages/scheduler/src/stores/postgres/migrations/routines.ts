@@ -187,7 +187,7 @@ export function dropTriggers(schema: string): string {
   return [...Array.from(created, (match) => match.slice(1)), ...removed]
     .map(
       ([name, table]) => `if exists (select from pg_trigger
-        where tgrelid = '${schema}.${table}'::regclass and tgname = '${name}')
+        where tgrelid = to_regclass('${schema}.${table}') and tgname = '${name}')
       then drop trigger ${name} on ${schema}.${table}; end if`,
     )
     .join(";\n");
