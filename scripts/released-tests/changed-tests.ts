@@ -11,7 +11,72 @@ export interface ChangedTest {
   readonly reason: string;
 }
 
+const inScheduler = (
+  files: readonly string[],
+  titles: readonly string[],
+  reason: string,
+): readonly ChangedTest[] =>
+  files.flatMap((file) =>
+    titles.map((title) => ({ path: `packages/scheduler/${file}.test.ts`, title, reason })),
+  );
+
+const EDITS_SOURCE = "It plants a defect by editing lines of the source that have changed.";
+const COUNTS_RUNS =
+  "It counts the runs of a handler, which now has one more at its first wait in a process. " +
+  "Its steps and results are the same.";
+
 export const CHANGED_TESTS: readonly ChangedTest[] = [
+  ...inScheduler(
+    ["test/jobs/waits", "test/jobs/without-hooks", "system/waits-contract"],
+    [
+      "wake their parent once, with the results in order",
+      "are created once, whatever list a later attempt passes",
+      "put their woken parent before one that has not started",
+      "fail their parent without a retry; retry then runs only those",
+      "count as succeeded after their own retry",
+      "are not enqueued by a catch block around a wait",
+      "arrive when sent after the call",
+      "time out from the first call, and keep that outcome",
+      "let the steps beside their wait run first",
+      "do not count as snoozes",
+    ],
+    COUNTS_RUNS,
+  ),
+  ...inScheduler(
+    ["test/jobs/resumption"],
+    [
+      "ends the loser with its Job, and runs its finally block",
+      "keeps the status of its response, and the suspension has a code",
+    ],
+    COUNTS_RUNS,
+  ),
+  ...inScheduler(
+    ["test/jobs/work-contracts"],
+    ["carries a message, progress and a result between processes"],
+    COUNTS_RUNS,
+  ),
+  ...inScheduler(
+    ["test/jobs/resumption"],
+    ["a first wait in an unwatched run costs one more run"],
+    "It pins the event of that run, which now happens within the attempt and has none.",
+  ),
+  ...inScheduler(
+    ["test/jobs/resumption"],
+    ["a long stretch of code without calls is not examined"],
+    "A race of whole functions now gets its warning at the first wait.",
+  ),
+  ...inScheduler(
+    ["test/jobs/resumption"],
+    ["a wait is suspended without a warning behind"],
+    "It pins a guess from the path node_modules, which also delayed retries by a day.",
+  ),
+  ...inScheduler(["test/simulator"], ["sibling-step-repeats is in the source"], EDITS_SOURCE),
+  ...inScheduler(["test/simulator-waits"], ["the defect child-outcome-is-lost"], EDITS_SOURCE),
+  ...inScheduler(
+    ["system/sql-calls"],
+    ["is reported with its reason, and blocks no other"],
+    "It pins that a call with a huge integer is dropped. That integer now keeps its digits.",
+  ),
   {
     path: "packages/scheduler/system/failover.test.ts",
     title: "a queued request that becomes a silent connection attempt frees its place",

@@ -12,8 +12,8 @@ const LATENCY_MS = 0.3;
 const ORDER_MS = 0.001;
 /** The optional parts of a store that cannot cross a network. */
 const LOCAL_ONLY = ["database", "onWarning", "bindCall", "handlersSync"];
-/** Methods that answer at once, from what an earlier reply has said. */
-const SYNCHRONOUS = ["wereSeen"];
+/** Methods that return at once, because they send nothing. */
+const SYNCHRONOUS = ["wereSeen", "convertWith"];
 const TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
 /** What is wrong with the network of one machine. Times are on the timeline. */

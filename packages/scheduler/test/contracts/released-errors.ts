@@ -9,8 +9,12 @@ const INVOICE = "invoiced by release";
 
 /** What must hold for the stored errors, races and calls from SQL of `531be66c/write.ts`. */
 export function releasedErrorsContract(released: ReleasedStore): void {
-  releasedStoreContract(released, readStore);
   const hasRequests = released.kind === "postgres";
+  releasedStoreContract(
+    released,
+    readStore,
+    hasRequests ? { refund: { ready: 1, delayed: 1 } } : {},
+  );
 
   async function setUp() {
     const database = await released.create("released");

@@ -76,10 +76,20 @@ const DUE_AFTER_PAUSE = [
   "queue-202603021100 1",
 ];
 
-/** What must hold for every store that a release wrote. `read` is the reader of its scenario. */
-export function releasedStoreContract(released: ReleasedStore, read: typeof readStore) {
+/**
+ * What must hold for every store that a release wrote. `read` is the reader of its scenario.
+ * `requested` are the Jobs from SQL that the release did not count, by queue.
+ */
+export function releasedStoreContract(
+  released: ReleasedStore,
+  read: typeof readStore,
+  requested: Record<string, { ready: number; delayed: number }> = {},
+) {
   const { create } = released;
   const recorded = recordingOf(released);
+  for (const [queue, counts] of Object.entries(requested)) {
+    Object.assign(recorded[`queue ${queue}`].counts, counts);
+  }
 
   it("reads every record as the release did", async () => {
     const found = await read((await create("released")).store(() => WRITTEN_AT));
@@ -100,7 +110,8 @@ export function releasedStoreContract(released: ReleasedStore, read: typeof read
     onTestFinished(() => scheduler.stop());
     const counts = Object.values(await scheduler.counts()).flatMap(Object.values);
     const stored = await store.listJobs({ limit: 1000 });
-    expect(counts.reduce((a, b) => a + b)).toBe(stored.length);
+    const added = Object.values(requested).flatMap(Object.values);
+    expect(counts.reduce((a, b) => a + b)).toBe(added.reduce((a, b) => a + b, stored.length));
     const count = stored.filter(({ status }) => status === "failed").length;
     expect(await scheduler.retryMany({})).toEqual({ count });
   });
