@@ -129,7 +129,7 @@ export type Attention = {
   readonly lastAt: At;
   readonly count: number;
   readonly countIsExact: boolean;
-  /** The last run that failed, the Job that waits longest or was refused most, or a blocking run. */
+  /** The last failed run, the Job that waits longest or was refused most, or a blocking run. */
   readonly jobId?: string | undefined;
   /** When that Job failed, if it has no schedule. */
   readonly failedAt?: At | undefined;

@@ -24,7 +24,7 @@ export function withoutSecrets(text: string): string {
   return masked.includes("\n") ? masked : masked.replace(/ --?[a-z].*/i, ` ${OMITTED}`);
 }
 
-/** A message without the password of a URL, and without the query values that are named like one. */
+/** The message without the password of a URL, or the query values that are named like one. */
 export const withoutUrlSecrets = (message: string): string =>
   message
     .replace(/(?<=\/\/[^\s/":@]*:)[^\s/"]*(?=@)/g, OMITTED)

@@ -82,7 +82,7 @@ export interface Mailbox {
     readonly status: Awaited<ReturnType<WaitStore["send"]>>;
     readonly isLate?: boolean;
   }>;
-  /** Oldest first. Only `awaitsRequests` waits for a call from SQL that a transaction has locked. */
+  /** Oldest first. Only `awaitsRequests` waits for a request that a transaction has locked. */
   unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
   /** `Store.loadJobs`, in as many statements. `awaitsRequests` is that of `unread`. */
   loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;

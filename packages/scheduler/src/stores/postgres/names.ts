@@ -29,10 +29,3 @@ export function checkRole(role: unknown): string {
   const message = `role must be a name of 1 to 63 bytes, found ${JSON.stringify(role)}`;
   throw rangeError("invalidArgument", message);
 }
-
-/** The key of a shared advisory lock that tells the store's own transactions from a service's. */
-export const OWN_TRANSACTION = 0x6d657368;
-
-/** An SQL condition on `pg_locks`: it is that lock, or the one on the 48-bit id of an operation. */
-export const IS_OWN_LOCK = `(locktype = 'advisory' and mode = 'ShareLock' and objsubid = 1
-  and (classid::bigint >> 15 = 1 or (classid, objid) = (0, ${OWN_TRANSACTION})))`;

@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
-import { IS_OWN_LOCK } from "./names.ts";
+import { IS_OWN_LOCK } from "./migrations/table-lock.ts";
 import type { PostgresClient } from "./pool.ts";
 
 /** Without this setting, the defaults of a role or database could suppress that warning. */

@@ -46,6 +46,7 @@ const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
+  const { requests } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -120,7 +121,7 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     /** An edge that is only watched needs no work, until its dependency has ended. */
     findWork: `select (select min(token) from ${table("notices")}) as notice,
-        ${dialect.requests ? `(select min(retry_at) from ${dialect.requests.table})` : "null"} as request,
+        ${requests ? `(select min(retry_at) from ${requests.table})` : "null"} as request,
         case when (select min(namespace) from ${edges}) is not null then coalesce(
           (select 1 from ${edges} where state <> 'watched' order by state limit 1),
           (select 1 from ${jobs} ${indexedBy("jobs_awaited")} where ${HAS_ENDED} limit 1))

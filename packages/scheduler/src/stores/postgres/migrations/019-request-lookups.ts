@@ -28,7 +28,8 @@ export const requestLookups = (schema: string): PostgresMigration => ({
           where ${REQUEST.group} is not null order by seq) in_order) numbered
       where r.ctid = numbered.address`,
     // A default also reaches the calls that wait for this migration's lock.
-    `alter table ${schema}.requests alter column place set default nextval('${schema}.jobs_seq_seq')`,
+    `alter table ${schema}.requests
+      alter column place set default nextval('${schema}.jobs_seq_seq')`,
     `create index requests_of_handler on ${schema}.requests (name, (${REQUEST.dueAt}), seq)
       where kind = 'job'`,
     `create index requests_of_group on ${schema}.requests (name, namespace, ${REQUEST.group}, place)

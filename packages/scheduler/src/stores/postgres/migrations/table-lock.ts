@@ -1,7 +1,12 @@
 // No lock order suits all transactions: a claim takes `handlers` before `jobs`, unless it also
 // stores results. So a migration that holds one table can block the holder of the next.
 
-import { IS_OWN_LOCK } from "../names.ts";
+/** The key of a shared advisory lock that tells the store's own transactions from a service's. */
+export const OWN_TRANSACTION = 0x6d657368;
+
+/** An SQL condition on `pg_locks`: it is that lock, or the one on the 48-bit id of an operation. */
+export const IS_OWN_LOCK = `(locktype = 'advisory' and mode = 'ShareLock' and objsubid = 1
+  and (classid::bigint >> 15 = 1 or (classid, objid) = (0, ${OWN_TRANSACTION})))`;
 
 /** While a migration waits for a table, every other statement on that table queues behind it. */
 export const LOCK_MS = 200;
