@@ -290,7 +290,7 @@ it("an enqueue that is stored while the event loop is blocked resolves", async (
   const clients = await Promise.all([1, 2, 3].map(() => pool.connect()));
   let blocks = 0;
   for (const client of clients) {
-    const query = client.query.bind(client) as (config: pg.QueryConfig) => never;
+    const query = client.query.bind(client) as unknown as (config: pg.QueryConfig) => never;
     vi.spyOn(client, "query").mockImplementation(((config: pg.QueryConfig) => {
       const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_800);
       if (config.text.includes(".enqueue_new") && ++blocks === 1) setImmediate(block);
