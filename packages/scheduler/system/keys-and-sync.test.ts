@@ -21,8 +21,10 @@ it("10 000 unchanged schedules take few statements, and no row is written or loc
   const query = vi.spyOn(pg.Client.prototype, "query");
   onTestFinished(() => query.mockRestore());
   expect(await scheduler.sync(list, owner)).toMatchObject({ unchanged: 10_000 });
-  expect(query).toHaveBeenCalled();
-  expect(query.mock.calls.length).toBeLessThan(10);
+  // The others are the scheduler's periodic reads, whose number depends on how long this takes.
+  const texts = query.mock.calls.map(([sent]) => JSON.stringify(sent));
+  expect(texts.filter((text) => text.includes(".schedules"))).toHaveLength(1);
+  expect(texts.length).toBeLessThan(100);
   expect((await admin.query(versions)).rows).toEqual(before);
   expect(await scheduler.sync([], owner)).toMatchObject({ removed: 10_000 });
   expect(await scheduler.sync(list, owner)).toMatchObject({ restored: 10_000 });

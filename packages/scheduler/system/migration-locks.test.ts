@@ -1,7 +1,6 @@
 // A migration must get its locks from running processes, in whichever order those take theirs.
 
 import { readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { connectionOf } from "../src/control-plane/connection.ts";
@@ -116,16 +115,20 @@ describe("when transactions overlap in both orders", () => {
     const pool = await outdatedStore(ROUTINES_ONLY);
     const outcomes = new Set<string>();
     let isRunning = true;
+    let ended = 0;
     const loops = Array.from({ length: 12 }, async (_, i) => {
       const reads = (i % 2 === 0 ? ["handlers", "jobs"] : ["jobs", "handlers"]).map(
         (table) => `select from mesh.${table} limit 0; select pg_sleep(0.02)`,
       );
-      while (isRunning) outcomes.add(await outcomeOf(pool.query([prologue, ...reads].join(";"))));
+      for (; isRunning; ended += 1) {
+        outcomes.add(await outcomeOf(pool.query([prologue, ...reads].join(";"))));
+      }
     });
     const owner = await pool.connect();
     const tries: string[] = [];
     while (tries.length < 3) {
-      await sleep(200);
+      ended = 0;
+      await expect.poll(() => ended, { timeout: 30_000 }).toBeGreaterThan(2 * loops.length);
       tries.push(await outcomeOf(owner.query(`begin; ${migrationSql()}`)));
       await owner.query("rollback");
     }

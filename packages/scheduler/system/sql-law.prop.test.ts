@@ -64,8 +64,10 @@ async function openWorld(hasSql: boolean) {
   const { admin, schema, newPool } = postgresFixture();
   await migrate(admin, { schema });
   const pool = newPool();
+  // Two estimates of the database's clock differ, so a Job that is due for one is early for another.
+  const newStore = () => postgresStore(pool, { schema, now: Date.now });
   const open = (options: object) =>
-    createScheduler({ store: postgresStore(pool, { schema }), onEvent() {}, ...options });
+    createScheduler({ store: newStore(), onEvent() {}, ...options });
   let starts: [group: string, id: string][] = [];
   const handler = async ({ id, work, group, step, receive }: HandlerContext) => {
     if (work === "change" && group !== undefined)

@@ -313,6 +313,16 @@ it("requests with ids, keys and groups read no other Jobs or requests", async ()
   expect((await readOf("jobs")) - jobs).toBeLessThan(1_000);
 });
 
+it("a call without a delay counts as ready, also where the clock is slightly behind", async () => {
+  const { enqueue, newPool, schema } = await sqlCallsFixture();
+  const store = postgresStore(newPool(), { schema, now: () => Date.now() - 5_000 });
+  const web = createScheduler({ store });
+  await enqueue("mail", 1);
+  await enqueue("mail", 2, { delaySeconds: 60 });
+  const queues = await web.queues().finally(() => web.stop());
+  expect(queues).toMatchObject([{ counts: { ready: 1, delayed: 1 } }]);
+});
+
 it("a backlog has its age in the metrics, and its figures read a bounded part of it", async () => {
   const { sql, schema, newPool, count } = await sqlCallsFixture();
   // `MESH_REQUESTS=1000000` shows the same bound for a larger backlog, in about a minute.

@@ -84,14 +84,14 @@ begin
   return query
   with first as materialized (
     select page.* from unnest(handlers) one, lateral (
-      select namespace, id, name, options, seq, :request_due_at as due
+      select namespace, id, name, options, seq, called_at, :request_due_at as due
       from mesh.requests where kind = 'job' and name = one
       order by :request_due_at, seq limit max_rows) page),
   last as materialized (
     select name, max(array[due, seq]) as position from first
     group by name having count(*) = max_rows),
   sample as materialized (
-    select namespace, id, name, options, seq, :request_due_at as due
+    select namespace, id, name, options, seq, called_at, :request_due_at as due
     from mesh.requests tablesample system (100 * share) repeatable (0)
     where kind = 'job' and exists (select from last)),
   weighted as (
@@ -99,8 +99,9 @@ begin
     union all
     select sample.*, 1 / share, share < 1 from last join sample using (name)
     where array[due, seq] > position)
-  select namespace, name, :request_group, due <= at, min(due)::bigint, sum(weight)::bigint,
-    bool_or(is_sampled)
+  -- The caller's estimate of the clock can be behind the time of a call that has been committed.
+  select namespace, name, :request_group, due <= greatest(at, called_at),
+    least(at, min(due))::bigint, sum(weight)::bigint, bool_or(is_sampled)
   from weighted
   where options = '{}' or not mesh.is_duplicate(
     namespace, case when options::jsonb ->> 'id' is not null then id end, name, :request_key, seq, at)
