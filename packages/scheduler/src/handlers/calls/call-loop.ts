@@ -303,6 +303,8 @@ function suspendIfIdle(run: CallState): void {
   if (run.phase === "returned" && !all.some(({ call }) => call.mayWait)) run.onIdle?.();
   if (waits.length === 0 || unmet.length < waits.length) return;
   if (run.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
+  // After an abort, plain awaits no longer count. The next turn throws its reason from the waits.
+  if (run.outcomes.signal?.aborted) return;
   if (workingOf(run).every(isStuck) && !isInPlainAwait(run)) suspend(run, unmet);
 }
 

@@ -47,8 +47,28 @@ export function handlerLaw(
     if (!hasWorkers) return;
     it("keeps its path after a stop, a lost worker or a rate limit", () =>
       check(interruptedPrograms, numRuns));
+    it.skipIf(isBun)("is not suspended in a plain await by a stop", () =>
+      check(fc.constant(STOPPED_IN_PLAIN_AWAIT), 1),
+    );
   });
 }
+
+/** The worker stops while it stores the wait. One in thousands of generated programs does that. */
+const STOPPED_IN_PLAIN_AWAIT: Program = {
+  body: [
+    {
+      kind: "start",
+      call: { kind: "receive", name: "r1", isShared: false, timeout: 10_038, sends: [] },
+      body: [
+        { kind: "pause", pause: "setTimeout(2)" },
+        { kind: "await", value: { kind: "step", name: "s2", takes: null, throws: null } },
+      ],
+    },
+  ],
+  interruptions: [{ kind: "stop", after: 0 }],
+  hasWaited: true,
+  changesProcess: false,
+};
 
 /** Whether the program keeps to the limit for a runtime without promise hooks. */
 function awaitsOnlyCalls(program: Program): boolean {
