@@ -101,6 +101,8 @@ interface World {
   now: number;
   /** Whether the law leaves the program open. */
   isOpen: boolean;
+  /** Set once the handler has thrown, after which a step with a time need not start. */
+  hasThrown?: boolean;
   readonly outage: Program["outage"];
   readonly unread: Message[];
   /** The times of all events so far, to detect ties. */
@@ -136,6 +138,7 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   const scope = { key: "", seen: [], groups: [], isAbandoned: never, isInLostBranch: never };
   runFunction(world, program.body, scope, (result) => {
     outcome = result;
+    world.hasThrown = result.classes !== undefined;
   });
   for (runInstant(world); outcome === undefined; runInstant(world)) {
     world.now = workerAt(world, Math.min(...liveWaits(world).map((wait) => wait.eventAt())));
@@ -339,7 +342,8 @@ function runStep(world: World, step: Step, scope: Scope, settle: Settle): void {
   // A `PermanentError` that arrives after the handler has ended may still fail the Job.
   const isOpen = (): boolean => throws === "PermanentError" && scope.isAbandoned();
   const proceed = (): void => {
-    world.runs.push({ label, at: world.now, seen, mayBeCut: scope.isInLostBranch, isOpen });
+    const mayBeCut = world.hasThrown ? () => true : scope.isInLostBranch;
+    world.runs.push({ label, at: world.now, seen, mayBeCut, isOpen });
     if (throws) settle({ text: `${throws}(${label}, ${label})`, classes: ["Error", throws] });
     else settle({ text: label });
   };
