@@ -85,6 +85,8 @@ interface Scope {
   /** Whether nothing awaits this code any longer. */
   readonly isAbandoned: () => boolean;
   readonly isInLostBranch: () => boolean;
+  /** Whether the function that made the call has thrown before it awaited that. */
+  readonly isLeftBehind?: () => boolean;
 }
 
 interface Wait {
@@ -146,7 +148,10 @@ function evaluate(program: Program, choose: (count: number) => number): AllowedH
   const last = world.runs.filter(({ at }) => at === world.now);
   if (world.isOpen || last.some((run) => run.isOpen?.())) return undefined;
   // A delay or children that the handler never awaited hold the Job after it has returned.
-  const isHeld = liveWaits(world).some((wait) => wait.scope?.isInLostBranch() === false);
+  // So do those of a loser that has ended, because the Job cannot tell whose they were.
+  const isHeld = liveWaits(world).some(
+    ({ scope }) => scope?.isInLostBranch() === false || scope?.isLeftBehind?.(),
+  );
   if (isHeld && !outcome.classes) return undefined;
   const optional = last.filter((run) => run.mayBeCut());
   return {
@@ -233,7 +238,8 @@ function runStatement(world: World, node: Statement, scope: Scope, next: Next): 
     let settled: Outcome | undefined;
     let body: "running" | "ended" | "threw" = "running";
     const isAbandoned = (): boolean => body === "threw" || scope.isAbandoned();
-    runCall(world, node.call, { ...scope, isAbandoned }, (outcome) => {
+    const isLeftBehind = (): boolean => body === "threw";
+    runCall(world, node.call, { ...scope, isAbandoned, isLeftBehind }, (outcome) => {
       settled = outcome;
       if (body === "ended") push(outcome);
     });
