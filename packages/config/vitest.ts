@@ -65,6 +65,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
     "exchange/statements",
     "monitor/gauges-volume",
     "stores/size",
+    "stores/large-inputs",
     "stores/released-store",
     "stores/sqlite/default-prefetch",
     "stores/sqlite/durability",

@@ -1,3 +1,4 @@
+import { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "@mesh/views";
 import { list, type Operation, type Operations, object, ref } from "./operations.ts";
 import type { Schema } from "./schemas.ts";
 
@@ -20,13 +21,13 @@ const gaps = {
     description: "Excludes occurrences skipped by a policy, a suspension or an edit.",
   },
 };
-const jobFilter = {
-  namespace: anyNamespace,
-  work: text,
-  group: text,
-  since: instant,
-  until: instant,
-};
+function filterSchema(field: JobFilterField): Schema {
+  const { kind } = JOB_FILTERS[field];
+  if (kind === undefined) return field === "namespace" ? anyNamespace : text;
+  return kind === "time" ? instant : kind === "boolean" ? { type: kind } : { enum: [...kind] };
+}
+const jobFilter = (route: keyof typeof FILTERS_OF_ROUTE): Record<string, Schema> =>
+  Object.fromEntries(FILTERS_OF_ROUTE[route].map((field) => [field, filterSchema(field)]));
 const needs = ["from", "to"];
 
 /** What the dashboard can change. All options are in the query, so that the body is always `{}`. */
@@ -132,27 +133,17 @@ const JOBS: Operations = {
   },
   "GET /api/queue/jobs": {
     does: "Lists a page of matching Jobs, newest first",
-    query: {
-      ...jobFilter,
-      status: { enum: ["pending", "running", "succeeded", "failed", "cancelled"] },
-      search: text,
-      error: text,
-      waiting: {
-        enum: ["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency"],
-      },
-      cursor: text,
-      limit,
-    },
+    query: { ...jobFilter("jobs"), cursor: text, limit },
     response: ref("JobList"),
   },
   "GET /api/queue/totals": {
     does: "Counts matching Jobs by status",
-    query: jobFilter,
+    query: jobFilter("totals"),
     response: ref("JobTotals"),
   },
   "GET /api/queue/failures": {
     does: "Groups the newest failed Jobs by error",
-    query: { ...jobFilter, search: text, maxJobs: { type: "integer", minimum: 1, maximum: 1500 } },
+    query: { ...jobFilter("failures"), maxJobs: { type: "integer", minimum: 1, maximum: 1500 } },
     response: ref("FailureGroups"),
   },
   "GET /api/jobs/{id}": {

@@ -57,7 +57,7 @@ export interface TestScheduler<W extends WorkByName> extends SchedulerCalls<W> {
 
 type TestOptions<W extends WorkByName> = Pick<
   SchedulerOptions<W>,
-  "work" | "zones" | "keepDays" | "onEvent" | "middleware" | "queues"
+  "work" | "zones" | "keepDays" | "onEvent" | "middleware" | "queues" | "maxInputBytes"
 > & { readonly now: When };
 
 /**
@@ -84,6 +84,7 @@ export function createTestScheduler<W extends WorkByName>(
     "keepDays",
     "onEvent",
     "middleware",
+    "maxInputBytes",
     ...SERVICE_OPTIONS,
   ]);
   const unused = SERVICE_OPTIONS.filter((name) => name in options);

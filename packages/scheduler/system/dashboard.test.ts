@@ -1,7 +1,9 @@
 import { postgresStore } from "../src/postgres.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
+import { largeInputContract } from "../test/contracts/large-inputs.ts";
 import { outageContract, outageVolumeContract } from "../test/contracts/outage.ts";
 import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
+import { queueFilterContract } from "../test/contracts/queue-filters.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 for (const contract of [
@@ -9,6 +11,8 @@ for (const contract of [
   overviewVolumeContract,
   jobListContract,
   jobListVolumeContract,
+  queueFilterContract,
+  largeInputContract,
   outageContract,
   outageVolumeContract,
 ]) {

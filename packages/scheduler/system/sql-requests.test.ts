@@ -1,5 +1,6 @@
 // Calls from SQL that no worker has converted yet: examples for what sql-law.prop.test.ts leaves out.
 
+import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
 import { createScheduler, defineWork, type HandlerContext } from "../src/index.ts";
@@ -156,6 +157,18 @@ it("the earliest call gets a unique key, whichever is looked up first", async ()
     await web.enqueue({ work: "mail", unique: "c" }, { transaction }),
   ];
   expect(views).toMatchObject([ids[0], ids[2], ids[3]].map((id) => ({ id, isNew: false })));
+});
+
+it("a unique key as long as a file path is the same key in both ways", async () => {
+  const { enqueue, newWorker, inputs } = await sqlCallsFixture();
+  const worker = newWorker();
+  const unique = `/fotos/ü\\${randomBytes(2_000).toString("hex")}`;
+  const id = await enqueue("mail", 1, { unique });
+  await enqueue("mail", 2, { unique });
+  expect((await worker.counts()).mail?.pending).toBe(1);
+  expect(await worker.enqueue({ work: "mail", input: 3, unique })).toMatchObject({ id });
+  await worker.runDue();
+  expect(inputs).toEqual([1]);
 });
 
 describe("an ordered group", () => {

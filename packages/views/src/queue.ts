@@ -174,6 +174,8 @@ export interface JobTotals {
   readonly capped: readonly JobStatus[];
   /** All handlers that have Jobs, whatever the filter. */
   readonly handlers: readonly string[];
+  /** The shared queues. Absent if there are none. */
+  readonly queues?: readonly string[] | undefined;
 }
 
 /** `GET queue/failures`, with the filter of `queue/jobs` except `status` and `error`. */

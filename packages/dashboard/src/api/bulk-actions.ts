@@ -30,8 +30,8 @@ export const verbsOfJob = ({ status, dueAt }: JobRow, { hasQueue, now }: About):
     (verb) => hasQueue || verb === "cancel",
   );
 
-export const verbsOfFilter = ({ status, waiting }: JobFilter): readonly Verb[] =>
-  verbsOf(status, waiting !== "due" && waiting !== "dependency");
+export const verbsOfFilter = ({ status, waiting, isDue }: JobFilter): readonly Verb[] =>
+  verbsOf(status, isDue !== "true" && waiting !== "due" && waiting !== "dependency");
 
 interface Scope {
   readonly statuses: readonly (string | undefined)[];

@@ -1,22 +1,31 @@
+import { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "@mesh/views";
 import { dateTime } from "../format/times.ts";
 import { stateOfMany, WORDS } from "../format/words.ts";
 
 /** The filter's parameters, which are the same in the dashboard's URL and in the API. */
-export const FILTER_LABELS = {
+export const FILTER_LABELS: Readonly<Record<JobFilterField, string>> = {
   status: "Status",
+  isDue: "Due",
   waiting: "Waiting",
+  queue: "Queue",
   work: "Handler",
   group: "Group",
+  unique: "Unique key",
   parent: "Parent",
   namespace: "Namespace",
   since: "Since",
   until: "Until",
   search: "Search",
   error: "Error",
-} as const;
+};
 
-export type FilterField = keyof typeof FILTER_LABELS;
-export type JobFilter = { readonly [Field in FilterField]?: string | undefined };
+export type JobFilter = { readonly [Field in JobFilterField]?: string | undefined };
+
+/** The part of the filter that a route takes. */
+export const filterFor = (route: keyof typeof FILTERS_OF_ROUTE, filter: JobFilter): JobFilter =>
+  Object.fromEntries(FILTERS_OF_ROUTE[route].map((field) => [field, filter[field]]));
+
+export const DUE_LABELS: Readonly<Record<string, string>> = { true: "Now", false: "Later" };
 
 const WAITING_LABELS = new Map([
   ["due", "Due, but not started"],
@@ -49,11 +58,12 @@ export function withQuery(
 
 /** A label and a value for each condition other than the status. */
 export function describeFilter(filter: JobFilter): readonly (readonly [string, string])[] {
-  return (Object.keys(FILTER_LABELS) as FilterField[]).flatMap((field) => {
+  return FILTERS_OF_ROUTE.jobs.flatMap((field) => {
     const value = filter[field];
     if (value === undefined || field === "status") return [];
-    const at = field === "since" || field === "until" ? Date.parse(value) : Number.NaN;
-    const label = field === "waiting" ? waitingLabel(value) : value;
+    const at = JOB_FILTERS[field].kind === "time" ? Date.parse(value) : Number.NaN;
+    const names = { waiting: waitingLabel(value), isDue: DUE_LABELS[value] };
+    const label: string = Reflect.get(names, field) ?? value;
     const text = Number.isNaN(at) ? label : dateTime(at);
     return [[FILTER_LABELS[field], text || "None"] as const];
   });

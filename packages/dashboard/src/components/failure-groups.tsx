@@ -3,7 +3,7 @@ import type { ComponentChild, ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { changeMatching } from "../api/bulk-actions.ts";
 import { useData } from "../api/connection.ts";
-import { type JobFilter, withQuery } from "../api/job-filter.ts";
+import { filterFor, type JobFilter, withQuery } from "../api/job-filter.ts";
 import { countOf, workName } from "../format/words.ts";
 import { ActionButton, Ago, ErrorMessage, Time, to } from "./kit.tsx";
 import { useSteady } from "./steady.ts";
@@ -22,7 +22,7 @@ interface Props {
 /** Failed Jobs by error, the largest group first. The caller supplies the heading. */
 export function FailureGroups(props: Props) {
   const { filter = {}, limit = 5, maxJobs, canRetry = true, isFrozen } = props;
-  const query = { ...filter, status: undefined, error: undefined, maxJobs };
+  const query = { ...filterFor("failures", filter), maxJobs };
   const path = withQuery("queue/failures", query);
   const loaded = useData<Failures>(path, { isLive: filter.search === undefined });
   const { value, ...steady } = useSteady(loaded.value, isFrozen);

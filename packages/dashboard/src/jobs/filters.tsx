@@ -1,11 +1,6 @@
-import { formatCount, type JobTotals } from "@mesh/views";
+import { formatCount, type JobFilterField, type JobTotals } from "@mesh/views";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import {
-  FILTER_LABELS,
-  type FilterField,
-  type JobFilter,
-  waitingLabel,
-} from "../api/job-filter.ts";
+import { DUE_LABELS, FILTER_LABELS, type JobFilter, waitingLabel } from "../api/job-filter.ts";
 import { to } from "../components/kit.tsx";
 import { DAY, HOUR, MINUTE } from "../format/times.ts";
 import { isSearch } from "./list-state.ts";
@@ -15,7 +10,8 @@ const TABS = ["All", "Queued or waiting", "Running", "Failed", "Succeeded", "Can
 
 /** The number of matching Jobs, unless the totals ignore a condition or were capped at zero. */
 export function totalOf(totals: JobTotals | undefined, filter: JobFilter): string | undefined {
-  if (totals === undefined || isSearch(filter)) return undefined;
+  const isCounted = !isSearch(filter) && (filter.isDue ?? filter.unique) === undefined;
+  if (totals === undefined || !isCounted) return undefined;
   const statuses = STATUSES.filter((status) => status === (filter.status ?? status));
   const sum = statuses.reduce((total, status) => total + totals.counts[status], 0);
   const isCapped = statuses.some((status) => totals.capped.includes(status));
@@ -31,12 +27,12 @@ export function StatusTabs(props: {
   return (
     <nav class="status-tabs" aria-label="Status">
       {[undefined, ...STATUSES].map((status, i) => {
-        const waiting = status === "pending" ? filter.waiting : undefined;
-        const total = totalOf(totals, { ...filter, status, waiting });
+        const { waiting, isDue }: JobFilter = status === "pending" ? filter : {};
+        const total = totalOf(totals, { ...filter, status, waiting, isDue });
         return (
           <a
             key={TABS[i]}
-            href={to.jobList({ ...filter, status, waiting, error: undefined })}
+            href={to.jobList({ ...filter, status, waiting, isDue, error: undefined })}
             aria-current={status === filter.status ? "true" : undefined}
             title={total?.endsWith("+") ? "At least this many: the count is capped" : undefined}
           >
@@ -57,39 +53,31 @@ interface FilterProps {
   readonly onChange: (filter: JobFilter, isCorrection?: boolean) => void;
 }
 
-/** `handlers` is undefined if the server has neither handlers nor groups. */
+/** `names` is undefined if the server has no queues, handlers or groups. */
 export function Filters({
-  handlers,
+  names,
   ...props
-}: FilterProps & { readonly handlers: readonly string[] | undefined }) {
+}: FilterProps & { readonly names: Pick<JobTotals, "handlers" | "queues"> | undefined }) {
   const { filter, onChange } = props;
-  const { status, work, waiting, error, parent, namespace = "default" } = filter;
+  const { status, queue, isDue, unique, waiting, error, parent, namespace = "default" } = filter;
   const isFiltered = Object.keys(filter).some((field) => field !== "status");
-  const hint = handlers ? "Job id, group, error or input" : "Job id or error";
+  const hint = names ? "Job id, group, error or input" : "Job id or error";
   return (
     <search class="job-filters">
       <Field {...props} field="search" type="search" placeholder={hint} />
-      {handlers && (
+      {names && (
         <>
-          <label>
-            <span>Handler</span>
-            <select
-              value={work ?? ""}
-              onChange={(event) =>
-                onChange({ ...filter, work: event.currentTarget.value || undefined })
-              }
-            >
-              <option value="">All</option>
-              {[...new Set([...handlers, ...(work ? [work] : [])])].map((name) => (
-                <option key={name} value={name}>
-                  {name}
-                </option>
-              ))}
-            </select>
-          </label>
+          {(names.queues ?? queue) && (
+            <Choice {...props} field="queue" values={names.queues ?? []} />
+          )}
+          <Choice {...props} field="work" values={names.handlers} />
+          {(status === "pending" || isDue) && (
+            <Choice {...props} field="isDue" values={["true", "false"]} labels={DUE_LABELS} />
+          )}
           <Field {...props} field="group" type="text" placeholder="All" />
         </>
       )}
+      {unique !== undefined && <Field {...props} field="unique" type="text" />}
       <Field {...props} field="namespace" type="text" placeholder="All" />
       <TimeRange {...props} />
       <button type="button" disabled={!isFiltered} onClick={() => onChange({ status })}>
@@ -132,6 +120,34 @@ export function Filters({
         </p>
       )}
     </search>
+  );
+}
+
+interface ChoiceProps extends FilterProps {
+  readonly field: JobFilterField;
+  readonly values: readonly string[];
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+function Choice({ filter, onChange, field, values, labels }: ChoiceProps) {
+  const chosen = filter[field];
+  return (
+    <label>
+      <span>{FILTER_LABELS[field]}</span>
+      <select
+        value={chosen ?? ""}
+        onChange={(event) =>
+          onChange({ ...filter, [field]: event.currentTarget.value || undefined })
+        }
+      >
+        <option value="">All</option>
+        {[...new Set([...values, ...(chosen ? [chosen] : [])])].map((value) => (
+          <option key={value} value={value}>
+            {labels?.[value] ?? value}
+          </option>
+        ))}
+      </select>
+    </label>
   );
 }
 
@@ -180,7 +196,7 @@ function TimeRange(props: FilterProps) {
 const TYPING_MS = 400;
 
 interface FieldProps extends FilterProps {
-  readonly field: FilterField;
+  readonly field: JobFilterField;
   readonly type: "search" | "text" | "datetime-local";
   readonly placeholder?: string;
 }

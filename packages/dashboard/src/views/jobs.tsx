@@ -2,7 +2,13 @@ import type { About, JobList, JobTotals } from "@mesh/views";
 import { useRef } from "preact/hooks";
 import { changeMatching, VERBS, verbsOfFilter } from "../api/bulk-actions.ts";
 import { reloadAll, useData } from "../api/connection.ts";
-import { describeFilter, type JobFilter, statusWordOf, withQuery } from "../api/job-filter.ts";
+import {
+  describeFilter,
+  filterFor,
+  type JobFilter,
+  statusWordOf,
+  withQuery,
+} from "../api/job-filter.ts";
 import { FailureGroups } from "../components/failure-groups.tsx";
 import { ActionButton, Time, to } from "../components/kit.tsx";
 import { RetryGroups } from "../components/retry-groups.tsx";
@@ -28,12 +34,11 @@ export function JobsView(
   const { params, pushParams, replaceParams, about } = props;
   const state = parseListState(params);
   const { filter } = state;
-  const { work, namespace, group, parent, since, until } = filter;
-  const totalsPath = withQuery("queue/totals", { work, namespace, group, parent, since, until });
+  const totalsPath = withQuery("queue/totals", filterFor("totals", filter));
   const { value: totals } = useData<JobTotals>(totalsPath);
   // The options stay while the totals of another filter load.
-  const handlers = useRef<readonly string[]>([]);
-  handlers.current = totals?.handlers ?? handlers.current;
+  const names = useRef<Pick<JobTotals, "handlers" | "queues">>({ handlers: [] });
+  names.current = totals ?? names.current;
   // Unlike following a link, this keeps the focus where it is.
   const navigate = (next: ListState, isCorrection = false): void =>
     (isCorrection ? replaceParams : pushParams)(formatListState(next));
@@ -43,7 +48,7 @@ export function JobsView(
       <StatusTabs filter={filter} totals={totals} />
       <Filters
         filter={filter}
-        handlers={about.hasQueue ? handlers.current : undefined}
+        names={about.hasQueue ? names.current : undefined}
         onChange={(next, isCorrection) => navigate({ filter: next }, isCorrection)}
       />
       <Results state={state} navigate={navigate} about={about} total={totalOf(totals, filter)} />

@@ -1,6 +1,7 @@
 import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import { describeProblems, nearestName } from "@mesh/input";
 import { limitsText } from "../handlers/declarations.ts";
+import { knownRecords } from "../inspect/queue-names.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { type QueueView, readQueues } from "../monitor/queues.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -63,12 +64,6 @@ function checkLimits(queue: string, limits: unknown): void {
   const problems = checkFlowLimits(limits);
   if (problems.length === 0) return;
   throw typeError("invalidArgument", describeProblems(`invalid limits for ${queue}`, problems));
-}
-
-/** The stored records, and those of this process that no worker has declared yet. */
-async function knownRecords({ store, definitions }: Runtime): Promise<readonly HandlerRecord[]> {
-  const stored = await partsOf(store).flow.handlers();
-  return definitions?.complete(stored) ?? stored;
 }
 
 /** The limits that the code gives the queue. Throws unless `name` is a queue. */

@@ -1,11 +1,11 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { type Check, mapOf, oneOf } from "@mesh/input";
-import type { ChartRange } from "@mesh/views";
+import { type ChartRange, FILTERS_OF_ROUTE } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
 import type { QueueCalls } from "../api/queues.ts";
 import { cached } from "../inspect/cache.ts";
-import { DASHBOARD_FIELDS, FILTER_FIELDS } from "../inspect/filter.ts";
+import { DASHBOARD_FIELDS, type DashboardFilter, FILTER_FIELDS } from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
 import {
   MAX_ERRORS_READ,
@@ -35,22 +35,26 @@ import {
   type Route,
 } from "./routes.ts";
 
-const INDEXED_FIELDS = ["namespace", "work", "group", "parent", "since", "until"];
-
 /** The routes of the Job list, which services and fleet servers both have. */
 export const LIST_ROUTES: readonly Route[] = [
   listRoute(
     /^queue\/jobs$/,
-    [...Object.keys(DASHBOARD_FIELDS), "limit"],
-    (runtime, naming, query) => readJobList(runtime, naming, { ...query, ...limitOf(query) }),
+    [...FILTERS_OF_ROUTE.jobs, "cursor", "limit"],
+    (runtime, naming, query) =>
+      readJobList(runtime, naming, { ...filterOf(query), ...limitOf(query) }),
   ),
-  listRoute(/^queue\/totals$/, INDEXED_FIELDS, (runtime, _, query) => readTotals(runtime, query)),
+  listRoute(/^queue\/totals$/, FILTERS_OF_ROUTE.totals, (runtime, _, query) =>
+    readTotals(runtime, query),
+  ),
   listRoute(
     /^queue\/failures$/,
-    [...INDEXED_FIELDS, "search", "maxJobs"],
+    [...FILTERS_OF_ROUTE.failures, "maxJobs"],
     (runtime, naming, query) => readFailureGroups(runtime, naming, query, maxJobsOf(query)),
   ),
 ];
+
+const filterOf = (query: Query): DashboardFilter =>
+  query.isDue === undefined ? query : { ...query, isDue: flagOf(query, "isDue") };
 
 const maxJobsOf = ({ maxJobs = `${MAX_ERRORS_READ}` }: Query): number =>
   parseCount("maxJobs", maxJobs, MAX_ERRORS_READ);
@@ -62,7 +66,7 @@ function listRoute(
 ): Route {
   return get(path, parameters, async ({ ready, naming }, _, query) => {
     const fields = { ...DASHBOARD_FIELDS, limit: anyValue, maxJobs: anyValue };
-    check(query, mapOf({}, fields), "this filter is not valid");
+    check(filterOf(query), mapOf({}, fields), "this filter is not valid");
     const runtime = await ready();
     return cached(runtime, `${path} ${JSON.stringify(query)}`, () => read(runtime, naming, query));
   });
@@ -70,7 +74,7 @@ function listRoute(
 
 const NAMESPACE = ["namespace"];
 const SCOPE = ["namespace", "group"];
-const BULK = [...Object.keys(DASHBOARD_FIELDS), "dryRun", "asOf"];
+const BULK = [...FILTERS_OF_ROUTE.jobs, "cursor", "dryRun", "asOf"];
 
 const LIMIT_FIELDS = [
   "global",
@@ -130,7 +134,7 @@ export function queueRoutes(
     post(/^queue\/promote$/, BULK, ({ ready }, _, query) => stepOf(ready, "promote", query)),
     post(/^queue\/delete$/, BULK, ({ ready }, _, query) => stepOf(ready, "delete", query)),
     get(/^job-list$/, Object.keys(FILTER_FIELDS.jobs), (_, __, query) =>
-      calls.jobs({ ...query, ...limitOf(query) }),
+      calls.jobs({ ...filterOf(query), ...limitOf(query) }),
     ),
     get(/^counts$/, NAMESPACE, (_, __, query) => calls.counts(query)),
     get(/^queues$/, [], async ({ ready }) => cached(await ready(), "queues", () => calls.queues())),
@@ -179,14 +183,17 @@ async function stepOf(ready: ApiParts["ready"], verb: BulkVerb, query: Query): P
   const { status: _, ...fields } = DASHBOARD_FIELDS;
   const status = FILTER_FIELDS[`${verb}Many`].status as Check;
   const shape = mapOf({ status }, { ...fields, dryRun: anyValue, asOf: anyValue });
-  check(query, shape, "this filter is not valid");
+  check(filterOf(query), shape, "this filter is not valid");
   const runtime = await ready();
   const now = runtime.store.now();
   const asOf = optionalInstantOf(query.asOf, "asOf", now) ?? now;
   return bulkStep(runtime, verb, { ...bulkFilterOf(query), asOf });
 }
 
-const bulkFilterOf = (query: Query): BulkFilter => ({ ...query, dryRun: flagOf(query, "dryRun") });
+const bulkFilterOf = (query: Query): BulkFilter => ({
+  ...filterOf(query),
+  dryRun: flagOf(query, "dryRun"),
+});
 
 /** Text that is no number stays text, so that `setLimits` refuses it under the field's name. */
 function limitsOf(query: Query): FlowLimits {

@@ -1,6 +1,7 @@
 import type { Check, Instant } from "@mesh/input";
 import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
+import { JOB_FILTERS, type JobFilterField } from "@mesh/views";
 import type { When } from "../model/enqueued-job.ts";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
@@ -8,8 +9,15 @@ import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type JobPosition, type JobScan, matchesParent } from "../stores/listing.ts";
-import { anyValue, check, namespaceName, namespaceOf, satisfying } from "../validation/input.ts";
+import { type JobPosition, type JobScan, matchesOptional } from "../stores/listing.ts";
+import {
+  anyValue,
+  check,
+  MAX_FLOW_KEY_LENGTH,
+  namespaceName,
+  namespaceOf,
+  satisfying,
+} from "../validation/input.ts";
 import { checkOrder, optionalInstantOf } from "../validation/instants.ts";
 import { lastErrorOf } from "./error-pattern.ts";
 
@@ -17,8 +25,16 @@ import { lastErrorOf } from "./error-pattern.ts";
 export interface JobsFilter {
   /** All namespaces if omitted, or `default` with a `group`, `unique` or `parent`. */
   readonly namespace?: string | undefined;
+  /** A handler. The name of a shared queue is refused: pass it as `queue`. */
   readonly work?: string | undefined;
+  /** A name in `queues()`, which stands for all its handlers. An unknown one is refused. */
+  readonly queue?: string | undefined;
   readonly status?: JobStatus | undefined;
+  /**
+   * Selects pending Jobs. True for those whose time has come, and false for the others: delayed, in
+   * backoff, or waiting for a message or other Jobs.
+   */
+  readonly isDue?: boolean | undefined;
   readonly group?: string | undefined;
   /** The `unique` key with which a Job was enqueued. */
   readonly unique?: string | undefined;
@@ -46,22 +62,36 @@ export interface DashboardFilter extends JobsFilter {
   readonly needsWholeGroup?: boolean | undefined;
 }
 
+/** A filter after `resolveFilter`. */
+export interface ResolvedFilter extends DashboardFilter {
+  /** The handlers of `queue`. */
+  readonly works: readonly string[] | undefined;
+}
+
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
 export interface Selection {
   readonly scan: Omit<JobScan, "order" | "after" | "limit">;
   readonly matches: (record: JobRecord) => boolean;
 }
 
-const text = satisfying(
-  (value) => typeof value === "string" && /^[^\0\p{Cs}]{1,1000}$/u.test(value),
-  "a string of 1 to 1000 characters, without NUL characters",
-);
-const anyStatus = oneOf(["pending", "running", "succeeded", "failed", "cancelled"]);
+const textUpTo = (maxLength: number): Check =>
+  satisfying(
+    (value) =>
+      typeof value === "string" &&
+      value.length <= 2 * maxLength &&
+      [...value].length <= maxLength &&
+      /^[^\0\p{Cs}]+$/u.test(value),
+    `a string of 1 to ${maxLength} characters, without NUL characters`,
+  );
+const text = textUpTo(1_000);
+const listed = (field: JobFilterField): Check => oneOf(JOB_FILTERS[field].kind as string[]);
+const anyStatus = listed("status");
 const FILTER = {
   namespace: namespaceName,
   work: text,
+  queue: text,
   group: text,
-  unique: text,
+  unique: textUpTo(MAX_FLOW_KEY_LENGTH),
   parent: text,
   since: anyValue,
   until: anyValue,
@@ -73,21 +103,23 @@ export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, 
   jobs: {
     ...FILTER,
     status: anyStatus,
+    isDue: flag,
     cursor: anyValue,
     limit: wholeNumber(1, 1000),
   },
   counts: { namespace: namespaceName },
   retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
-  cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), dryRun: flag },
-  promoteMany: { ...FILTER, status: oneOf(["pending"]), dryRun: flag },
+  cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), isDue: flag, dryRun: flag },
+  promoteMany: { ...FILTER, status: oneOf(["pending"]), isDue: flag, dryRun: flag },
   deleteMany: { ...FILTER, status: oneOf(["succeeded", "failed", "cancelled"]), dryRun: flag },
 };
 
-export const DASHBOARD_FIELDS: Readonly<Record<string, Check>> = {
+export const DASHBOARD_FIELDS: Readonly<Record<JobFilterField | "cursor", Check>> = {
   ...FILTER,
   status: anyStatus,
+  isDue: flag,
   error: text,
-  waiting: oneOf(["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency"]),
+  waiting: listed("waiting"),
   cursor: anyValue,
 };
 
@@ -131,8 +163,8 @@ const WAITING_HINTS: Readonly<Record<string, string>> = {
   snoozed: "snoozedat",
 };
 
-export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilter): Selection {
-  const { work, status, group, unique, error, waiting, asOf } = filter;
+export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter): Selection {
+  const { work, works, isDue, status, group, unique, error, waiting, asOf } = filter;
   if (waiting !== undefined && status !== "pending") {
     throw typeError("invalidArgument", "waiting applies to queued Jobs: add status=pending");
   }
@@ -157,9 +189,10 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
   const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };
   const namespace = (unique ?? parent) === undefined ? filter.namespace : namespaceOf(filter);
+  const optional = { parent, works, due: isDue === undefined ? undefined : { isDue, at: now } };
   return {
     scan: {
-      parent,
+      ...optional,
       // A group's key contains its namespace.
       namespace: group === undefined || parent ? namespace : undefined,
       groupKey: group && groupKeyOf(namespaceOf(filter), group),
@@ -170,8 +203,7 @@ export function selectionOf({ store, redactor }: Runtime, filter: DashboardFilte
       hint: searchHint ?? WAITING_HINTS[waiting ?? ""],
     },
     matches: (record) =>
-      // A custom store may ignore this field of the scan.
-      matchesParent(record, parent) &&
+      matchesOptional(record, optional) &&
       (unique === undefined || factsOf(record).unique === unique) &&
       (!usesFailureTime || isInSpan(storedState(record).job?.completedAt ?? record.createdAt)) &&
       (asOf === undefined || hadStatusAt(record, asOf)) &&

@@ -5,13 +5,15 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isInScan, type ScannedJobs } from "../stores/listing.ts";
+import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { readRelations } from "./dependents.ts";
 import { lastErrorOf } from "./error-pattern.ts";
-import { type DashboardFilter, formatCursor, selectionOf } from "./filter.ts";
+import { type DashboardFilter, formatCursor, type ResolvedFilter, selectionOf } from "./filter.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
+import { knownRecords, resolveFilter } from "./queue-names.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
@@ -23,8 +25,9 @@ export const MAX_ERRORS_READ = 1_500;
 export async function readJobList(
   runtime: Runtime,
   naming: Naming,
-  query: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
+  given: DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number },
 ): Promise<JobList> {
+  const query = await resolveFilter(runtime, given);
   const { records, next } = await findJobs(runtime, query);
   const byId = await findById(runtime, query);
   const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
@@ -46,7 +49,7 @@ export async function readJobList(
 }
 
 /** A search for a whole id finds its Job at any age. */
-async function findById(runtime: Runtime, filter: DashboardFilter): Promise<readonly JobRecord[]> {
+async function findById(runtime: Runtime, filter: ResolvedFilter): Promise<readonly JobRecord[]> {
   if (filter.search === undefined) return [];
   const key = { namespace: namespaceOf(filter), id: filter.search };
   const { scan, matches } = selectionOf(runtime, filter);
@@ -58,20 +61,24 @@ function previewOf({ spec }: JobRecord): string | undefined {
   return json && json.length > PREVIEW_LENGTH ? `${json.slice(0, PREVIEW_LENGTH)}…` : json;
 }
 
-/** Exact by handler, namespace and parent; bounded with a group or a time. */
-export async function readTotals(runtime: Runtime, filter: DashboardFilter): Promise<JobTotals> {
+/** Exact by queue, handler, namespace and parent; bounded with a group or a time. */
+export async function readTotals(runtime: Runtime, given: DashboardFilter): Promise<JobTotals> {
   const { store } = runtime;
+  const filter = await resolveFilter(runtime, given);
   const countAll = async (namespace?: string) =>
     Object.entries(
       await cached(runtime, `counts ${namespace ?? ""}`, () => countJobs(store, namespace)),
     );
-  const handlers = (await countAll()).map(([work]) => work);
+  const names = {
+    handlers: (await countAll()).map(([work]) => work),
+    ...(await sharedQueues(runtime)),
+  };
   const hasTime = (filter.since ?? filter.until) !== undefined;
   if ((filter.group ?? filter.parent) === undefined && !hasTime) {
     const own = (await countAll(filter.namespace)).filter(
-      ([work]) => work === (filter.work ?? work),
+      ([work]) => work === (filter.work ?? work) && (filter.works?.includes(work) ?? true),
     );
-    return { counts: sumCounts(own.map(([, counts]) => counts)), capped: [], handlers };
+    return { counts: sumCounts(own.map(([, counts]) => counts)), capped: [], ...names };
   }
   const { scan } = selectionOf(runtime, filter);
   const tally = await partsOf(store).manage.tally({ ...scan, order: "desc" });
@@ -83,7 +90,13 @@ export async function readTotals(runtime: Runtime, filter: DashboardFilter): Pro
     counts.failed = failed.records.length;
     capped[failed.next ? "add" : "delete"]("failed");
   }
-  return { counts, capped: [...capped], handlers };
+  return { counts, capped: [...capped], ...names };
+}
+
+async function sharedQueues(runtime: Runtime): Promise<Pick<JobTotals, "queues">> {
+  const { queues } = queueDirectory(await cached(runtime, "handlers", () => knownRecords(runtime)));
+  const names = queues.flatMap(({ name, isShared }) => (isShared ? name : []));
+  return names.length === 0 ? {} : { queues: names.sort() };
 }
 
 export async function readFailureGroups(
@@ -92,7 +105,11 @@ export async function readFailureGroups(
   filter: DashboardFilter,
   maxJobs: number,
 ): Promise<FailureGroups> {
-  const { records, next } = await newestFailures(runtime, filter, maxJobs);
+  const { records, next } = await newestFailures(
+    runtime,
+    await resolveFilter(runtime, filter),
+    maxJobs,
+  );
   const failures = records
     .map((record) => {
       const state = storedState(record);
@@ -126,7 +143,7 @@ export async function readFailureGroups(
 
 const newestFailures = (
   runtime: Runtime,
-  filter: DashboardFilter,
+  filter: ResolvedFilter,
   maxJobs: number,
 ): Promise<ScannedJobs> =>
   findJobs(runtime, { ...filter, status: "failed", limit: Infinity }, { maxJobs });

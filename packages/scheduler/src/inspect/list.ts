@@ -14,9 +14,10 @@ import {
 } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
-import type { DashboardFilter, JobsFilter, Selection } from "./filter.ts";
+import type { JobsFilter, ResolvedFilter, Selection } from "./filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "./filter.ts";
 import { jobRow, type Naming } from "./job-page.ts";
+import { resolveFilter } from "./queue-names.ts";
 import { type JobDetails, jobDetails } from "./views.ts";
 
 /** The argument of `jobs`. */
@@ -32,7 +33,7 @@ export interface JobsPage {
   readonly items: readonly JobDetails[];
   /** Absent on the last page. */
   readonly cursor?: string;
-  /** The search reached its bound before the page was full. Continue with `cursor`. */
+  /** A search, or a list of large inputs, reached its bound early. Continue with `cursor`. */
   readonly isPartial?: true;
 }
 
@@ -54,13 +55,16 @@ export const NO_JOBS: JobCounts[string] = {
 
 export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<JobsPage> {
   const { limit = 100 } = query;
-  const { records, next } = await findJobs(runtime, { ...query, limit });
+  const { records, next } = await findJobs(
+    runtime,
+    await resolveFilter(runtime, { ...query, limit }),
+  );
   const items = records.map((record) => listedJob(runtime.redactor?.job(record) ?? record));
   if (next === undefined) return { items };
   return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
 }
 
-type FindQuery = DashboardFilter & { readonly cursor?: string | undefined; readonly limit: number };
+type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };
 
 interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "createdUntil">> {
   /** How many Jobs may be read, whether they match or not. */

@@ -11,9 +11,11 @@ import { logOf } from "../handlers/attempt/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
+import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
 import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
+import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
@@ -149,6 +151,8 @@ export interface JobDetails {
   readonly status: WorkState["job"]["status"];
   readonly attempts: number;
   readonly createdAt: Date;
+  /** From when a pending Job may start. Absent while it waits only for other Jobs to end. */
+  readonly dueAt?: Date | undefined;
   /** When the last attempt began. */
   readonly startedAt?: Date | undefined;
   readonly endedAt?: Date | undefined;
@@ -168,6 +172,8 @@ export function jobDetails(record: JobRecord): JobDetails {
   const { namespace, id, work, createdAt } = record;
   const { status, attempts = 0, message, ...times } = summaryOf(record);
   const [startedAt, endedAt] = [dateOf(times.lastStartedAt), dateOf(times.endedAt)];
+  const due = dueAtOf(record);
+  const dueAt = due !== undefined && isRealTime(due) ? new Date(due) : undefined;
   const { input, group, priority } = decodeInput(readJob(record).job.spec);
   const { value: result, error: resultError } = decodeOutcome(record.result);
   return {
@@ -178,7 +184,7 @@ export function jobDetails(record: JobRecord): JobDetails {
     attempts,
     createdAt: new Date(createdAt),
     ...present({ result, resultError, after: factsOf(record).after, parent: parentOf(record)?.id }),
-    ...present({ input, group, priority, startedAt, endedAt, message }),
+    ...present({ input, group, priority, dueAt, startedAt, endedAt, message }),
   };
 }
 

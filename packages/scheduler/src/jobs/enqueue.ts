@@ -4,7 +4,7 @@ import { createJob } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
-import { encodeInput } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
@@ -17,7 +17,7 @@ import {
   withoutNegative,
   withShortestDeadline,
 } from "../validation/durations.ts";
-import { checkJob, checkSize } from "../validation/input.ts";
+import { checkInputSize, checkJob } from "../validation/input.ts";
 import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 
 /** The record of a Job that is to be enqueued; throws for one that cannot be. */
@@ -29,6 +29,8 @@ export function recordOfJob(
   child?: Pick<RunFacts, "parent" | "trace"> & { readonly id: string },
 ): JobRecord {
   checkJob(job);
+  const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
+  const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, isOption: true };
   const {
     id = child?.id ?? runtime.newId(),
     startAt,
@@ -38,7 +40,7 @@ export function recordOfJob(
     after: givenAfter,
     onDependencyFailure,
     ...rest
-  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job);
+  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job, limit);
   const now = runtime.store.now();
   const spec: WorkSpec = storablePolicy(Object.assign(rest, { name: nameOf(rest.work) }));
   const debounce = givenDebounce && withoutNegative(givenDebounce, ["seconds", "maxSeconds"]);
@@ -64,7 +66,7 @@ export function recordOfJob(
     awaitsDefaults: runtime.definitions?.awaitsDefaults(job),
     trace: child ? child.trace : runtime.telemetry?.trace(),
   });
-  checkSize(record.spec, job.id ?? `a Job for ${job.work}`);
+  checkInputSize(record.spec, limit);
   warnOfUnusedBackoff(runtime, spec);
   return start.waits.after === undefined ? record : asBlocked(record);
 }

@@ -117,7 +117,8 @@ async function problemOf(check: () => unknown): Promise<string | undefined> {
 }
 
 function jobOf({ id, name: work, value, options: text }: StoredRequest): EnqueuedJob {
-  const options: Omit<EnqueuedJob, "work"> = JSON.parse(text);
+  const { digest: _, ...options }: Omit<EnqueuedJob, "work"> & { digest?: string } =
+    JSON.parse(text);
   return {
     ...options,
     ...(options.startAt !== undefined && { startAt: new Date(options.startAt) }),

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
-import type { DashboardFilter, JobsFilter } from "../inspect/filter.ts";
+import type { DashboardFilter, JobsFilter, ResolvedFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
+import { resolveFilter } from "../inspect/queue-names.ts";
 import { convertAll } from "../jobs/requests.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
@@ -35,21 +36,22 @@ const BATCH = 500;
 /** Changes a batch. Returns how many of its Jobs changed, or would in a dry run. */
 type Change = (records: readonly JobRecord[]) => Promise<number>;
 
-export function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
-  const filter = { ...given, status: "failed" } as const;
+export async function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = await resolveFilter(runtime, { ...given, status: "failed" } as const);
   return changeMatching(runtime, filter, "asc", retrying(runtime, filter));
 }
 
-export function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
-  const filter = { ...given, status: "pending" } as const;
+export async function promoteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = await resolveFilter(runtime, { ...given, status: "pending" } as const);
   return changeMatching(runtime, filter, "asc", promoting(runtime, filter));
 }
 
-export const deleteMatching = (runtime: Runtime, filter: BulkFilter): Promise<number> =>
-  changeMatching(runtime, filter, "asc", deleting(runtime, filter));
+export const deleteMatching = async (runtime: Runtime, given: BulkFilter): Promise<number> =>
+  changeMatching(runtime, await resolveFilter(runtime, given), "asc", deleting(runtime, given));
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
-export async function cancelMatching(runtime: Runtime, filter: BulkFilter): Promise<number> {
+export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = await resolveFilter(runtime, given);
   const passes = filter.status ? [filter.status] : (["pending", "running"] as const);
   // An attempt that fails between the two passes makes its Job pending again.
   const lastPass = filter.status || filter.dryRun ? [] : (["pending"] as const);
@@ -76,9 +78,10 @@ const CHANGES = { retry: retrying, cancel: cancelling, promote: promoting, delet
 export async function bulkStep(
   runtime: Runtime,
   verb: BulkVerb,
-  query: DashboardFilter &
+  given: DashboardFilter &
     BulkFilter & { readonly asOf: Instant; readonly cursor?: string | undefined },
 ): Promise<BulkStep> {
+  const query = await resolveFilter(runtime, given);
   const { status, dryRun, cursor, search, unique, error, waiting, since, until } = query;
   if (cursor === undefined) await convertAll(runtime);
   // Jobs run again in their original order, and no cancellation lets another Job start.
@@ -93,6 +96,8 @@ export async function bulkStep(
       unique ??
       error ??
       waiting ??
+      query.works ??
+      query.isDue ??
       (status === "failed" ? (since ?? until) : undefined)) === undefined;
   // A count by status cannot tell which Jobs are not due yet, or which have dependents.
   const skipsSome = verb === "promote" || (verb === "delete" && status === "failed");
@@ -112,7 +117,7 @@ export async function bulkStep(
 /** Visits each Job at most once and none newer than the newest at the start, so it always ends. */
 async function changeMatching(
   runtime: Runtime,
-  filter: BulkFilter,
+  filter: ResolvedFilter,
   order: JobScan["order"],
   change: Change,
 ): Promise<number> {

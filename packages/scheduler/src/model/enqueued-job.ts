@@ -23,8 +23,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   /** The name of a handler. */
   readonly work: string;
   /**
-   * Plain data and `Date`s for the handler, at most 256 KiB as JSON. Another object with `toJSON`
-   * arrives as its JSON. A `Map`, a `Buffer` or an instance of another class is refused.
+   * The handler gets what `JSON.stringify` keeps, but with `Date`s as `Date`s. What would lose
+   * data, such as a `Map` or a `Buffer`, is refused. At most 256 KiB, or else `maxInputBytes`.
    */
   readonly input?: unknown;
   /**
@@ -44,7 +44,10 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly priority?: number | undefined;
   /** Typically a tenant. The groups of a queue take turns, and can have limits. */
   readonly group?: string | undefined;
-  /** While a Job of this handler with this key is waiting or running, that Job is returned. */
+  /**
+   * While a Job of this handler with this key is waiting or running, that Job is returned. It has
+   * at most 4096 characters, like the key of `debounce`.
+   */
   readonly unique?: string | undefined;
   /**
    * Replaces the waiting Job of this handler with the same key, and postpones it. It cannot be

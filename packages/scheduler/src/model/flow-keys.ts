@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import type { Debounce } from "@mesh/concurrency";
 import type { FlowColumns } from "./records.ts";
 
@@ -35,10 +36,19 @@ export function flowColumns(
   }: { readonly unique?: string | undefined; readonly debounce?: Debounce | undefined },
 ): FlowColumns | undefined {
   if (priority === 0 && (group ?? unique ?? debounce) === undefined) return undefined;
-  const debounceKey = debounce && `debounce:${namespace}/${debounce.key}`;
-  const uniqueKey = unique === undefined ? debounceKey : `unique:${namespace}/${unique}`;
+  const debounceKey = debounce && `debounce:${namespace}${storedKey(debounce.key)}`;
+  const uniqueKey = unique === undefined ? debounceKey : `unique:${namespace}${storedKey(unique)}`;
   return { groupKey: groupKeyOf(namespace, group), priority, uniqueKey, debounceKey };
 }
+
+/** An index entry of PostgreSQL has at most 2704 bytes. A key of 200 characters always fits. */
+export const MAX_STORED_KEY_BYTES = 800;
+
+/** The key after its namespace. The separator tells a digest from a key that looks like one. */
+const storedKey = (key: string): string =>
+  Buffer.byteLength(key) <= MAX_STORED_KEY_BYTES
+    ? `/${key}`
+    : `#${createHash("sha256").update(key).digest("hex")}`;
 
 /** Whether the Job's start depends on more than its due time and its handler. */
 export const isSorted = (flow: FlowColumns | undefined): boolean =>

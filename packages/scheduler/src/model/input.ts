@@ -1,5 +1,6 @@
-import { isPlainMap } from "@mesh/input";
-import { isCallError, typeError } from "./errors.ts";
+import { isPlainMap, pointerTo, setOwn } from "@mesh/input";
+import { isCallError, rangeError, typeError } from "./errors.ts";
+import { lossOf } from "./lost-values.ts";
 
 // A Job's input is stored as JSON. Beside it, its spec lists the strings that were `Date`s.
 
@@ -14,52 +15,131 @@ interface WithDates extends WithInput {
 }
 
 /** `createJob` refuses deeper data, such as a cycle, and all that is not plain. */
-export const MAX_INPUT_DEPTH = 32;
+const MAX_INPUT_DEPTH = 32;
+/** The default of the option `maxInputBytes`, and the limit of a schedule's template. */
+export const DEFAULT_INPUT_BYTES = 256 * 1024;
+/** The ceiling of that option. */
+export const MAX_INPUT_BYTES = 8 * 2 ** 20;
+
+/** The size that an input may have, and what an error says about it. */
+export interface InputLimit {
+  readonly maxBytes: number;
+  /** The Job or template. */
+  readonly of: string;
+  /** Whether `maxInputBytes` applies to it. */
+  readonly isOption?: boolean;
+}
+
+export function inputTooLarge({ maxBytes, of, isOption }: InputLimit, size: string): Error {
+  const allowed = `at most ${Math.floor(maxBytes / 1024)} are allowed`;
+  const raise = isOption && maxBytes < MAX_INPUT_BYTES ? ", or raise maxInputBytes" : "";
+  const fix = `store it elsewhere and pass its key${raise}`;
+  return rangeError("limitExceeded", `the input of ${of} has ${size} KiB, ${allowed}: ${fix}`);
+}
+
+/** The progress of `encodeInput`. */
+interface Walk {
+  readonly limit: InputLimit;
+  readonly path: (string | number)[];
+  /** The objects that the path leads through. */
+  readonly ancestors: object[];
+  readonly dates: Path[];
+  /** The JSON has at least this size so far. */
+  bytes: number;
+}
 
 /**
- * The Job or template as it is stored: each object with `toJSON` in its input is replaced by its
- * JSON. What has no faithful JSON stays, so that `createJob` refuses it with its path.
+ * The Job or template as it is stored: its input is what `JSON.stringify` keeps of it. What has no
+ * faithful JSON stays, so that `createJob` refuses it with its path. An input of more than twice
+ * the limit is refused before all of it is copied.
  */
-export function encodeInput<T extends WithInput>(job: T): T {
-  const dates: Path[] = [];
+export function encodeInput<T extends WithInput>(job: T, limit: InputLimit): T {
+  if (job.input === undefined) return job;
+  const walk: Walk = { limit, path: [], ancestors: [], dates: [], bytes: 0 };
   try {
-    const input = encodeValue(job.input, [], dates);
-    return input === job.input ? job : { ...job, input, ...(dates.length > 0 && { dates }) };
+    const input = encodeValue(job.input, walk);
+    return { ...job, input, ...(walk.dates.length > 0 && { dates: walk.dates }) };
   } catch (error) {
     if (isCallError(error)) throw error;
     return job;
   }
 }
 
-/** Copies only what changes. `path` is one array for the whole walk. */
-function encodeValue(value: unknown, path: (string | number)[], dates: Path[]): unknown {
+function encodeValue(value: unknown, walk: Walk): unknown {
+  spend(walk, typeof value === "string" ? value.length + 1 : 1);
   if (typeof value !== "object" || value === null) return value;
-  if (path.length > MAX_INPUT_DEPTH) throw new RangeError("the input is too deep");
-  if (hasJson(value)) {
-    const json: unknown = JSON.parse(JSON.stringify(value));
-    if (Object.prototype.toString.call(value) !== "[object Date]") return json;
-    if (json === null) {
-      const where = ["", "input", ...path].join("/");
-      throw typeError("invalidArgument", `${where} is an invalid Date: pass a valid one, or null`);
-    }
-    dates.push([...path]);
-    return json;
-  }
-  const isList = Array.isArray(value);
-  if (!isList && !isPlainMap(value)) return value;
-  let copy: object | undefined;
-  for (const key of isList ? value.keys() : Object.keys(value)) {
-    // A getter must run only once.
-    const field: unknown = Object.getOwnPropertyDescriptor(value, key)?.value;
-    path.push(key);
-    const encoded = encodeValue(field, path, dates);
-    path.pop();
-    if (Object.is(encoded, field)) continue;
-    copy ??= isList ? [...value] : { ...value };
-    Reflect.set(copy, key, encoded);
-  }
-  return copy ?? value;
+  if (walk.path.length > MAX_INPUT_DEPTH) throw tooDeep(walk);
+  if (hasJson(value) || isBoxed(value)) return encodeOwnJson(value, walk);
+  if (!Array.isArray(value)) return hasOnlyFields(value) ? encodeFields(value, walk) : value;
+  spend(walk, value.length);
+  // JSON would lose the named fields of a list.
+  if (Number.isNaN(Number(Object.keys(value).at(-1) ?? 0))) return value;
+  return Array.from(value, (item, index) => {
+    const encoded = encodeChild(value, index, item, walk);
+    return encoded === undefined ? null : encoded;
+  });
 }
+
+function encodeFields(value: object, walk: Walk): object {
+  const copy: Record<string, unknown> = {};
+  for (const key of Object.keys(value)) {
+    const field: unknown = Reflect.get(value, key);
+    if (field === undefined) continue;
+    spend(walk, key.length);
+    setOwn(copy, key, encodeChild(value, key, field, walk));
+  }
+  return copy;
+}
+
+function encodeChild(parent: object, key: string | number, child: unknown, walk: Walk): unknown {
+  walk.ancestors.push(parent);
+  walk.path.push(key);
+  const encoded = encodeValue(child, walk);
+  walk.path.pop();
+  walk.ancestors.pop();
+  return encoded;
+}
+
+function encodeOwnJson(value: object, walk: Walk): unknown {
+  const text: string | undefined = JSON.stringify(value);
+  spend(walk, text?.length ?? 0);
+  const json: unknown = text && JSON.parse(text);
+  if (Object.prototype.toString.call(value) !== "[object Date]") return json;
+  if (json === null) {
+    const where = pointerTo(["input", ...walk.path]);
+    throw typeError("invalidArgument", `${where} is an invalid Date: pass a valid one, or null`);
+  }
+  walk.dates.push([...walk.path]);
+  return json;
+}
+
+function spend(walk: Walk, bytes: number): void {
+  walk.bytes += bytes;
+  const most = 2 * walk.limit.maxBytes;
+  if (walk.bytes > most) throw inputTooLarge(walk.limit, `more than ${Math.floor(most / 1024)}`);
+}
+
+/** `createJob` explains plain data that is too deep. Of an instance, it would blame the class. */
+function tooDeep({ ancestors, path }: Walk): Error {
+  if (ancestors.every((one) => Array.isArray(one) || isPlainMap(one))) return new RangeError();
+  const repeat = ancestors.findIndex((one, depth) => ancestors.indexOf(one) < depth);
+  const where = pointerTo(["input", ...(repeat < 0 ? [] : path.slice(0, repeat))]);
+  const what = repeat < 0 ? `nests deeper than ${MAX_INPUT_DEPTH} levels` : "contains itself";
+  return typeError("invalidArgument", `${where} ${what}: pass only what the handler needs`);
+}
+
+/**
+ * Whether the object's data is in its own named fields. A symbol key of a plain object may be data,
+ * such as a query's operator, while that of an instance belongs to its library.
+ */
+function hasOnlyFields(value: object): boolean {
+  if (!isPlainMap(value)) return !(Symbol.iterator in value && "has" in value) && !lossOf(value);
+  const isEnumerable = (key: symbol): boolean => ({}).propertyIsEnumerable.call(value, key);
+  return !Object.getOwnPropertySymbols(value).some(isEnumerable);
+}
+
+const isBoxed = (value: object): boolean =>
+  value instanceof String || value instanceof Number || value instanceof Boolean;
 
 /** The JSON of a `Buffer` is a list of numbers, which no handler expects. */
 const hasJson = (value: object): boolean =>

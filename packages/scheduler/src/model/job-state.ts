@@ -239,7 +239,11 @@ function freshState({ namespace, id, spec, createdAt }: JobRecord): WorkState {
 
 function pastState({ history, spec }: JobRecord): WorkState {
   const { job, tasks } = parseHistory(history as string);
-  return parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: specOf(spec) }, tasks });
+  // The parser would copy the input, and count it against its bounds on size and depth.
+  const whole = specOf(spec);
+  const { input: _, dates: __, ...policy } = whole as WorkSpec & { readonly dates?: unknown };
+  const state = parseJobState<WorkSpec>({ v: 1, job: { ...job, spec: policy }, tasks });
+  return { ...state, job: { ...state.job, spec: whole } };
 }
 
 /** The inverse of `historyText`. */

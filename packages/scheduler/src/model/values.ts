@@ -58,9 +58,6 @@ function boundedReplacer(maxBytes: number, losses: Loss[]) {
   /** The objects that are being serialized, outermost first. */
   const open: { readonly key: string; readonly value: object }[] = [];
   return function (this: unknown, key: string, value: unknown): unknown {
-    // JSON would silently turn these into `{}`.
-    if (value instanceof Map || value instanceof Set)
-      throw new TypeError("convert a Map or Set to an array");
     const isOmitted =
       value === undefined || typeof value === "function" || typeof value === "symbol";
     if (!isOmitted) bytes += leastBytesOf(value) + (Array.isArray(this) ? 0 : key.length);
@@ -68,9 +65,15 @@ function boundedReplacer(maxBytes: number, losses: Loss[]) {
     if (typeof value !== "object" || value === null) return value;
     while (open.length > 0 && open.at(-1)?.value !== this) open.pop();
     open.push({ key, value });
-    const loss = losses.length < MAX_LOSSES ? lossOf(value) : undefined;
     // The first two objects are the outcome and its value.
-    if (loss) losses.push({ ...loss, path: open.slice(2).map((outer) => outer.key) });
+    const pathOf = (): readonly string[] => open.slice(2).map((outer) => outer.key);
+    // JSON would silently turn these into `{}`.
+    if (value instanceof Map || value instanceof Set) {
+      const where = open.length > 2 ? ` at ${pathOf().join(".")}` : "";
+      throw new TypeError(`convert a Map or Set to an array${where}`);
+    }
+    const loss = losses.length < MAX_LOSSES ? lossOf(value) : undefined;
+    if (loss) losses.push({ ...loss, path: pathOf() });
     return value;
   };
 }

@@ -30,6 +30,8 @@ export interface QueueView {
     /** Waiting for a dependency, or for an earlier run of their schedule. */
     readonly blocked: number;
     readonly running: number;
+    /** Those that are still retained, and so can be retried. */
+    readonly failed: number;
   };
   /** Whether a sample has decided how the waiting Jobs divide. Their total is exact. */
   readonly isEstimate: boolean;
@@ -65,7 +67,7 @@ export async function readQueues(
   return [...queues]
     .sort((a, b) => compare(a.name, b.name))
     .map((queue) => {
-      const counts = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0 };
+      const counts = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0, failed: 0 };
       let isEstimate = false;
       for (const work of queue.handlers) {
         const census = censuses.get(work) ?? NOTHING_QUEUED;
@@ -73,6 +75,7 @@ export async function readQueues(
         // Jobs are unexamined only behind a backlog of due ones.
         counts.ready += census.unexamined;
         counts.running += totals.get(work)?.running ?? 0;
+        counts.failed += totals.get(work)?.failed ?? 0;
         isEstimate ||= census.isEstimate || census.unexamined > 0;
       }
       const [pause] = [...ofQueue(queue, pauses)].sort((a, b) => b.until - a.until);

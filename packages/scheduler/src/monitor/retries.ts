@@ -9,6 +9,7 @@ import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { isCutBySize } from "../stores/listing.ts";
 import type { MonitorStore } from "../stores/monitor.ts";
 import { fairShare } from "./census.ts";
 
@@ -65,7 +66,8 @@ async function readSamples(
     const byHandler = groupBy(all, ({ work }) => work);
     return some.map(({ work, count, window }) => {
       const records = byHandler.get(work) ?? [];
-      return { work, count, window, records, isCut: records.length >= limit && count > limit };
+      const isCut = isCutBySize(all) || (records.length >= limit && count > limit);
+      return { work, count, window, records, isCut };
     });
   };
   const counts = handlers.map(({ count }) => count);

@@ -27,6 +27,8 @@ export interface Runtime {
   readonly definitions?: Definitions | undefined;
   /** The scheduler's calls that handlers get in their context. */
   readonly calls?: (() => HandlerCalls) | undefined;
+  /** The option of that name, if it is set. */
+  readonly maxInputBytes?: number | undefined;
   readonly retention: Retention;
   readonly keep: KeptRecords;
   readonly emit: (event: SchedulerEvent) => void;

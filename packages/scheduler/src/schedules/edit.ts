@@ -20,7 +20,7 @@ import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
-import { encodeInput } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import type {
@@ -141,7 +141,8 @@ export function prepareSchedule(
   const { zones, store, definitions } = runtime;
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
-  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate)));
+  const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
+  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit)));
   const { name } = declared;
   const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
   const spec = { ...declared, name: identity.name };

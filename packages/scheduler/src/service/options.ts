@@ -6,6 +6,7 @@ import type { Authorize } from "../http/routes.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import type { Middleware } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
+import { DEFAULT_INPUT_BYTES, MAX_INPUT_BYTES } from "../model/input.ts";
 import type { Store } from "../stores/store.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { callable, handlers, hasCall } from "../validation/handlers.ts";
@@ -55,6 +56,12 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
         readonly evidence?: number | undefined;
       }
     | undefined;
+  /**
+   * The largest Job that this process can enqueue, as JSON with its options: from 256 KiB, the
+   * default, to 8 MiB. Workers need not set it. Messages, results, calls in SQL and the templates
+   * of schedules keep their own limits.
+   */
+  readonly maxInputBytes?: number | undefined;
   /** How long a Job's lease lasts without a heartbeat; 30 by default. */
   readonly leaseSeconds?: number | undefined;
   /** How long a handler may run after its signal is aborted; 20 by default. */
@@ -105,6 +112,7 @@ const optionsShape = mapOf(
       {},
       { jobs: days, succeeded: days, failed: days, ledger: days, evidence: days },
     ),
+    maxInputBytes: wholeNumber(DEFAULT_INPUT_BYTES, MAX_INPUT_BYTES),
     leaseSeconds: seconds,
     graceSeconds: numberFrom(0, 1_000_000),
     zones: satisfying(

@@ -17,7 +17,10 @@ const DAY = 86_400;
 
 /** What all parts share, with the defaults of the options. */
 export function runtimeOf(
-  options: Pick<SchedulerOptions<WorkByName>, "store" | "onEvent" | "keepDays" | "zones" | "work">,
+  options: Pick<
+    SchedulerOptions<WorkByName>,
+    "store" | "onEvent" | "keepDays" | "zones" | "work" | "maxInputBytes"
+  >,
   definitions?: Definitions,
 ): Runtime {
   const { store, onEvent, keepDays = {}, zones, work = {} } = options;
@@ -43,6 +46,7 @@ export function runtimeOf(
     store,
     zones,
     definitions,
+    maxInputBytes: options.maxInputBytes,
     retention,
     keep: {
       ledgerMs: Math.round(ledger * DAY) * 1000,

@@ -1,7 +1,10 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
+import { sumOf } from "../model/collections.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
+import { DEFAULT_INPUT_BYTES } from "../model/input.ts";
 import { parentOf } from "../model/job-state.ts";
+import { isDue } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
 
 // What a store can be asked for, and what it lists.
@@ -16,7 +19,10 @@ export interface JobFilter {
   readonly after?: Pick<JobRecord, "createdAt" | "id"> | undefined;
   /** The store may omit Jobs with one of these schedule uids or, without one, `namespace work`. */
   readonly except?: readonly string[] | undefined;
-  /** The store may omit each Job's history, result, worker and times other than its creation. */
+  /**
+   * The store may omit each Job's history, result, worker and times other than its creation, and
+   * return an empty object for a spec above 256 KiB.
+   */
   readonly omitsAttempts?: boolean | undefined;
   readonly limit: number;
 }
@@ -125,6 +131,10 @@ export type JobPosition = Pick<JobRecord, "createdAt" | "id" | "namespace">;
 export interface JobScan {
   readonly namespace?: string | undefined;
   readonly work?: string | undefined;
+  /** The store may omit the Jobs of all other handlers. */
+  readonly works?: readonly string[] | undefined;
+  /** The store may omit the Jobs that were, or were not, queued and due at that time. */
+  readonly due?: { readonly isDue: boolean; readonly at: Instant } | undefined;
   readonly status?: JobStatus | undefined;
   readonly groupKey?: string | undefined;
   /** Only the children of this Job of `namespace`: all, or those of some of its calls. */
@@ -143,9 +153,22 @@ export interface JobScan {
 
 export interface ScannedJobs {
   readonly records: readonly JobRecord[];
-  /** Where to continue. Set with fewer than `limit` records if a search has reached its bound. */
+  /** Where to continue. Set with fewer than `limit` records if the read has reached a bound. */
   readonly next?: JobPosition | undefined;
 }
+
+/** A list of Jobs from a SQL database ends early once its large specs have this size. */
+export const MAX_LARGE_BYTES = 24 * 2 ** 20;
+
+/** The size of a spec that only `maxInputBytes` allows, and 0 for any other. */
+export function largeBytesOf({ spec }: JobRecord): number {
+  const bytes = spec.length * 3 > DEFAULT_INPUT_BYTES ? Buffer.byteLength(spec) : 0;
+  return bytes > DEFAULT_INPUT_BYTES ? bytes : 0;
+}
+
+/** Whether a list may have ended early because of its size. */
+export const isCutBySize = (records: readonly JobRecord[]): boolean =>
+  sumOf(records, largeBytesOf) >= MAX_LARGE_BYTES;
 
 /** Whether the Job meets the conditions of a scan, apart from its hint and position. */
 export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
@@ -153,14 +176,23 @@ export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
   const fields = ["namespace", "work", "status"] as const;
   return (
     fields.every((field) => query[field] === undefined || query[field] === job[field]) &&
-    matchesParent(job, query.parent) &&
+    matchesOptional(job, query) &&
     job.createdAt >= createdSince &&
     job.createdAt <= createdUntil &&
     (groupKey === undefined || groupKey === groupKeyOf(job.namespace, JSON.parse(job.spec).group))
   );
 }
 
-export function matchesParent(job: JobRecord, parent: JobScan["parent"]): boolean {
+/** The conditions of a scan that a custom store may ignore. */
+export const matchesOptional = (
+  job: JobRecord,
+  { parent, works, due }: Partial<JobScan>,
+): boolean =>
+  matchesParent(job, parent) &&
+  (works?.includes(job.work) ?? true) &&
+  (due === undefined || isDue(job, due.at) === due.isDue);
+
+function matchesParent(job: JobRecord, parent: JobScan["parent"]): boolean {
   if (parent === undefined) return true;
   const { id, call = "" } = parentOf(job) ?? {};
   return (

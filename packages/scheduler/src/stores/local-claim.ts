@@ -13,6 +13,7 @@ import type {
 } from "./exchange.ts";
 import { fairnessOf, SHARE, shareOf, withOffers } from "./fairness.ts";
 import type { FlowTransaction, WorkerRecord } from "./flow.ts";
+import { MAX_LARGE_BYTES } from "./listing.ts";
 import {
   type Candidate,
   hasDueJobs,
@@ -72,7 +73,7 @@ export interface Hold {
 interface Claim {
   readonly request: ExchangeRequest;
   readonly now: Instant;
-  readonly free: { slots: number; ahead: number; bytes: number };
+  readonly free: { slots: number; ahead: number; bytes: number; leaseBytes: number };
 }
 
 /** The progress of one of its queues. */
@@ -102,6 +103,7 @@ export async function claimQueues(
     slots: request.slots,
     ahead: request.ahead,
     bytes: request.aheadBytes ?? Infinity,
+    leaseBytes: MAX_LARGE_BYTES,
   };
   const claim = { request, now, free };
   const queues: QueueClaim[] = [];
@@ -111,7 +113,7 @@ export async function claimQueues(
     queues.push({ request: asked, tx, leftFor: new Map(), report, jobs: [] });
   }
   const freeFor = (queue: QueueClaim): number =>
-    reserves(queue) ? (free.bytes > 0 ? free.ahead : 0) : free.slots;
+    bytesFor(claim, queue) > 0 ? free[reserves(queue) ? "ahead" : "slots"] : 0;
   const isOpen = (queue: QueueClaim): boolean =>
     (queue.report.state === "skipped" || queue.report.state === "backlog") && freeFor(queue) > 0;
   for (let round = 0; round < MAX_ROUNDS && queues.some(isOpen); round += 1) {
@@ -130,6 +132,10 @@ export async function claimQueues(
 
 const reserves = ({ request, tx, report }: QueueClaim): boolean =>
   tx.canReserve && request.mayReserve === true && !report.isLimited;
+
+/** The Job that uses up these bytes is the last of its kind in this claim. */
+const bytesFor = ({ free }: Claim, queue: QueueClaim): number =>
+  reserves(queue) ? free.bytes : free.leaseBytes;
 
 /** The steps for one queue: takes up to `quota` Jobs. */
 async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promise<Findings> {
@@ -190,10 +196,12 @@ interface Allowance {
 }
 
 async function countRoom(
-  { request: { worker }, now, free }: Claim,
+  claim: Claim,
   queue: QueueClaim,
   { works, state, usage: { limits, handler } }: Inspected,
 ): Promise<Allowance> {
+  const { now } = claim;
+  const { worker } = claim.request;
   const { tx, request, jobs, leftFor } = queue;
   const { shareUsed, overtaken } = fairnessOf(request, now);
   const global = limits.concurrency?.global;
@@ -216,7 +224,7 @@ async function countRoom(
   const rate = under({ rateLimit: limits.rateLimit });
   const room = {
     count: Math.min(under({ concurrency: { global } }).count, rate.count),
-    bytes: reserves(queue) ? free.bytes : Infinity,
+    bytes: bytesFor(claim, queue),
     otherWorks: lacked.filter((work) => others.some(({ works }) => works.includes(work))),
     otherSlots: sumOf(others, ({ slots }) => slots),
     leftFor,
@@ -257,7 +265,7 @@ async function holdJobs(
   const held = await queue.tx.hold(jobs, hold);
   queue.jobs = queue.jobs.concat(jobs.flatMap(({ seq }) => held.get(seq) ?? []));
   free[reserves(queue) ? "ahead" : "slots"] -= held.size;
-  if (reserves(queue)) free.bytes -= sumOf(jobs, ({ bytes }) => bytes);
+  free[reserves(queue) ? "bytes" : "leaseBytes"] -= sumOf(jobs, ({ bytes }) => bytes);
   if (limits.rateLimit === undefined) return;
 
   const { perSeconds, perGroup } = limits.rateLimit;

@@ -4,7 +4,6 @@ import {
   describeProblems,
   flag,
   isLabel,
-  isPlainMap,
   listOf,
   mapOf,
   oneOf,
@@ -14,7 +13,7 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import { rangeError, typeError } from "../model/errors.ts";
-import { MAX_INPUT_DEPTH } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, type InputLimit, inputTooLarge } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE } from "../model/records.ts";
 import { duration, oneStart } from "./durations.ts";
@@ -52,6 +51,9 @@ export const nameUpTo = (maxLength: number) =>
 
 export const workName = nameUpTo(500);
 export const keyName = nameUpTo(200);
+/** A unique or debounce key can be as long as a file path. */
+export const MAX_FLOW_KEY_LENGTH = 4_096;
+const flowKey = nameUpTo(MAX_FLOW_KEY_LENGTH);
 
 /** Throws for an unknown option: ignored, it would look as if it were obeyed. */
 export function checkNames(call: string, options: unknown, names: readonly string[]): void {
@@ -94,10 +96,10 @@ const jobFields = mapOf(
     id: keyName,
     startAt: anyValue,
     delaySeconds: duration,
-    unique: keyName,
+    unique: flowKey,
     after: dependencyIds,
     onDependencyFailure: oneOf(["Wait", "Fail", "Continue"]),
-    debounce: mapOf({ key: keyName, seconds: duration }, { maxSeconds: duration }),
+    debounce: mapOf({ key: flowKey, seconds: duration }, { maxSeconds: duration }),
   },
 );
 
@@ -125,8 +127,6 @@ const jobShape: Check = (value, pointer, problems) => {
 
 export function checkJob(job: unknown): void {
   check(job, jobShape, "this Job cannot be enqueued");
-  const { id, work, input } = job as WorkSpec & { readonly id?: string };
-  checkRoughSize(input, id ?? `a Job for ${work}`);
 }
 
 const cronJobShape = mapOf(
@@ -138,55 +138,18 @@ const cronJobShape = mapOf(
 /** The schedule itself is for `createSchedule` to check. */
 export function checkCronJob(cronJob: unknown): void {
   check(cronJob, cronJobShape, "this schedule cannot be applied");
-  checkRoughSize((cronJob as { readonly jobTemplate: WorkSpec }).jobTemplate.input, "jobTemplate");
 }
-
-const MAX_BYTES = 256 * 1024;
 
 /** A large input slows down every statement that reads it. */
-export function checkSize(json: string, of: string): void {
-  if (json.length * 3 <= MAX_BYTES) return;
+export function checkInputSize(json: string, limit: InputLimit): void {
+  if (json.length * 3 <= limit.maxBytes) return;
   const bytes = utf8Length(json);
-  if (bytes <= MAX_BYTES) return;
-  throw inputTooLarge(of, `${Math.ceil(bytes / 1024)}`);
+  if (bytes > limit.maxBytes) throw inputTooLarge(limit, `${Math.ceil(bytes / 1024)}`);
 }
 
-/** Throws for an input that is far too large, before anything copies or serializes all of it. */
-function checkRoughSize(input: unknown, of: string): void {
-  let room = 0;
-  try {
-    room = roomAfter(input, 2 * MAX_BYTES, MAX_INPUT_DEPTH);
-  } catch {
-    // `createJob` says which part cannot be read.
-  }
-  if (room < 0) throw inputTooLarge(of, `more than ${(2 * MAX_BYTES) / 1024}`);
-}
-
-/** At most how much of `room` the JSON of plain data leaves. NaN for data that is too deep. */
-function roomAfter(value: unknown, room: number, depth: number): number {
-  if (typeof value === "string") return room - value.length - 1;
-  const isList = Array.isArray(value);
-  if (!isList && !isPlainMap(value)) return room - 1;
-  if (depth < 0) return Number.NaN;
-  let left = room - 1 - (isList ? value.length : 0);
-  for (const key of isList ? value.keys() : Object.keys(value)) {
-    if (!(left >= 0)) break;
-    // A getter must run only once.
-    const field: unknown = isList
-      ? value[key as number]
-      : Object.getOwnPropertyDescriptor(value, key)?.value;
-    if (field === undefined) continue;
-    left = roomAfter(field, left - (isList ? 0 : (key as string).length), depth - 1);
-  }
-  return left;
-}
-
-function inputTooLarge(of: string, size: string): Error {
-  return rangeError(
-    "limitExceeded",
-    `the input of ${of} has ${size} KiB, at most ${MAX_BYTES / 1024} are ` +
-      "allowed: store it elsewhere and pass its key",
-  );
+/** The same with the default limit. */
+export function checkSize(json: string, of: string): void {
+  checkInputSize(json, { maxBytes: DEFAULT_INPUT_BYTES, of });
 }
 
 export function checkLimit(limit: unknown): void {

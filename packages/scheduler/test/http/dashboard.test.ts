@@ -2,11 +2,12 @@ import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { jobListContract } from "../contracts/job-list.ts";
 import { overviewContract } from "../contracts/overview.ts";
+import { queueFilterContract } from "../contracts/queue-filters.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
 
-for (const contract of [overviewContract, jobListContract]) {
+for (const contract of [overviewContract, jobListContract, queueFilterContract]) {
   contract("memory", memoryStore);
   contract("SQLite", (now) => sqliteStore(":memory:", { now }));
 }

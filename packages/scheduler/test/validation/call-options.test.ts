@@ -167,7 +167,7 @@ describe("input", () => {
     [/of Set\s+help: .*\.\.\.value/, new Set()],
     [/BigInt\s+help: .*toString/, 1n],
     [/of Buffer\s+help: .*base64/, Buffer.from("a")],
-    [/of Order\s+help/, new (class Order {})()],
+    [/of WeakRef\s+help/, new WeakRef({})],
     [/a function\s+help/, () => 1],
     [/NaN\s+help: .*finite/, Number.NaN],
   ])("a value that JSON cannot represent is named: %s", async (message, value) => {

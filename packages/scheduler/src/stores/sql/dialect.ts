@@ -40,6 +40,8 @@ export interface SqlDialect extends Dialect {
   readonly lockName?: string;
   /** Absent where nothing can be enqueued from SQL. */
   readonly requests?: RequestSql;
+  /** The size of a string in bytes. */
+  bytesOf(string: string): string;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
   /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */
@@ -114,7 +116,7 @@ export interface Listing {
   statusPredicate(status: JobScan["status"]): string;
   /** Whether a scan is certain to find nothing, where finding that out is cheaper. */
   isKnownEmpty?(run: Run, query: JobScan): Promise<boolean>;
-  /** A cheaper source than the jobs table for this scan, if there is one. */
+  /** A cheaper source than the jobs table, if there is one. It may read `query.works` from $1. */
   findSource?(run: Run, query: JobScan): Promise<string | undefined>;
 }
 

@@ -15,10 +15,6 @@ export const JOB_COLUMNS = `
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
   j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
-/** The select list for `JobFilter.omitsAttempts`. */
-export const COLUMNS_WITHOUT_ATTEMPTS = `
-  j.namespace, j.id, j.version, j.work, j.status, j.spec, j.run, j.schedule_uid, j.created_at`;
-
 /** The condition for a Job on a local or a remote worker. */
 export const IS_CLAIMED = "(j.lease_expires_at is not null or j.remote_state is not null)";
 

@@ -21,6 +21,7 @@ import {
   updateOf,
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
+import { readListed } from "./large-specs.ts";
 import { newestJobs } from "./manage.ts";
 import { readConverted } from "./requested.ts";
 
@@ -99,13 +100,13 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     },
     async lapsedJobs(works, limit, { ofAllHandlers = false } = {}) {
       const values = [JSON.stringify(works), now(), limit, ofAllHandlers];
-      return (await run(sql.expiredLeases, values)).map(jobOf);
+      return readListed(database, await run(sql.expiredLeases, values));
     },
     nextDueAt: async (works, of) =>
       of === "waiting"
         ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
-    listJobs: async (filter) => (await run(...newestJobs(database, filter))).map(jobOf),
+    listJobs: async (filter) => readListed(database, await run(...newestJobs(database, filter))),
     waitingWorks: (except = []) =>
       select<WaitingWork>(run, sql.waitingOrRequested, [JSON.stringify(except)]),
   } satisfies Partial<Store>;

@@ -1,9 +1,17 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Statement } from "../database.ts";
-import type { JobFilter, JobPosition, JobScan, ManageStore, StatusCount } from "../listing.ts";
+import {
+  isCutBySize,
+  type JobFilter,
+  type JobPosition,
+  type JobScan,
+  type ManageStore,
+  type StatusCount,
+} from "../listing.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { COLUMNS_WITHOUT_ATTEMPTS, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { jobOf } from "./job-rows.ts";
+import { columnsWithoutAttempts, isLarge, listedColumns, readListed } from "./large-specs.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
@@ -33,14 +41,17 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const source = await sourceOf(database, query);
       const [row] = query.hint === undefined ? [] : await run(...endOfSearch(source, query));
       const end = row as JobPosition | undefined;
-      const records = (await run(...listJobs(source, query, end))).map(jobOf);
-      return { records, next: records[query.limit - 1] ?? end };
+      const rows = await run(...listJobs(source, query, end));
+      const records = await readListed(database, rows);
+      if (isCutBySize(records)) return { records, next: records.at(-1) };
+      const last = rows[query.limit - 1];
+      return { records, next: last ? jobOf(last) : end };
     },
   };
 }
 
 /** The table or subquery that a scan reads, and how. */
-interface Source extends Pick<SqlDialect, "listing" | "bytewise" | "strpos"> {
+interface Source extends SqlDialect {
   readonly jobs: string;
 }
 
@@ -75,7 +86,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
     ],
   ]);
   const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : JOB_COLUMNS;
+  const columns = omitsAttempts ? columnsWithoutAttempts(dialect) : listedColumns(dialect);
   const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}
@@ -83,14 +94,12 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   return [text, [...query.values, limit]];
 }
 
-async function sourceOf(
-  { listing, bytewise, strpos, run, table, indexedBy }: SqlDatabase,
-  query: JobScan,
-): Promise<Source> {
+async function sourceOf(database: SqlDatabase, query: JobScan): Promise<Source> {
+  const { listing, run, table, indexedBy } = database;
   const jobs = query.parent
     ? `${table("jobs")} ${indexedBy("jobs_children")}`
     : ((await listing.findSource?.(run, query)) ?? table("jobs"));
-  return { listing, bytewise, strpos, jobs };
+  return { ...database, jobs };
 }
 
 function countJobs(dialect: SqlDialect, namespace: string | undefined): Statement {
@@ -111,7 +120,7 @@ function countJobs(dialect: SqlDialect, namespace: string | undefined): Statemen
 }
 
 function listJobs(source: Source, query: JobScan, end: JobPosition | undefined): Statement {
-  const page = { columns: JOB_COLUMNS, offset: 0, end };
+  const page = { columns: listedColumns(source), offset: 0, end };
   return selectInOrder(source, query, page);
 }
 
@@ -152,12 +161,19 @@ function selectChildren(
 }
 
 function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefined) {
-  const { after, order, hint, parent } = query;
+  const { after, order, hint, parent, works, due } = query;
   const [later, earlier] = order === "asc" ? [">", "<"] : ["<", ">"];
   const [oldest, newest] = order === "asc" ? [after, end] : [end, after];
   const position = `(created_at + 0, id ${source.bytewise}, namespace)`;
   const text = `(id || spec || coalesce(history, '')) ${source.bytewise}`;
+  const isDue = "coalesce(due_at <= ? and worker is null, false)";
   return where(parent ? "true" : indexPredicate(source, query), [
+    // This comes first, because a source may repeat it with $1.
+    [
+      `work ${source.among(`select value from ${source.jsonValues("?")}`)}`,
+      works && JSON.stringify(works),
+    ],
+    [due?.isDue ? isDue : `not ${isDue}`, due?.at],
     ["namespace = ?", query.namespace],
     ["parent_id = ?", parent?.id],
     ["parent_call = ?", parent?.call],
@@ -170,6 +186,11 @@ function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefin
     ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
     [`${position} ${later} (?, ?, ?)`, after?.createdAt, after?.id, after?.namespace],
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
-    [`${source.strpos}(lower(${text}), ?) > 0`, hint],
+    // Large specs are left to the caller, whose read is bounded in bytes.
+    [
+      `case when ${isLarge(source, "spec")} then true
+        else ${source.strpos}(lower(${text}), ?) > 0 end`,
+      hint,
+    ],
   ]);
 }

@@ -15,7 +15,8 @@ import {
 import { INDEX_ORDER, select } from "./builder.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
+import { WORK } from "./job-rows.ts";
+import { listedColumns, readListed } from "./large-specs.ts";
 
 const ROLLUP: Columns = [
   ["stepMs", "step_ms", "int"],
@@ -77,7 +78,10 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       ]);
     },
     listRetries: async (items, limit) =>
-      (await run(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit])).map(jobOf),
+      readListed(
+        database,
+        await run(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit]),
+      ),
     rollups: ({ stepMs, since, until = FOREVER }, work) =>
       work === undefined
         ? select<Rollup>(run, sql.list, [stepMs, since, until])
@@ -153,7 +157,8 @@ function rollupStatements({ table, rows }: SqlDialect) {
 }
 
 /** All read a window of the index `jobs_requeued` on either side of the time $2. */
-function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
+function retryStatements(dialect: SqlDialect) {
+  const { table, forEachRow, indexedBy, address, seq, census } = dialect;
   const jobs = table("jobs");
   const near = (window: string, columns: string): string => {
     const range = (comparison: string, order: string): string => `select * from (
@@ -173,7 +178,7 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
       ${INDEX_ORDER}`,
 
     /** $3 is the limit of each handler. The inner one keeps planners from dropping the order. */
-    listRetries: `select ${JOB_COLUMNS}
+    listRetries: `select ${listedColumns(dialect)}
       from ${forEachRow(
         RETRY_WINDOW,
         `select address

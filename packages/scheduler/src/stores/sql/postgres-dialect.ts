@@ -53,6 +53,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     address: "ctid",
     bytewise: `collate "C"`,
     strpos: "strpos",
+    bytesOf: (string) => `octet_length(${string})`,
     lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",
     locked: " for update",
@@ -124,6 +125,10 @@ const fewRows = (column: string): string => `${column} = ${column} || ''`;
 
 /** Up to this many waiting Jobs are cheap to sort. */
 const SHORT_QUEUE = 10_000;
+/** Up to this many are sorted for a filter by queue or due time, which may match few of them. */
+const SORTED_QUEUE = 100_000;
+/** A condition for `JobScan.works`, as a JSON array in $1. */
+const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
 /** The predicates of the partial indexes that together hold each unfinished Job once. */
 const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
 const BLOCKED = "due_at is null and worker is null and status = 'pending'";
@@ -166,9 +171,10 @@ function listing(jobs: string, stored: string): Listing {
       status === "failed" || status === "cancelled" ? `status = '${status}'` : "true",
 
     // A scan would read a whole index to find that a handler or namespace has no such Job.
-    async isKnownEmpty(run, { work, namespace, status, after }) {
-      if (after !== undefined || (work ?? namespace) === undefined) return false;
+    async isKnownEmpty(run, { works, work, namespace, status, after }) {
+      if (after !== undefined || (works ?? work ?? namespace) === undefined) return false;
       const { text, values } = where("true", [
+        [OF_WORKS.replace("$1", "?"), works && JSON.stringify(works)],
         ["work = ?", work],
         ["namespace = ?", namespace],
         ["status = ?", status],
@@ -181,12 +187,17 @@ function listing(jobs: string, stored: string): Listing {
 
     // Until a vacuum, `jobs_newest` has a dead pending entry for each finished Job, and checking
     // one reads the table. Workers keep their own indexes clean, so a short queue is read there.
-    async findSource(run, { status }) {
+    async findSource(run, { status, works, due }) {
       if (!isUnfinished(status)) return undefined;
-      const text = `select sum(count) as total from ${counts} where status = $1 ${INDEX_ORDER}`;
-      const [row] = await run(text, [status]);
-      if (Number(row?.total) > SHORT_QUEUE) return undefined;
-      const predicates = status === "running" ? CLAIMED : [...CLAIMED, QUEUED, BLOCKED];
+      const { text, values } = where("true", [
+        [OF_WORKS.replace("$1", "?"), works && JSON.stringify(works)],
+        ["status = ?", status],
+      ]);
+      const total = `select sum(count) as total from ${counts} ${text} ${INDEX_ORDER}`;
+      const [row] = await run(total, values);
+      if (Number(row?.total) > ((works ?? due) ? SORTED_QUEUE : SHORT_QUEUE)) return undefined;
+      const queued = works ? `${QUEUED} and ${OF_WORKS}` : QUEUED;
+      const predicates = status === "running" ? CLAIMED : [...CLAIMED, queued, BLOCKED];
       return `${inIndexes(jobs, predicates)} unfinished`;
     },
   };

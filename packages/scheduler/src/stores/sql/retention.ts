@@ -1,8 +1,10 @@
 import { keepsLatestRuns } from "../../model/records.ts";
+import { isCutBySize } from "../listing.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { IS_FINISHED, IS_UNFINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
+import { listedColumns, readListed } from "./large-specs.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
 /** The size of a page that is left to the caller as a whole. */
@@ -17,7 +19,7 @@ export function retentionMethods(
   const { run, now } = database;
   const sql = retentionStatements(database);
   const wakingJobs: Store["wakingJobs"] = async (limit, only) =>
-    (await run(sql.waking[only ?? "all"], [now(), limit])).map(jobOf);
+    readListed(database, await run(sql.waking[only ?? "all"], [now(), limit]));
   return {
     wakingJobs,
     nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
@@ -27,8 +29,9 @@ export function retentionMethods(
       const page = this?.saveJobs === saveJobs ? await deletePage(query, at) : undefined;
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
-      const undecided = (await run(sql.waking.expiries, [at, limit])).map(jobOf);
-      return { isBusy: false, hasMore: undecided.length === limit, undecided };
+      const undecided = await readListed(database, await run(sql.waking.expiries, [at, limit]));
+      const hasMore = undecided.length === limit || isCutBySize(undecided);
+      return { isBusy: false, hasMore, undecided };
     },
     async pruneHistory(keep, limit) {
       const { ledgerMs, evidenceMs } = keep;
@@ -40,28 +43,24 @@ export function retentionMethods(
   } satisfies Partial<Store>;
 }
 
-function retentionStatements({
-  table,
-  skipLocked,
-  isUnlocked,
-  indexedBy,
-  outcomeHold,
-}: SqlDialect) {
+function retentionStatements(dialect: SqlDialect) {
+  const { table, skipLocked, isUnlocked, indexedBy, outcomeHold } = dialect;
+  const columns = listedColumns(dialect);
   const jobs = table("jobs");
   const schedules = table("schedules");
   const isFree = isUnlocked("j.namespace", "j.id");
   return {
     /** $1 is now, $2 the limit. */
     waking: {
-      all: `select ${JOB_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
+      all: `select ${columns} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
 
-      deadlines: `select ${JOB_COLUMNS}
+      deadlines: `select ${columns}
         from ${jobs} j ${indexedBy("jobs_deadlines")}
         where wake_at <= $1 and ${IS_UNFINISHED} and ${isFree}
         order by wake_at, created_at
         limit $2 ${INDEX_ORDER}`,
 
-      expiries: `select ${JOB_COLUMNS}
+      expiries: `select ${columns}
         from ${jobs} j ${indexedBy("jobs_wake")}
         where wake_at <= $1 and ${IS_FINISHED} and ${outcomeHold?.allows() ?? "true"}
           and ${isFree}

@@ -34,9 +34,9 @@ const LISTING: Listing = {
 
   statusPredicate: () => "true",
 
-  jobs(_, { groupKey, status, work, namespace, hint, order }, conditions, count) {
+  jobs(_, { groupKey, status, work, works, namespace, hint, order }, conditions, count) {
     if (groupKey !== undefined) return `mesh_jobs j indexed by mesh_jobs_by_group ${conditions}`;
-    if ((status ?? work ?? namespace) === undefined)
+    if ((status ?? work ?? works ?? namespace) === undefined)
       return `mesh_jobs j indexed by mesh_jobs_newest ${conditions}`;
     const byKind = `${KINDS}
       cross join mesh_jobs j indexed by mesh_jobs_by_status using (status, work, namespace)`;
@@ -84,6 +84,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   address: "rowid",
   bytewise: "",
   strpos: "instr",
+  bytesOf: (string) => `length(cast(${string} as blob))`,
   lastFailure: `case when json_valid(j.history) then
     json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,
   skipLocked: "",

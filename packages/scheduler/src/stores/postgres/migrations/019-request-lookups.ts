@@ -6,8 +6,9 @@ export const REQUEST = {
   dueAt: `greatest(called_at, (options::jsonb ->> 'startAt')::numeric,
     called_at + (options::jsonb ->> 'delaySeconds')::numeric * 1000)`,
   group: "(options::jsonb ->> 'group')",
-  /** The `unique_key` of its Job. */
-  key: "('unique:' || namespace || '/' || (options::jsonb ->> 'unique'))",
+  /** The `unique_key` of its Job. The call adds the digest of a long key. */
+  key: `('unique:' || namespace
+    || coalesce('#' || (options::jsonb ->> 'digest'), '/' || (options::jsonb ->> 'unique')))`,
 } as const;
 
 /**

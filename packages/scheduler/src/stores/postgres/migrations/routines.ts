@@ -3,6 +3,7 @@
 // other releases. A table has only one set of triggers, so there the highest version wins, and must
 // also serve the previous release. So it is with the functions that applications call.
 
+import { MAX_STORED_KEY_BYTES } from "../../../model/flow-keys.ts";
 import { HAS_REQUESTS } from "../../notifications.ts";
 import { jobStatements } from "../../sql/job-statements.ts";
 import {
@@ -131,6 +132,7 @@ function variablesOf(schema: string): Readonly<Record<string, string>> {
     request_due_at: REQUEST.dueAt,
     request_group: REQUEST.group,
     request_key: REQUEST.key,
+    max_stored_key_bytes: `${MAX_STORED_KEY_BYTES}`,
     max_unread: `${MAX_UNREAD}`,
     seq_gap: `${SEQ_GAP}`,
     check_called_schema: refuseOtherSchema(schema, "called_schema"),

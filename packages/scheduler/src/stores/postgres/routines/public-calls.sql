@@ -100,7 +100,8 @@ begin
     format('jobs -.%s %s', pg_current_xact_id(), json_build_array(:has_requests)));
 end $$;
 
--- The options without those that are null, and with startAt in epoch milliseconds.
+-- The options without those that are null, with startAt in epoch milliseconds, and with the digest
+-- of a long unique key.
 create or replace function mesh.checked_options(given jsonb, allowed text[])
 returns jsonb language plpgsql as $$
 declare
@@ -140,6 +141,11 @@ begin
           * 1000)));
     end if;
   end loop;
+  -- As storedKey in model/flow-keys.ts. An index cannot compute this: convert_to is not immutable.
+  if octet_length(convert_to(options ->> 'unique', 'UTF8')) > :max_stored_key_bytes then
+    options := options || jsonb_build_object(
+      'digest', encode(sha256(convert_to(options ->> 'unique', 'UTF8')), 'hex'));
+  end if;
   return jsonb_strip_nulls(options);
 end $$;
 
@@ -151,7 +157,10 @@ declare
   rule text;
 begin
   case
-  when name in ('id', 'group', 'unique', 'idempotencyKey') then
+  when name = 'unique' then
+    is_met := length(string) between 1 and 4096 and string !~ '[[:cntrl:]]';
+    rule := 'a string of 1 to 4096 characters, without control characters';
+  when name in ('id', 'group', 'idempotencyKey') then
     is_met := length(string) between 1 and 200 and string !~ '[[:cntrl:]]';
     rule := 'a string of 1 to 200 characters, without control characters';
   when name = 'namespace' then

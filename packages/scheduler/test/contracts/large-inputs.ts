@@ -1,0 +1,94 @@
+import { randomBytes } from "node:crypto";
+import { describe, expect, it } from "vitest";
+import { defineWork, type HandlerContext } from "../../src/index.ts";
+import type { QueueStore } from "../../src/stores/exchange.ts";
+import { type MakeStore, serviceOn } from "../support/dashboard.ts";
+
+const MIB = 2 ** 20;
+const maxInputBytes = 8 * MIB;
+
+/** Random text, which an index cannot compress. */
+const longKey = (): string => `/photos/${randomBytes(2_044).toString("hex")}`;
+
+export function largeInputContract(name: string, make: MakeStore): void {
+  describe(`large inputs and keys on ${name}`, () => {
+    it("a worker without the option runs such a Job, again after a failure, and its hook", async () => {
+      const lengths: number[] = [];
+      const note = ({ input }: { input: unknown }) => void lengths.push((input as 0[]).length);
+      const scan = defineWork({
+        handler(context: HandlerContext) {
+          note(context);
+          throw new Error("down");
+        },
+        onFailed: note,
+      });
+      const { scheduler, connect, clock } = await serviceOn(make, { work: { scan } });
+      // More values than the parser of a Job's state takes.
+      const input = Array(1_100_000).fill(0);
+      await expect(scheduler.enqueue({ work: "scan", input })).rejects.toThrow(
+        "raise maxInputBytes",
+      );
+      await connect({ maxInputBytes }).enqueue({ work: "scan", input, backoffLimit: 1 });
+      await scheduler.runDue();
+      clock.now += 60_000;
+      await scheduler.runDue();
+      expect(lengths).toEqual([1_100_000, 1_100_000, 1_100_000]);
+    });
+
+    it("lists end early, and bulk calls, searches and deadlines reach every Job", async () => {
+      const { scheduler, store, clock, get } = await serviceOn(make, { maxInputBytes });
+      for (let i = 0; i < 9; i++) {
+        const input = `item ${i}.`.padEnd(4 * MIB);
+        await scheduler.enqueueMany([
+          { work: "scan", input, activeDeadlineSeconds: 60 },
+          { work: "scan" },
+        ]);
+        clock.now += 1;
+      }
+      const first = await scheduler.jobs();
+      const rest = first.cursor ? (await scheduler.jobs({ cursor: first.cursor })).items : [];
+      const large = (jobs: typeof rest) =>
+        jobs.filter(({ input }) => (input as string)?.length === 4 * MIB).length;
+      expect([large(first.items), large(rest)]).toEqual(store.database ? [6, 3] : [9, 0]);
+      expect(new Set([...first.items, ...rest].map(({ id }) => id)).size).toBe(18);
+      expect(await scheduler.cancelMany({ search: "ITEM 0." })).toEqual({ count: 1 });
+      clock.now += 61_000;
+      await scheduler.runDue();
+      expect(await get("attention")).toMatchObject([{ kind: "failed", count: 8 }]);
+      expect(await scheduler.deleteMany({ work: "scan" })).toEqual({ count: 9 });
+    });
+
+    it("one claim takes a bounded part of them, whatever the free slots", async () => {
+      const { scheduler, store } = await serviceOn(make, { maxInputBytes });
+      const job = { work: "scan", input: "x".repeat(4 * MIB) };
+      await scheduler.enqueueMany(Array(8).fill(job));
+      const queues = [{ name: "scan", running: 0, mayReserve: false }];
+      const claim = { worker: "w", leaseMs: 1_000, writes: [], queues, slots: 100, ahead: 0 };
+      const { jobs } = await (store.queues as QueueStore).exchange(claim);
+      expect(jobs.length).toBeGreaterThan(0);
+      expect(jobs.length).toBeLessThanOrEqual(store.database ? 6 : 8);
+    });
+
+    it("keys of 4096 characters are told apart by their last one", async () => {
+      const { scheduler } = await serviceOn(make);
+      const key = longKey();
+      const keys = [key, `${key.slice(0, -1)}ü`, key];
+      const added = async (fieldsOf: (key: string) => object) => {
+        const views = [];
+        for (const one of keys)
+          views.push(await scheduler.enqueue({ work: "scan", ...fieldsOf(one) }));
+        return views.map(({ isNew }) => isNew);
+      };
+      expect(await added((unique) => ({ unique }))).toEqual([true, true, false]);
+      expect(await added((key) => ({ debounce: { key, seconds: 5 } }))).toEqual([
+        true,
+        true,
+        false,
+      ]);
+      expect(await scheduler.cancelMany({ unique: key })).toEqual({ count: 1 });
+      await expect(scheduler.enqueue({ work: "scan", unique: `${key}x` })).rejects.toThrow(
+        "1 to 4096",
+      );
+    });
+  });
+}
