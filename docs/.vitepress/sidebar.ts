@@ -26,7 +26,8 @@ const sections: readonly Section[] = [
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
     order: `quickstart tutorial jobs handlers children flow-control schedules transactions
-      workers postgres sqlite sql dashboard nestjs observability testing production migrating`,
+      workers postgres sqlite sql dashboard nestjs nextjs observability testing production
+      migrating`,
   },
   {
     text: "Fleet",

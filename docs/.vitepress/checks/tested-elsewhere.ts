@@ -7,6 +7,7 @@ export const testedElsewhere: Readonly<Record<string, string>> = {
   "docs/library/dashboard.md": "packages/scheduler/test/http/document.test.ts",
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
   "docs/library/nestjs.md": "packages/nestjs/system/replicas.test.ts",
+  "docs/library/nextjs.md": "packages/scheduler/system/stacks-nextjs.test.ts",
   "docs/library/tutorial.md": "apps/lab/system/tutorial.test.ts",
   "docs/library/transactions.md": "packages/scheduler/system/recipes.test.ts",
 };
