@@ -2,6 +2,7 @@ export { type AttentionText, describeAttention } from "./attention.ts";
 export { formatCount } from "./count.ts";
 export { formatDuration } from "./duration.ts";
 export { FILTERS_OF_ROUTE, JOB_FILTERS, type JobFilterField } from "./job-filters.ts";
+export { overdueSince } from "./overdue.ts";
 export { describePause, FOREVER } from "./pause.ts";
 export type {
   Activity,

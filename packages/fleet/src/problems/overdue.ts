@@ -1,4 +1,5 @@
 import type { Columns, Row } from "@mesh/scheduler/control-plane";
+import { overdueSince } from "@mesh/views";
 import { insertRows, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -69,13 +70,14 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
 /** Deletes the alerts of schedules that are gone or have caught up, so that they can recur. */
 export async function clearResolvedAlerts({ database, scheduler }: Fleet): Promise<void> {
   const { run, table, rows } = database;
-  const until = scheduler.now() - GRACE_MS;
+  const threshold = { now: scheduler.now(), graceMs: GRACE_MS };
   const alerts = await run(`select ${selectList(ALERT)} from ${table("alerts")}`, []);
   const schedules = await scheduler.schedules.load(alerts.map((row) => row.scheduleUid as string));
   const resolved = alerts.filter(({ scheduleUid, kind }) => {
     const schedule = schedules.get(scheduleUid as string);
     if (schedule === undefined) return true;
-    return kind === "overdue" && schedule.problem === null && (schedule.wakeAt ?? Infinity) > until;
+    if (kind !== "overdue" || schedule.problem !== null) return false;
+    return overdueSince({ dueAt: schedule.wakeAt }, threshold) === undefined;
   });
   const text = `delete from ${table("alerts")}
     where (schedule_uid, kind) in (select i."scheduleUid", i."kind" from ${rows(ALERT)} i)`;

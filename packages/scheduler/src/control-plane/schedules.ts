@@ -1,5 +1,6 @@
 import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
+import { overdueSince } from "@mesh/views";
 import { FAILURE_WINDOW_MS } from "../inspect/attention.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -165,6 +166,13 @@ export interface FailedRun {
 /** The dashboard's attention list is built from this many of the newest failed Jobs. */
 const LISTED_FAILURES = 1_000;
 
+/** A schedule that may be overdue, with the end of the latest pause of all schedules. */
+type Candidate = ScheduleSummary & { readonly pausedUntil: Instant | null };
+
+/** The caller has already subtracted its grace period from `until`. */
+const wasOverdue = ({ wakeAt, pausedUntil }: Candidate, until: Instant): boolean =>
+  overdueSince({ dueAt: wakeAt, pausedUntil }, { now: until, graceMs: 0 }) !== undefined;
+
 export function monitoringOperations(
   { store }: Runtime,
   sql: ControlPlaneSql,
@@ -174,9 +182,18 @@ export function monitoringOperations(
       const [row] = await sql.query<{ at: Instant | null }>(sql.earliestWake, []);
       return row?.at ?? undefined;
     },
-    overdue: ({ until, limit }) => sql.query(sql.overdueSchedules, [until, limit]),
-    stalled: ({ until, limit, exceptSql }) =>
-      sql.query(sql.stalledSchedules(exceptSql), [until, limit]),
+    async overdue({ until, limit }) {
+      const rows = await sql.query<Candidate>(sql.overdueSchedules, [until, limit]);
+      return rows
+        .filter((row) => wasOverdue(row, until))
+        .map(({ uid, namespace, name, wakeAt }) => ({ uid, namespace, name, wakeAt }));
+    },
+    async stalled({ until, limit, exceptSql }) {
+      const rows = await sql.query<Candidate>(sql.stalledSchedules(exceptSql), [until, limit]);
+      return rows
+        .filter((row) => row.problem !== null || wasOverdue(row, until))
+        .map(({ uid, wakeAt, problem }) => ({ uid, wakeAt, problem }));
+    },
     async blocked(limit) {
       const rows = await sql.query<BlockedSchedule>(sql.blockedSchedules, [limit]);
       // SQLite returns booleans as numbers.

@@ -80,6 +80,7 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
 function scheduleStatements(database: SqlDialect) {
   const { indexedBy, table, rows } = database;
   const schedules = table("schedules");
+  const pausedUntil = `(select max(until_at) from ${table("pauses")}) as "pausedUntil"`;
   return {
     scheduleKeys: `select uid, namespace, name from ${schedules} where deleted_at is null`,
 
@@ -109,20 +110,19 @@ function scheduleStatements(database: SqlDialect) {
     earliestWake: `select min(wake_at) as at from ${schedules} where wake_at is not null`,
 
     /** $1 due by, $2 limit. */
-    overdueSchedules: `select uid, namespace, name, wake_at as "wakeAt" from ${schedules}
+    overdueSchedules: `select uid, namespace, name, wake_at as "wakeAt", ${pausedUntil}
+      from ${schedules}
       where wake_at <= $1 and deleted_at is null and problem is null
-        and not exists (select 1 from ${table("pauses")} where until_at > $1)
       order by wake_at limit $2`,
 
     /** $1 due by, $2 limit for each half. */
-    stalledSchedules: (except: string) => `select * from (
+    stalledSchedules: (except: string) => `select w.*, ${pausedUntil} from (
         select uid, wake_at as "wakeAt", problem from ${schedules} s
         where wake_at <= $1 and deleted_at is null
-          and not exists (select 1 from ${table("pauses")} where until_at > $1)
           and not exists (select 1 from (${except}) a where a.schedule_uid = s.uid)
         order by wake_at limit $2) w
       union
-      select * from (
+      select p.*, ${pausedUntil} from (
         select uid, wake_at as "wakeAt", problem from ${schedules} s
         where problem is not null and deleted_at is null
           and not exists (select 1 from (${except}) a where a.schedule_uid = s.uid)
