@@ -165,6 +165,19 @@ describe("a decision in words", () => {
     );
   });
 
+  it.each([
+    ["would create report-202610131201", {}, []],
+    ["would be held, still due", { concurrencyPolicy: "Forbid" }, ["r1"]],
+    ["would be skipped", { concurrencyPolicy: "Skip" }, ["r1"]],
+    ["would be superseded", { concurrencyPolicy: "Supersede" }, []],
+    ["would ask to stop: r1", { concurrencyPolicy: "Supersede" }, ["r1"]],
+    ["would expire", { startingDeadlineSeconds: 30 }, []],
+  ] as const)("a hypothetical decision says %s", (words, spec, ids) => {
+    const decision = decideSchedule(schedule(spec), running(...ids), { now: at("12:03") });
+    expect(explainDecision(decision, { isHypothetical: true })).toContain(words);
+    expect(explainDecision(decision)).not.toContain("would");
+  });
+
   it("a spec without its defaults is explained as it is decided", () => {
     const state = { ...schedule(), spec: { name: "report", schedule: "* * * * *" } };
     const text = explainDecision(decideSchedule(state, [], { now: at("12:01") }));

@@ -30,6 +30,14 @@ const verbs: Readonly<Record<Outcome["outcome"], string>> = {
   expire: "expired",
 };
 
+const hypotheticalVerbs: typeof verbs = {
+  create: "would create",
+  hold: "would be held, still due",
+  skip: "would be skipped",
+  supersede: "would be superseded",
+  expire: "would expire",
+};
+
 /**
  * The reason of an outcome as readable text, which can follow "because". Pass the schedule's spec
  * to name the setting of `missed` that applied. A number, such as the index that `map` passes, is
@@ -51,17 +59,19 @@ export function explainReason(
  * A decision as readable text, one fact on each line: the facts it was made from, each outcome with
  * its reason, and when to decide again. Instants are in UTC and, if the schedule has another zone,
  * also in local time with its offset. `zones` is used for these local times only; the data of the
- * JavaScript engine if absent.
+ * JavaScript engine if absent. Set `isHypothetical` for a decision that is not carried out: its
+ * outcomes then read "would create" instead of "created".
  */
 export function explainDecision(
   decision: Decision,
-  options: { zones?: ZoneSource | undefined } = {},
+  options: { zones?: ZoneSource | undefined; isHypothetical?: boolean | undefined } = {},
 ): string {
   checkDecision(decision, "decision");
   const { evidence, outcomes, stopRunIds, wake } = decision;
   const { schedule, now, baseAt, active, due, truncated } = evidence;
   const { name, timezone = "UTC", concurrencyPolicy = "Allow", suspended } = schedule.spec;
   const when = (at: Instant): string => formatInZone(at, timezone, options.zones);
+  const words = options.isHypothetical ? hypotheticalVerbs : verbs;
   const checkpoint = schedule.lastScheduleAt;
   const lines = [
     `schedule ${name} (${schedule.uid}), generation ${schedule.generation}`,
@@ -73,18 +83,18 @@ export function explainDecision(
     `last checkpoint: ${checkpoint === undefined ? "none yet" : when(checkpoint)}`,
     `active runs: ${active.map(({ id, status }) => `${id} (${status})`).join(", ") || "none"}`,
     `due: ${due.map(when).join(", ") || "nothing"}${truncated ? " (cut off by the limit)" : ""}`,
-    ...outcomes.map((outcome) => explainOutcome(outcome, decision, when)),
+    ...outcomes.map((outcome) => explainOutcome(outcome, decision, when, words)),
   ];
   for (const interval of decision.excluded ?? []) {
-    lines.push(
-      `${when(interval.firstAt)}: ${countOf(interval)} skipped, because ${explanations.excluded}`,
-    );
+    const skipped = `${countOf(interval)} ${words.skip}`;
+    lines.push(`${when(interval.firstAt)}: ${skipped}, because ${explanations.excluded}`);
   }
   if (evidence.offsetMs)
     lines.push(`spread: each run is delayed by ${formatDuration(evidence.offsetMs)}`);
   if (decision.clockBehind) lines.push("the clock is behind the checkpoint: nothing is decided");
   if (suspended) lines.push("the schedule is suspended: nothing is due");
-  if (stopRunIds.length > 0) lines.push(`asked to stop: ${stopRunIds.join(", ")}`);
+  const asked = options.isHypothetical ? "would ask" : "asked";
+  if (stopRunIds.length > 0) lines.push(`${asked} to stop: ${stopRunIds.join(", ")}`);
   lines.push(`next decision: ${explainWake(wake, now, when)}`);
   return lines.join("\n");
 }
@@ -141,7 +151,7 @@ export function explainOccurrence(
       ? outcome
       : { ...outcome, firstAt: minute, lastAt: minute, count: 1, countIsExact: true };
   const runs = outcome.reason === "activeRun" ? ` (${active.map(({ id }) => id).join(", ")})` : "";
-  return `${explainOutcome(single, decision, when)}${runs}`;
+  return `${explainOutcome(single, decision, when, verbs)}${runs}`;
 }
 
 /**
@@ -164,12 +174,13 @@ function explainOutcome(
   outcome: Outcome,
   { evidence }: Decision,
   when: (at: Instant) => string,
+  words: typeof verbs,
 ): string {
   if (outcome.outcome === "create") {
     const { at, runName, standsFor } = outcome;
     const { now, offsetMs = 0 } = evidence;
     const age = explainAge(now - offsetMs - at);
-    const text = `${when(at)}: created ${runName}, ${age}${explainSpread(offsetMs)}`;
+    const text = `${when(at)}: ${words.create} ${runName}, ${age}${explainSpread(offsetMs)}`;
     if (standsFor === undefined) return text;
     const since = when(standsFor.firstAt);
     return `${text}; it replaces the missed occurrences since ${since} (${countOf(standsFor)})`;
@@ -179,7 +190,7 @@ function explainOutcome(
   const span = isOne ? when(firstAt) : `${when(firstAt)} to ${when(lastAt)}`;
   const many = isOne ? "" : `${countOf(outcome)} `;
   const why = explainReason(reason, evidence.schedule.spec);
-  return `${span}: ${many}${verbs[outcome.outcome]}, because ${why}`;
+  return `${span}: ${many}${words[outcome.outcome]}, because ${why}`;
 }
 
 function explainSpread(offsetMs: number): string {
