@@ -2,6 +2,7 @@ import { postgresStore } from "../src/postgres.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
 import { outageContract, outageVolumeContract } from "../test/contracts/outage.ts";
+import { overdueContract } from "../test/contracts/overdue.ts";
 import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
 import { queueFilterContract } from "../test/contracts/queue-filters.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
@@ -13,6 +14,7 @@ for (const contract of [
   jobListVolumeContract,
   queueFilterContract,
   largeInputContract,
+  overdueContract,
   outageContract,
   outageVolumeContract,
 ]) {

@@ -82,6 +82,10 @@ export interface Mark {
   readonly firstAt: number;
   readonly lastAt: number;
   readonly count: number;
+  /** False if the mark spans more occurrences than `count`. */
+  readonly countIsExact?: boolean | undefined;
+  /** Narrows `expire`: no scheduler has decided these occurrences, so they may still run. */
+  readonly isOverdue?: boolean | undefined;
   /** Why there was no run, in words. */
   readonly why?: string | undefined;
   /** Only if the mark stands for a single run: its Job, and when that began and ended. */

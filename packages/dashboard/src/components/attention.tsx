@@ -86,23 +86,24 @@ const FOLD_VERBS: Partial<Record<Attention["kind"], string>> = {
 /** The schedules of one name that have the same problem. */
 function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold }) {
   const { members, countIsExact } = fold;
-  const [{ kind, namespace, scheduleName, lastAt, error, message }] = members;
+  const [{ kind, condition, namespace, scheduleName, lastAt, error, message }] = members;
   const [isOpen, setOpen] = useState(false);
   const keys = `${countIsExact ? "" : "at least "}${countOf(members.length, "key")}`;
   const [detail = ""] = message.split("\n");
   const jobs = members.flatMap(({ jobId: id }) => (id === undefined ? [] : [{ namespace, id }]));
+  const isOverdue = condition === "overdue";
+  const time = (at: string): string => occurrenceTime(Date.parse(at), context.now, false);
+  const since = isOverdue ? `, since ${time(members.at(-1)?.firstAt ?? lastAt)}` : "";
   const blocking = members.filter(({ dependents }) => dependents !== undefined).length;
   return (
     <article class={`card ${kind}`}>
       <div>
         {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
-        <strong>{scheduleName}</strong> {FOLD_VERBS[kind]} for {keys}
-        {kind === "problem"
-          ? ""
-          : `, last at ${occurrenceTime(Date.parse(lastAt), context.now, false)}`}
+        <strong>{scheduleName}</strong> {isOverdue ? "is overdue" : FOLD_VERBS[kind]} for {keys}
+        {kind === "problem" ? since : `, last at ${time(lastAt)}`}
         <p class="quiet">
           <span class={kind === "failed" ? "code" : ""}>
-            {kind === "missed" ? asSentence(detail) : (error ?? detail)}
+            {kind === "missed" || isOverdue ? asSentence(detail) : (error ?? detail)}
           </span>
         </p>
         {blocking > 0 && <p>Other Jobs wait for the runs of {countOf(blocking, "key")}.</p>}
@@ -175,7 +176,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
       ? to.jobList({ status: "failed", work: one.work, namespace })
       : undefined;
   // A Job's own output is shown unchanged.
-  const why = kind === "missed" ? asSentence(detail) : detail;
+  const why = kind === "missed" || one.condition === "overdue" ? asSentence(detail) : detail;
   return (
     <article class={`card ${kind}`}>
       <div>

@@ -5,8 +5,10 @@ import { clock, MINUTE, occurrenceTime } from "../format/times.ts";
 import { stateOf, stateOfMany, WORDS } from "../format/words.ts";
 import { to } from "./kit.tsx";
 
+const kindOf = ({ kind, isOverdue }: Drawn): string => (isOverdue ? "overdue" : kind);
+
 const wordOf = (mark: Drawn): string =>
-  WORDS[mark.count > 1 ? stateOfMany(mark.kind) : stateOf(mark.kind, mark)] as string;
+  WORDS[mark.count > 1 ? stateOfMany(kindOf(mark)) : stateOf(kindOf(mark), mark)] as string;
 
 /** A mark's description, in one sentence. */
 export function markText(mark: Drawn, now: number, hasSeconds = false): string {
@@ -14,7 +16,8 @@ export function markText(mark: Drawn, now: number, hasSeconds = false): string {
   const first = occurrenceTime(firstAt, now, hasSeconds);
   const when =
     firstAt === lastAt ? first : `${first} to ${occurrenceTime(lastAt, now, hasSeconds)}`;
-  const many = count > 1 ? `${count} occurrences ` : "";
+  const bound = mark.countIsExact === false ? "more than " : "";
+  const many = count > 1 || bound ? `${bound}${count} occurrences ` : "";
   const late = startedAt !== undefined && startedAt - lastAt >= MINUTE;
   const parts = [
     `${when}: ${many}${wordOf(mark)}`,
@@ -98,7 +101,7 @@ export function Strip({
         <i
           key={`${mark.kind}${mark.lastAt}`}
           data-mark={i}
-          class={`${mark.kind} ${i === chosen ? "chosen" : ""}`}
+          class={`${kindOf(mark)} ${i === chosen ? "chosen" : ""}`}
           style={styleOf(mark, now, place)}
         />
       ))}
@@ -125,11 +128,12 @@ function hintPlace(mark: Drawn | undefined, place: (at: number) => number) {
   return at < 50 ? { left: `${at}%` } : { right: `${100 - at}%` };
 }
 
-export function Legend() {
-  const kinds = ["succeeded", "failed", "running", "pending", "skip", "expire", "soon"];
+/** Only the timelines of the library, which has a queue, mark overdue occurrences. */
+export function Legend({ hasQueue }: { readonly hasQueue: boolean }) {
+  const kinds = ["succeeded", "failed", "running", "pending", "skip", "expire"];
   return (
     <div class="legend">
-      {kinds.map((kind) => (
+      {[...kinds, ...(hasQueue ? ["overdue"] : []), "soon"].map((kind) => (
         <span key={kind}>
           <i class={kind} /> {WORDS[stateOfMany(kind)]}
         </span>

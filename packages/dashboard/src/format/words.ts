@@ -34,5 +34,6 @@ export const WORDS: Readonly<Record<string, string>> = {
   skip: "skipped",
   supersede: "superseded",
   expire: "did not run",
+  overdue: "overdue",
   soon: "upcoming",
 };

@@ -116,7 +116,7 @@ export function SchedulesView(props: {
           pausedUntil={pausedUntil}
         />
       )}
-      <Legend />
+      <Legend hasQueue={hasQueue} />
     </>
   );
 }

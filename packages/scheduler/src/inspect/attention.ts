@@ -20,6 +20,7 @@ import { type DependentsOf, readDependents } from "./dependents.ts";
 import { lastErrorOf, withoutKey } from "./error-pattern.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
+import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
 import { summaryOf, whyNotRun } from "./views.ts";
 
@@ -33,7 +34,7 @@ export const FAILURE_WINDOW_MS = 7 * DAY;
 /** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
 
-/** Unresolved failures, missed occurrences, refused Jobs, and schedules that cannot be decided. */
+/** Unresolved failures, missed occurrences, refused Jobs, and overdue or invalid schedules. */
 export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
   cached(runtime, "attention", () => findAttention(runtime, naming));
 
@@ -71,8 +72,25 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
   const refused = await findRefusedJobs(runtime);
-  const all = [...problems, ...refused, ...found.flatMap((one) => one ?? [])];
+  const overdue = await findOverdue(runtime);
+  const all = [...problems, ...overdue, ...refused, ...found.flatMap((one) => one ?? [])];
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
+}
+
+async function findOverdue(runtime: Runtime): Promise<readonly Attention[]> {
+  const { overdue, isComplete } = await overdueOf(runtime);
+  return overdue.map(({ schedule, since }) => ({
+    kind: "problem",
+    condition: "overdue",
+    namespace: schedule.namespace,
+    ...namesOf(schedule, !isComplete),
+    work: "",
+    firstAt: isoText(since),
+    lastAt: isoText(since),
+    count: 1,
+    countIsExact: true,
+    message: OVERDUE_REASON,
+  }));
 }
 
 /** The fields by which the dashboard labels a schedule, and folds the keys of one name. */
@@ -213,10 +231,11 @@ export const stripsOf = (
 const COUNT_BATCH = 4;
 
 async function findStrips(
-  { store }: Runtime,
+  runtime: Runtime,
   uids: readonly string[],
   steps: Steps,
 ): Promise<Strips> {
+  const { store } = runtime;
   const counts = new Map<string, RunCount[]>(uids.map((uid) => [uid, []]));
   for (let i = 0; i < uids.length; i += COUNT_BATCH) {
     for (const count of await store.countRuns(uids.slice(i, i + COUNT_BATCH), steps)) {
@@ -256,5 +275,8 @@ async function findStrips(
       waitingSince: job && waitingSince(job, store.now()),
     };
   };
-  return Object.fromEntries([...counts].map(([uid, marks]) => [uid, marks.map(markOf)]));
+  const overdue = await overdueMarks(runtime, uids, steps);
+  return Object.fromEntries(
+    [...counts].map(([uid, marks]) => [uid, [...marks.map(markOf), ...(overdue.get(uid) ?? [])]]),
+  );
 }

@@ -23,6 +23,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
+import { isOverdueAt, OVERDUE_REASON } from "./overdue.ts";
 import { summaryOf, whyNotRun } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 
@@ -52,10 +53,12 @@ export async function whyFacts(
   const pause = await store.pause();
   const suspension = pause && `all schedules are suspended ${pauseText(pause)}`;
   if (at === undefined) {
-    return [[suspension, explainDecision(decision, { zones })].filter(Boolean).join("\n")];
+    const facts = explainDecision(decision, { zones, isHypothetical: true });
+    return [[suspension, facts].filter(Boolean).join("\n")];
   }
   const { minute, run, others } = await rowsAt(runtime, record, at);
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);
+  const isOverdue = run === undefined && (await isOverdueAt(runtime, record, minute));
   const isForgotten =
     run === undefined && minute < store.now() - keep.ledgerMs && minute > stateOf(record).createdAt;
   const isDue = run === undefined && awaitsDecision(decision, minute);
@@ -75,6 +78,7 @@ export async function whyFacts(
     ...(run?.row.jobId === undefined ? [] : [explainRun(runtime, run, works)]),
     ...requested,
   ]);
+  if (isOverdue) return [`${utc(minute)}: it is overdue, because ${OVERDUE_REASON}`, ...runs];
   return [
     isForgotten || sentence === undefined
       ? `${utc(minute)}: its outcome is no longer kept`

@@ -50,7 +50,7 @@ export function scheduleLabel({ name, declaredName = name, key }: Names): string
 /** The Job that each run of a schedule creates. The schedule supplies its name. */
 export type JobTemplate = Omit<WorkSpec, "name">;
 
-export function stateOf(record: ScheduleRecord): ScheduleState {
+export function stateOf(record: Pick<ScheduleRecord, "state">): ScheduleState {
   return parseScheduleState(JSON.parse(record.state));
 }
 

@@ -1,5 +1,6 @@
 import type { Activity, HandlerOverview } from "@mesh/views";
 import { cached } from "../inspect/cache.ts";
+import { overdueOf } from "../inspect/overdue.ts";
 import { sumOf } from "../model/collections.ts";
 import { activityOf } from "../model/tally.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -26,6 +27,7 @@ export const GAUGES = {
   "mesh.queue.outcomes": total("Successes, failures and retries in the window"),
   "mesh.queue.wait": highest("Time from due to start in the window", "s"),
   "mesh.queue.run": highest("Run time of attempts in the window", "s"),
+  "mesh.schedules.overdue": highest("How long the most overdue schedule has been due", "s"),
 } as const;
 
 export interface Sample {
@@ -38,7 +40,10 @@ export async function readGauges(runtime: Runtime): Promise<readonly Sample[]> {
   const { store } = runtime;
   const { asOf, handlers } = await cached(runtime, "overview", () => readOverview(store));
   const recent = await cached(runtime, "recent", () => readRecent(store, 5));
-  return handlers.flatMap((handler) => {
+  const { overdue } = await overdueOf(runtime);
+  const now = store.now();
+  const overdueMs = Math.max(0, ...overdue.map(({ since }) => now - since));
+  const ofHandlers = handlers.flatMap((handler) => {
     const { work } = handler;
     return [
       ...stateSamples(handler, asOf),
@@ -46,6 +51,7 @@ export async function readGauges(runtime: Runtime): Promise<readonly Sample[]> {
       ...activitySamples(handler.lastHour, "1h"),
     ].map((one) => ({ ...one, labels: { work, ...one.labels } }));
   });
+  return [...ofHandlers, sample("mesh.schedules.overdue", overdueMs / 1000)];
 }
 
 /** Prometheus's text format, with the names that an OpenTelemetry collector would export. */
@@ -54,11 +60,14 @@ export function formatPrometheus(samples: readonly Sample[]): string {
     const name = `${gauge.replaceAll(".", "_")}${unit === "s" ? "_seconds" : ""}`;
     const series = samples
       .filter((one) => one.name === gauge)
-      .map(({ labels, value }) => `${name}{${Object.entries(labels).map(formatLabel)}} ${value}`);
+      .map(({ labels, value }) => `${name}${formatLabels(labels)} ${value}`);
     return [`# HELP ${name} ${description}`, `# TYPE ${name} gauge`, ...series];
   });
   return `${lines.join("\n")}\n`;
 }
+
+const formatLabels = (labels: Sample["labels"]): string =>
+  Object.keys(labels).length === 0 ? "" : `{${Object.entries(labels).map(formatLabel)}}`;
 
 const formatLabel = ([name, value]: readonly [string, string]): string =>
   `mesh_${name}="${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;

@@ -3,7 +3,13 @@
 // `{ ...store }` copies that key. A caller's own store lacks it: see `custom/`.
 
 import type { Instant } from "@mesh/input";
-import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import {
+  byKeyText,
+  type JobKey,
+  type JobRecord,
+  keyText,
+  type ScheduleRecord,
+} from "../model/records.ts";
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
@@ -13,8 +19,8 @@ import type { Store } from "./store.ts";
 import type { Message, UnreadMessage, WaitStore } from "./waits.ts";
 
 /**
- * What only built-in stores provide. The memory store has `waits`, `pauses`, `beginRound` and
- * `listRefused`.
+ * What only built-in stores provide. The memory store has `waits`, `pauses`, `beginRound`,
+ * `listRefused` and `dueSchedules`.
  */
 export interface InternalStore {
   readonly waits: InternalWaits;
@@ -26,6 +32,11 @@ export interface InternalStore {
   readonly beginRound?: ((request: ExchangeRequest) => Promise<readonly JobKey[]>) | undefined;
   /** The Jobs that have refusals, among those in each window of `MonitorStore.countRequeued`. */
   listRefused(handlers: readonly RetryWindow[]): Promise<readonly RefusedJob[]>;
+  /**
+   * The schedules whose wake time had come by `until`, the earliest first. A store may omit those
+   * that are removed or suspended, have a problem, or wait for a run.
+   */
+  dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
   /** Present where Jobs can be enqueued from SQL. */
@@ -99,6 +110,8 @@ export interface JobWithMail {
   /** True if its end is known to add a notice. */
   readonly isWatched: boolean;
 }
+
+export type DueSchedule = Omit<ScheduleRecord, "template" | "runs" | "baseAt" | "owner">;
 
 export type RefusedJob = Pick<JobRecord, "namespace" | "id" | "work" | "history">;
 

@@ -2,6 +2,7 @@ import type { Attention } from "@mesh/views";
 import { expect, it } from "vitest";
 import type { Store } from "../../src/index.ts";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
+import { internalOf } from "../../src/stores/internal.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
 
@@ -75,6 +76,20 @@ export function attentionCostContract(metered: () => MeteredStore): void {
       expect(items).toEqual(expect.arrayContaining(["default/rare 1", "other/flood 1"]));
     }
     const [small = 0, large = 0] = costs;
+    expect(large).toBeLessThan(1.6 * small);
+  }, 180_000);
+
+  it("the search for overdue schedules reads no more for ten times as many", async () => {
+    const costs: number[] = [];
+    for (const count of [10_000, 100_000]) {
+      const { make, costOf } = metered();
+      const { store, attention } = await withRareFailures(make);
+      await seedsOf(store, count).overdueSchedules();
+      costs.push(await costOf(async () => internalOf(store).dueSchedules?.(store.now(), 1_000)));
+      expect(await attention()).toHaveLength(1_000 + RARE.length);
+    }
+    const [small = 0, large = 0] = costs;
+    expect(small).toBeGreaterThan(0);
     expect(large).toBeLessThan(1.6 * small);
   }, 180_000);
 
@@ -235,6 +250,12 @@ function seedsOf(store: Store, count: number) {
         from n, ${table("schedules")} where name = 'flood'`);
       await ledger("'uid-' || i", `${FLOOD_AT}`, missed);
     },
+    overdueSchedules: () =>
+      insert(`${table("schedules")}
+          (uid, namespace, name, state, template, base_at, wake_at, waits_for_run, runs)
+        select 'uid-' || i, namespace, 'overdue-' || i, replace(state, '0 0 1 1 *', '* * * * *'),
+          template, base_at, ${at}, false, runs
+        from n, ${table("schedules")} where name = 'flood'`),
     async failedKeys(): Promise<void> {
       await insert(`${table("schedules")}
           (uid, namespace, name, declared_name, key, state, template, base_at, waits_for_run, runs)

@@ -67,7 +67,13 @@ export function memoryStore(now: () => Instant): Store {
   };
   const listRefused: InternalStore["listRefused"] = async () =>
     [...tables.jobs.values()].filter((job) => isQueued(job) && refusalsOf(job));
-  return Object.assign(store, { [INTERNAL]: { waits: internal, pauses, beginRound, listRefused } });
+  const dueSchedules: InternalStore["dueSchedules"] = async (until, limit) =>
+    dueBy(tables.schedules.values(), until, limit, ({ wakeAt, deletedAt }) =>
+      deletedAt === undefined ? wakeAt : undefined,
+    );
+  return Object.assign(store, {
+    [INTERNAL]: { waits: internal, pauses, beginRound, listRefused, dueSchedules },
+  });
 }
 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {

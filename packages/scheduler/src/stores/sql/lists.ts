@@ -1,5 +1,6 @@
 import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Columns, Row, Statement } from "../database.ts";
+import type { DueSchedule, InternalStore } from "../internal.ts";
 import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../listing.ts";
 import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
@@ -58,6 +59,17 @@ export function listMethods(database: SqlDatabase) {
   } satisfies Partial<Store>;
 }
 
+/** How many due schedules are examined for each that may be returned. */
+const EXAMINED_PER_DUE = 10;
+
+export function dueSchedulesReader(database: SqlDatabase): InternalStore["dueSchedules"] {
+  const { dueSchedules } = listStatements(database);
+  return async (until, limit) => {
+    const rows = await database.run(dueSchedules, [until, limit * EXAMINED_PER_DUE, limit]);
+    return rows.map((row) => recordOf<DueSchedule>(SCHEDULE, row));
+  };
+}
+
 export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
   /** The ledger has a failure at once, but a success only when its Job is deleted. */
   const hasSucceeded = `coalesce(l.final_status, '') <> 'failed' and 'succeeded' = coalesce(
@@ -68,6 +80,22 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       from ${rows(SCHEDULE_KEY)} i
       join ${table("schedules")} s on s.uid = i."uid"
       where s.deleted_at is null`,
+
+    /** $1 due by, $2 how many are examined, $3 limit. A pattern, because a state may be damaged. */
+    dueSchedules: `select uid, namespace, name, declared_name as "declaredName", key, state,
+        wake_at as "wakeAt", waits_for_run as "waitsForRun"
+      from (
+        select uid, namespace, name, declared_name, key, state, wake_at, waits_for_run, problem,
+          deleted_at
+        from ${table("schedules")}
+        where wake_at <= $1
+        order by wake_at
+        limit $2) s
+      where deleted_at is null and problem is null and not waits_for_run
+        and state not like '%"suspended":true%'
+      order by wake_at
+      limit $3
+      ${INDEX_ORDER}`,
 
     /**
      * $2 is 1 for successes and 0 for others, $3 the limit, and $4 how many are kept. PostgreSQL

@@ -11,7 +11,7 @@ import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
-import { listMethods } from "./lists.ts";
+import { dueSchedulesReader, listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { refusedJobsReader, sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
@@ -44,6 +44,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     waits: internalWaits,
     pauses: sqlPauses(database, flow),
     listRefused: refusedJobsReader(database),
+    dueSchedules: dueSchedulesReader(database),
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,

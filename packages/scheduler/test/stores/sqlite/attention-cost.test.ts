@@ -2,12 +2,13 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { type SqliteDriver, sqliteStore } from "../../../src/sqlite.ts";
 import { attentionByGroupContract, attentionCostContract } from "../../contracts/attention-cost.ts";
 
-/** The `where` of each read of Jobs, the ledger or dependencies, and a column of its table. */
+/** The `where` of each read of Jobs, schedules, the ledger or dependencies, and a column of it. */
 const READS: readonly (readonly [where: RegExp, column: string])[] = [
   [/\bwhere (?=(j\.)?status = 'failed')/g, "created_at"],
   [/(?<=mesh_ledger l\b((?!\bwhere\b).)*)\bwhere /gs, "l.last_at"],
   [/(?<=mesh_dependencies_after\s+)where /g, "after_id"],
   [/(?<=mesh_jobs_requeued\s+)where /g, "due_at"],
+  [/(?<=mesh_schedules\s+)where (?=wake_at)/g, "wake_at"],
 ];
 
 attentionCostContract(() => {
