@@ -175,9 +175,9 @@ export function definitionsOf(
     defaultsOf: (name) => own.defaults.get(name),
     perProcess: () =>
       new Map(
-        own.records.flatMap(({ work, limits = "{}" }) => {
+        directory.queues.flatMap(({ name, limits = "{}" }) => {
           const limit: number | undefined = JSON.parse(limits).concurrency?.perProcess;
-          return limit === undefined ? [] : [[work, limit]];
+          return limit === undefined ? [] : [[name, limit]];
         }),
       ),
     hasOnFailed: (name) => (handlers.has(name) ? own.hooks : storedHooks).has(name),

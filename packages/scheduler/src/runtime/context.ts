@@ -117,7 +117,7 @@ export interface Definitions {
   defaultsOf(work: string): JobDefaults | undefined;
   /** That fact of a new Job. Undefined if a worker is known to have declared its handler. */
   awaitsDefaults(job: Pick<WorkSpec, "work" | "backoffLimit">): RunFacts["awaitsDefaults"];
-  /** The `perProcess` limits that this process declares, by what they limit. */
+  /** The `perProcess` limits in force, by queue, as of the last `declare`. */
   perProcess(): ReadonlyMap<string, number>;
   /** Refuses the name of a queue, and an input that its schema refuses. Undefined without one. */
   checkInput(

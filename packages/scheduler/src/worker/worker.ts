@@ -120,7 +120,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     extension: { ms: 0, until: 0 },
   };
   siblingsOf(worker).workers.add(worker);
-  warnOfUnreachableLimits(worker);
+  const checkLimits = limitChecker(worker);
+  checkLimits();
   const prefetch = createPrefetch(worker);
   const exchanger = createExchanger(worker, prefetch);
   const presence = presenceOf(runtime.store, worker);
@@ -157,10 +158,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const serveRegistered = async (): Promise<void> => {
     if (!hasUnserved()) return;
     const works = [...worker.handlers.keys()];
-    const added = works.slice(worker.works.length);
     await declareHandlers(runtime, { ...worker, works });
     worker.works = works;
-    warnOfUnreachableLimits(worker, added);
+    checkLimits();
     beats.wake();
     followQueues();
   };
@@ -178,11 +178,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   });
   return {
     configure(settings) {
-      const { concurrency = worker.concurrency } = settings;
-      const isResized = concurrency !== worker.concurrency;
-      worker.concurrency = concurrency;
+      worker.concurrency = settings.concurrency ?? worker.concurrency;
       worker.prefetch = settings.prefetch ?? worker.prefetch;
-      if (isResized) warnOfUnreachableLimits(worker);
+      checkLimits();
       exchanger.wake();
       beats.wake();
     },
@@ -219,7 +217,9 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     },
     async reconcile() {
       if (hasUnserved()) await registrations(serveRegistered);
-      return reconcile().finally(followQueues);
+      const nextAt = await reconcile().finally(followQueues);
+      checkLimits();
+      return nextAt;
     },
     renewSoon: renewals.wake,
     async stop(drainMs) {
@@ -241,18 +241,28 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   };
 }
 
-/** With `added`, only for the queues of those handlers. */
-function warnOfUnreachableLimits(worker: WorkerState, added?: readonly string[]): void {
-  const { runtime, concurrency } = worker;
-  const queues = added?.map((work) => runtime.definitions?.queueOf(work));
-  for (const [work, limit] of runtime.definitions?.perProcess() ?? []) {
-    if (limit <= concurrency || queues?.includes(work) === false) continue;
-    const message =
-      `${work} has concurrency.perProcess ${limit}, but this worker's concurrency is ` +
-      `${concurrency} for all handlers: pass { concurrency: ${limit} } or more to start or runDue`;
-    const at = runtime.store.now();
-    runtime.emit({ type: "worker.warning", code: "perProcessAboveSlots", at, work, message });
-  }
+/** Returns a check that warns of each `perProcess` above the slots, once until either changes. */
+function limitChecker(worker: WorkerState): () => void {
+  const { definitions, emit, store } = worker.runtime;
+  let warned: ReadonlySet<string> = new Set();
+  return () => {
+    const { concurrency, works } = worker;
+    const served = new Set(works.map((work) => definitions?.queueOf(work)));
+    const before = warned;
+    const current = new Set<string>();
+    warned = current;
+    for (const [work, limit] of definitions?.perProcess() ?? []) {
+      if (limit <= concurrency || !served.has(work)) continue;
+      const message =
+        `${work} has concurrency.perProcess ${limit}, ` +
+        `but this worker's concurrency is ${concurrency} for all handlers: ` +
+        `pass { concurrency: ${limit} } or more to start or runDue`;
+      current.add(message);
+      if (before.has(message)) continue;
+      const at = store.now();
+      emit({ type: "worker.warning", code: "perProcessAboveSlots", at, work, message });
+    }
+  };
 }
 
 /** When `idle` asks again for a Job that is due, but locked, reserved or left to others. */

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import type { JobContext, SchedulerEvent } from "../../src/index.ts";
+import type { JobContext, SchedulerEvent, Store } from "../../src/index.ts";
+import { memoryStore } from "../../src/testing.ts";
 import { gate, started } from "../support/started.ts";
+import { waitUntil } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -133,3 +135,38 @@ it("a perProcess above the worker's slots warns, once for each number of slots",
       "pass { concurrency: 25 } or more to start or runDue",
   });
 });
+
+it("an override above the worker's slots warns once for each change", async () => {
+  const inner = memoryStore(Date.now);
+  const flow = inner.flow as NonNullable<Store["flow"]>;
+  let reads = 0;
+  const handlers: typeof flow.handlers = (...given) => {
+    reads += 1;
+    return flow.handlers(...given);
+  };
+  const store = { ...inner, flow: { ...flow, handlers } };
+  const work = { thumbnail: { handler() {}, concurrency: { perProcess: 3 } } };
+  const { scheduler, events } = await started(work, { store, leaseSeconds: 3 });
+  for (const perProcess of [24, 24, 30, 5, 30]) {
+    await scheduler.setLimits("thumbnail", { concurrency: { perProcess } });
+    const before = reads;
+    await waitUntil(() => reads >= before + 3, "further reads of the limits");
+  }
+  expect(limitsWarnedOf(events)).toEqual(["thumbnail 24", "thumbnail 30", "thumbnail 30"]);
+});
+
+it("a starting worker checks the limits in force of its own queues", async () => {
+  const limited = (perProcess: number) => ({ handler() {}, concurrency: { perProcess } });
+  const work = { crop: { handler() {}, queue: "media" }, lowered: limited(25) };
+  const queues = { media: {} };
+  const { scheduler, store } = await started({ ...work, other: limited(25) }, { queues });
+  await scheduler.setLimits("media", { concurrency: { perProcess: 24 } });
+  await scheduler.setLimits("lowered", { concurrency: { perProcess: 2 } });
+  const { events } = await started(work, { store, queues });
+  expect(limitsWarnedOf(events)).toEqual(["media 24"]);
+});
+
+const limitsWarnedOf = (events: readonly SchedulerEvent[]): readonly string[] =>
+  events
+    .filter(({ code }) => code === "perProcessAboveSlots")
+    .map(({ work, message }) => `${work} ${message.match(/perProcess (\d+)/)?.[1]}`);
