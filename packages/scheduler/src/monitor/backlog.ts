@@ -10,6 +10,8 @@ export interface Waiting extends Scope {
   readonly count: number;
   readonly isEstimate: boolean;
   readonly hasFailedDependency?: boolean | undefined;
+  /** Narrows `workersBusy`: the cause is the queue's `perProcess`, and not a lack of slots. */
+  readonly isAtProcessLimit?: boolean | undefined;
   /** Set if the cause lies in a shared queue. */
   readonly queue?: string | undefined;
 }
@@ -28,6 +30,7 @@ type Phrases =
       readonly others: string;
     };
 
+// The word "waiting" is reserved for `snoozed`, which the overview counts apart from queued Jobs.
 const PHRASES: Readonly<Record<Waiting["reason"], Phrases>> = {
   groupLimit: {
     plain: "at their group's limit",
@@ -55,23 +58,30 @@ const PHRASES: Readonly<Record<Waiting["reason"], Phrases>> = {
     named: (name) => `with no worker for ${name}`,
     others: "with no worker for other handlers",
   },
-  workersBusy: { plain: "waiting for a worker slot" },
+  workersBusy: { plain: "with no free worker slot" },
   backoff: { plain: "in backoff" },
   delayed: { plain: "delayed" },
   snoozed: { plain: "waiting" },
   debounced: { plain: "debounced" },
-  dependency: { plain: "waiting for other Jobs" },
+  dependency: { plain: "blocked by unfinished Jobs" },
   ready: { plain: "ready to start" },
   unknown: { plain: "not examined" },
+};
+
+const AT_PROCESS_LIMIT: Phrases = {
+  plain: "at their handler's limit per process",
+  named: (name) => `at ${name}'s limit per process`,
+  others: "at other handlers' limits per process",
 };
 
 export const WAIT_REASONS: readonly string[] = Object.keys(PHRASES);
 
 /** Merges the reasons into a few causes, and puts them in words. */
 export function backlogOf(waiting: readonly Waiting[]): Backlog {
-  const byReason = groupBy(waiting.filter(countOf), ({ reason, hasFailedDependency }) =>
-    hasFailedDependency ? "failed" : reason,
-  );
+  const byReason = groupBy(waiting.filter(countOf), (one) => {
+    if (one.hasFailedDependency) return "failed";
+    return one.isAtProcessLimit ? "processLimit" : one.reason;
+  });
   const causes = [...byReason.values()]
     .flatMap(causesOf)
     .sort((a, b) => b.count - a.count || (a.text < b.text ? -1 : 1));
@@ -96,9 +106,9 @@ function summaryOf(causes: readonly BacklogCause[]): string {
 }
 
 function causesOf(sameReason: readonly Waiting[]): readonly BacklogCause[] {
-  const { reason, hasFailedDependency } = sameReason[0] as Waiting;
+  const { reason, hasFailedDependency, isAtProcessLimit } = sameReason[0] as Waiting;
   if (hasFailedDependency) return [causeOf(sameReason, "blocked by a failed Job")];
-  const phrases = PHRASES[reason];
+  const phrases = isAtProcessLimit ? AT_PROCESS_LIMIT : PHRASES[reason];
   if (phrases.named === undefined) return [causeOf(sameReason, phrases.plain)];
   const { plain, named, others } = phrases;
   const least = NAMED_SHARE * sumOf(sameReason, countOf);

@@ -153,11 +153,14 @@ function waitingOf(
     rateLimit: limits.rateLimit?.perGroup,
     paused: !paused.has(NO_GROUP),
   };
+  const isLimitedPerProcess = isProcessLimitTheCause(limits, workers);
   const waiting: Waiting[] = [];
   const add = (reason: Waiting["reason"], count: number, key: string = NO_GROUP): void => {
     const groupKey = ofGroup[reason] ? key : NO_GROUP;
     const queue = isShared && reason !== "noWorker" ? name : undefined;
-    if (count > 0) waiting.push({ work, queue, groupKey, reason, count, isEstimate });
+    const isAtProcessLimit = reason === "workersBusy" && isLimitedPerProcess;
+    const cause = { work, queue, groupKey, reason, isAtProcessLimit };
+    if (count > 0) waiting.push({ ...cause, count, isEstimate });
   };
   add("unknown", unexamined);
   for (const { state: reason, count, hasFailedDependency } of rows) {
@@ -178,6 +181,13 @@ function waitingOf(
     add(reason, count - ready, key);
   });
   return waiting;
+}
+
+/** Whether `perProcess` keeps a free slot unused, or more slots would help no worker. */
+function isProcessLimitTheCause(limits: FlowLimits, workers: WaitFacts["workers"]): boolean {
+  const { perProcess = Infinity } = limits.concurrency ?? {};
+  const unused = workers.map(({ freeSlots, running }) => freeSlots - (perProcess - running));
+  return unused.some((slots) => slots > 0) || unused.every((slots) => slots >= 0);
 }
 
 function limitUses(

@@ -188,9 +188,11 @@ function relations(make: MakeStore): void {
     });
     expect(await get("attention")).toMatchObject([{ jobId: "invoice", dependents }]);
     const summary = async () => (await get("queue/overview")).backlog.summary;
-    expect(await summary()).toBe("3 queued: 2 blocked by a failed Job, 1 waiting for other Jobs");
+    expect(await summary()).toBe(
+      "3 queued: 2 blocked by a failed Job, 1 blocked by unfinished Jobs",
+    );
     await scheduler.retry("invoice");
-    expect(await summary()).toContain("3 waiting for other Jobs");
+    expect(await summary()).toContain("3 blocked by unfinished Jobs");
     expect((await get("queue/jobs/report-0")).failedDependency).toBeUndefined();
   });
 

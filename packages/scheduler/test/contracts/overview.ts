@@ -62,6 +62,21 @@ function overview(make: MakeStore): void {
     );
   });
 
+  it.each([
+    [9, "18 queued: 18 at thumbnail's limit per process"],
+    [2, "18 queued: 18 at thumbnail's limit per process"],
+    [1, "19 queued: 19 with no free worker slot"],
+  ])("with a perProcess of 2 and %i slots says %s", async (concurrency, summary) => {
+    const work = { thumbnail: { concurrency: { perProcess: 2 }, handler: hang } };
+    const { scheduler, enqueue, get } = await serviceOn(make, { work });
+    await enqueue(20, () => ({ work: "thumbnail" }));
+    await scheduler.start({ concurrency });
+    const running = Math.min(2, concurrency);
+    await waitUntil(async () => (await scheduler.counts()).thumbnail?.running === running);
+    const { backlog }: Overview = await get("queue/overview");
+    expect(backlog).toMatchObject({ summary, waiting: 0, causes: [{ reason: "workersBusy" }] });
+  });
+
   it("counts every reason as whyJob gives it", async () => {
     const hasSnoozed = new Set<string>();
     const work = {

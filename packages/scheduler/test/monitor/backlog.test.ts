@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { groupKeyOf } from "../../src/model/flow-keys.ts";
-import { backlogOf, type Waiting } from "../../src/monitor/backlog.ts";
+import { backlogOf, WAIT_REASONS, type Waiting } from "../../src/monitor/backlog.ts";
 
 const inGroups = (...counts: number[]): Waiting[] =>
   counts.map((count, i) => {
@@ -25,4 +25,10 @@ it("a cause of several handlers names the one with the most Jobs", () => {
   expect(backlogOf(counts.map((one) => ({ ...shared, ...one }))).causes).toEqual([
     { reason: "paused", count: 7, mainWork: "scale", text: "7 paused in queue media" },
   ]);
+});
+
+it.each(WAIT_REASONS)("Jobs with the reason %s are called waiting only if they count so", (one) => {
+  const reason = one as Waiting["reason"];
+  const backlog = backlogOf([{ work: "mail", groupKey: "", reason, count: 1, isEstimate: false }]);
+  expect(backlog.summary.includes("waiting")).toBe(backlog.waiting > 0);
 });
