@@ -82,4 +82,14 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     title: "a queued request that becomes a silent connection attempt frees its place",
     reason: "It pins the closing of connection attempts, which also hit those of the application.",
   },
+  ...inScheduler(
+    ["test/http/outage", "system/dashboard"],
+    ["links a failed Job and its waiting dependents both ways"],
+    'It pins the cause "waiting for other Jobs", which contradicted the count of waiting Jobs.',
+  ),
+  ...inScheduler(
+    ["test/jobs/permanent-error"],
+    ["a Job fails because"],
+    "It pins the message of job.failed, which now names the handler after the id.",
+  ),
 ];

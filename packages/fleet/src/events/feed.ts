@@ -121,7 +121,9 @@ export function serverEvent(type: string, message: string): NewEvent {
 
 /** Converts an event of the scheduler for the feed. */
 export function ofScheduler(event: AttributedEvent): NewEvent {
-  const { type, at, namespace = "default", schedule, jobId, occurrences, message } = event;
+  const { type, at, namespace = "default", schedule, jobId, occurrences, work } = event;
+  // In place of a handler's name, a fleet's Job has its encoded demand, which is not for readers.
+  const message = event.message.replace(` (${work})`, "");
   const { reason, attempt, exitCode, uid, actor } = event;
   const { firstAt, lastAt, count, countIsExact } = occurrences ?? {};
   const name = jobId?.replace(/\..*$/, "");

@@ -105,6 +105,7 @@ describe("what the log says of runs and nodes", () => {
       expect(line).toMatchObject({ jobId: "report-202610131201", schedule: "report" });
     }
     expect(lines[1]).toMatchObject({ node: "a", attempt: 1 });
+    expect(story.at(-1)).toContain("report-202610131201 failed, because");
   });
 
   it("a lost node is a warning with its name", async () => {

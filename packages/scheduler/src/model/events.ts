@@ -155,7 +155,8 @@ export function jobEvents(
       return [{ type: "job.succeeded", message: `${id} succeeded after ${attempts}`, ...base }];
     case "failed": {
       const why = job.reason && explainCause(job.reason, state);
-      return [{ ...base, type: "job.failed", message: `${id} failed, because ${why}${cause}` }];
+      const message = `${id} (${spec.work}) failed, because ${why}${cause}`;
+      return [{ ...base, type: "job.failed", message }];
     }
     case "cancelled":
       return [

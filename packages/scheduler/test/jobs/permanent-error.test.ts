@@ -29,7 +29,7 @@ it.each<[string, Error, Partial<EnqueuedJob>]>([
     { after: ["before"], onDependencyFailure: "Fail" },
   ],
 ])("a Job fails because %s", async (why, error, fields) => {
-  expect((await failureOf(error, fields))?.message).toMatch(`x failed, because ${why}: `);
+  expect((await failureOf(error, fields))?.message).toMatch(`x (a) failed, because ${why}: `);
 });
 
 it("an event is logged with an exitCode only if its error has one", async () => {
