@@ -256,8 +256,10 @@ create index requests_of_handler on requests (name,
       called_at::numeric + ((options::jsonb ->> 'delaySeconds')::numeric) * 1000::numeric), seq)
   where kind = 'job';
 create index requests_of_key on requests (name,
-    ((('unique:' || namespace) || '/') || (options::jsonb ->> 'unique')), seq)
-  where ((('unique:' || namespace) || '/') || (options::jsonb ->> 'unique')) is not null;
+    (('unique:' || namespace) || coalesce('#' || (options::jsonb ->> 'digest'),
+        '/' || (options::jsonb ->> 'unique'))), seq)
+  where (('unique:' || namespace) || coalesce('#' || (options::jsonb ->> 'digest'),
+      '/' || (options::jsonb ->> 'unique'))) is not null;
 create constraint trigger restore_place_on_delete after delete on requests deferrable initially
   deferred for each row when ((old.options::jsonb ->> 'group') is not null)
   execute function restore_place();
