@@ -92,4 +92,19 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     ["a Job fails because"],
     "It pins the message of job.failed, which now names the handler after the id.",
   ),
+  ...inScheduler(
+    ["test/flow/arguments"],
+    ["a Job with contradictory or invalid fields is refused"],
+    "It pins the refusal of a unique key of 201 characters, and its later rows find that Job.",
+  ),
+  ...inScheduler(
+    ["test/validation/call-options"],
+    ["a value that JSON cannot represent is named: /of Order"],
+    "It pins the refusal of an instance of a class, which is now accepted.",
+  ),
+  ...inScheduler(
+    ["test/runtime/passes"],
+    ["does not blame the policy for a schedule that no process has evaluated"],
+    'It pins "about to be decided" for an occurrence that is two days overdue.',
+  ),
 ];

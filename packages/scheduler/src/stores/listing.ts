@@ -131,10 +131,6 @@ export type JobPosition = Pick<JobRecord, "createdAt" | "id" | "namespace">;
 export interface JobScan {
   readonly namespace?: string | undefined;
   readonly work?: string | undefined;
-  /** The store may omit the Jobs of all other handlers. */
-  readonly works?: readonly string[] | undefined;
-  /** The store may omit the Jobs that were, or were not, queued and due at that time. */
-  readonly due?: { readonly isDue: boolean; readonly at: Instant } | undefined;
   readonly status?: JobStatus | undefined;
   readonly groupKey?: string | undefined;
   /** Only the children of this Job of `namespace`: all, or those of some of its calls. */
@@ -149,6 +145,14 @@ export interface JobScan {
   readonly order: "asc" | "desc";
   readonly after?: JobPosition | undefined;
   readonly limit: number;
+}
+
+/** A scan with the conditions that only the built-in stores know. The caller tests them again. */
+export interface FilterScan extends JobScan {
+  /** Only the Jobs of these handlers. */
+  readonly works?: readonly string[] | undefined;
+  /** Only the Jobs that were, or were not, queued and due at that time. */
+  readonly due?: { readonly isDue: boolean; readonly at: Instant } | undefined;
 }
 
 export interface ScannedJobs {
@@ -171,7 +175,7 @@ export const isCutBySize = (records: readonly JobRecord[]): boolean =>
   sumOf(records, largeBytesOf) >= MAX_LARGE_BYTES;
 
 /** Whether the Job meets the conditions of a scan, apart from its hint and position. */
-export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
+export function isInScan(job: JobRecord, query: Partial<FilterScan>): boolean {
   const { groupKey, createdSince = -Infinity, createdUntil = Infinity } = query;
   const fields = ["namespace", "work", "status"] as const;
   return (
@@ -186,7 +190,7 @@ export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
 /** The conditions of a scan that a custom store may ignore. */
 export const matchesOptional = (
   job: JobRecord,
-  { parent, works, due }: Partial<JobScan>,
+  { parent, works, due }: Partial<FilterScan>,
 ): boolean =>
   matchesParent(job, parent) &&
   (works?.includes(job.work) ?? true) &&

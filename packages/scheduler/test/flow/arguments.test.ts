@@ -28,7 +28,7 @@ it.each([
   [{ priority: 1.5 }, /priority/],
   [{ priority: 2 ** 31 }, /priority/],
   [{ group: "" }, /group.*1 to 200/s],
-  [{ unique: "x".repeat(201) }, /unique.*1 to 200/s],
+  [{ unique: "x".repeat(4097) }, /unique.*1 to 4096/s],
   [{ debounce, unique: "k" }, /unique.*remove one/s],
   [{ debounce, id: "x" }, /id.*remove one/s],
   [{ debounce, startAt: new Date() }, /startAt.*remove one/s],

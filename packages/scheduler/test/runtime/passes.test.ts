@@ -110,7 +110,7 @@ it("`why` does not blame the policy for a schedule that no process has evaluated
   await script.apply({ ...spec, name: "nightly", concurrencyPolicy: "Queue" });
   clock.now = Date.parse("2026-10-16T00:00Z");
   expect(await script.why("nightly", { at: "2026-10-14T02:00Z" })).toBe(
-    "2026-10-14T02:00Z: it is due, and about to be decided",
+    "2026-10-14T02:00Z: it is overdue, because no scheduler has evaluated it",
   );
 });
 

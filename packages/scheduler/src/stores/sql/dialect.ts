@@ -7,7 +7,7 @@ import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange, QueueStore } from "../exchange.ts";
 import type { FlowTransaction } from "../flow.ts";
 import type { NewEdge } from "../job-data.ts";
-import type { JobScan } from "../listing.ts";
+import type { FilterScan } from "../listing.ts";
 import type { RequestScope, RequestStore } from "../requests.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
@@ -111,13 +111,13 @@ export interface Listing {
   /** Rows of `namespace`, `work`, `status` and `count`. */
   readonly counts: string;
   /** Jobs `j` of `source` that meet the `where` clause: at least the first `count`, with ties. */
-  jobs(source: string, query: JobScan, conditions: string, count: string): string;
+  jobs(source: string, query: FilterScan, conditions: string, count: string): string;
   /** The predicate of a partial index for this status, which a statement must repeat. */
-  statusPredicate(status: JobScan["status"]): string;
+  statusPredicate(status: FilterScan["status"]): string;
   /** Whether a scan is certain to find nothing, where finding that out is cheaper. */
-  isKnownEmpty?(run: Run, query: JobScan): Promise<boolean>;
+  isKnownEmpty?(run: Run, query: FilterScan): Promise<boolean>;
   /** A cheaper source than the jobs table, if there is one. It may read `query.works` from $1. */
-  findSource?(run: Run, query: JobScan): Promise<string | undefined>;
+  findSource?(run: Run, query: FilterScan): Promise<string | undefined>;
 }
 
 /** How queued Jobs `c` are counted. Both statements select `columns`, with $2 as now. */

@@ -1,10 +1,10 @@
 import { sumOf } from "../../model/collections.ts";
 import type { Statement } from "../database.ts";
 import {
+  type FilterScan,
   isCutBySize,
   type JobFilter,
   type JobPosition,
-  type JobScan,
   type ManageStore,
   type StatusCount,
 } from "../listing.ts";
@@ -62,7 +62,7 @@ interface Page {
 }
 
 /** A partial index serves only a statement that repeats its predicate. */
-const indexPredicate = ({ listing }: Source, { groupKey, status }: JobScan): string =>
+const indexPredicate = ({ listing }: Source, { groupKey, status }: FilterScan): string =>
   groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
 
 const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
@@ -94,7 +94,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   return [text, [...query.values, limit]];
 }
 
-async function sourceOf(database: SqlDatabase, query: JobScan): Promise<Source> {
+async function sourceOf(database: SqlDatabase, query: FilterScan): Promise<Source> {
   const { listing, run, table, indexedBy } = database;
   const jobs = query.parent
     ? `${table("jobs")} ${indexedBy("jobs_children")}`
@@ -119,19 +119,23 @@ function countJobs(dialect: SqlDialect, namespace: string | undefined): Statemen
   return [text, conditions.values];
 }
 
-function listJobs(source: Source, query: JobScan, end: JobPosition | undefined): Statement {
+function listJobs(source: Source, query: FilterScan, end: JobPosition | undefined): Statement {
   const page = { columns: listedColumns(source), offset: 0, end };
   return selectInOrder(source, query, page);
 }
 
 /** The position of the last Job that a search reads; no row if fewer Jobs are left. */
-function endOfSearch(source: Source, query: JobScan): Statement {
+function endOfSearch(source: Source, query: FilterScan): Statement {
   const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
   return selectInOrder(source, { ...query, hint: undefined, limit: 1 }, page);
 }
 
 /** Reads an index by creation time, and sorts only the Jobs that it returns, with their ties. */
-function selectInOrder(source: Source, query: JobScan, { columns, offset, end }: Page): Statement {
+function selectInOrder(
+  source: Source,
+  query: FilterScan,
+  { columns, offset, end }: Page,
+): Statement {
   const { order } = query;
   const { text, values } = conditionsOf(source, query, end);
   const limit = `cast($${values.length + 1} as int)`;
@@ -149,7 +153,7 @@ function selectInOrder(source: Source, query: JobScan, { columns, offset, end }:
 /** Reads all that match. The order and the limit keep planners on the index `jobs_children`. */
 function selectChildren(
   source: Source,
-  query: JobScan,
+  query: FilterScan,
   columns: string,
   end?: JobPosition,
 ): Statement {
@@ -160,7 +164,7 @@ function selectChildren(
   return [statement, values];
 }
 
-function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefined) {
+function conditionsOf(source: Source, query: FilterScan, end: JobPosition | undefined) {
   const { after, order, hint, parent, works, due } = query;
   const [later, earlier] = order === "asc" ? [">", "<"] : ["<", ">"];
   const [oldest, newest] = order === "asc" ? [after, end] : [end, after];

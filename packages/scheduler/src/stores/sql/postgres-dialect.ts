@@ -127,7 +127,7 @@ const fewRows = (column: string): string => `${column} = ${column} || ''`;
 const SHORT_QUEUE = 10_000;
 /** Up to this many are sorted for a filter by queue or due time, which may match few of them. */
 const SORTED_QUEUE = 100_000;
-/** A condition for `JobScan.works`, as a JSON array in $1. */
+/** A condition for `FilterScan.works`, as a JSON array in $1. */
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
 /** The predicates of the partial indexes that together hold each unfinished Job once. */
 const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
