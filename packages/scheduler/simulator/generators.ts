@@ -187,6 +187,8 @@ const filter: Generators<JobsFilter> = {
   until: instant,
   search: one("throw", "x"),
   parent: one("x", "y"),
+  queue: one("q", "a"),
+  isDue: one(true, false),
 };
 
 const limitFields: Generators<FlowLimits> = {

@@ -88,7 +88,10 @@ export type Definition = WithFlags<
 /** The code that a machine runs. The options that are left out here are always set. */
 export interface Release
   extends WithFlags<
-      Omit<SchedulerOptions, "store" | "work" | "authorize" | "loginUrl" | "onEvent">,
+      Omit<
+        SchedulerOptions,
+        "store" | "work" | "authorize" | "loginUrl" | "onEvent" | "maxInputBytes"
+      >,
       "middleware" | "zones"
     >,
     NonNullable<Parameters<Scheduler["start"]>[0]> {

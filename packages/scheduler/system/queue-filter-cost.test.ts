@@ -28,6 +28,7 @@ it("the filters by queue and due time read no more with ten times the finished J
     pool.query(`insert into ${schema}.jobs (namespace, id, version, spec, created_at, ${columns})
       select 'default', gen_random_uuid(), 1, '{}', ${Date.now()} + n, ${values}
       from generate_series(1, ${count}) n`);
+  await add(2, "work, status", "'transcode', 'failed'");
   await add(11_000, "work, status, due_at", "'mail', 'pending', 0");
 
   /** Before PostgreSQL 15, a connection reports its counts only when it ends. */

@@ -123,7 +123,7 @@ export function serverEvent(type: string, message: string): NewEvent {
 export function ofScheduler(event: AttributedEvent): NewEvent {
   const { type, at, namespace = "default", schedule, jobId, occurrences, work } = event;
   // In place of a handler's name, a fleet's Job has its encoded demand, which is not for readers.
-  const message = event.message.replace(` (${work})`, "");
+  const message = type === "job.failed" ? event.message.replace(` (${work})`, "") : event.message;
   const { reason, attempt, exitCode, uid, actor } = event;
   const { firstAt, lastAt, count, countIsExact } = occurrences ?? {};
   const name = jobId?.replace(/\..*$/, "");

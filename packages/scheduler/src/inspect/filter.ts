@@ -31,8 +31,8 @@ export interface JobsFilter {
   readonly queue?: string | undefined;
   readonly status?: JobStatus | undefined;
   /**
-   * Selects pending Jobs. True for those whose time has come, and false for the others: delayed, in
-   * backoff, or waiting for a message or other Jobs.
+   * Selects pending Jobs. True for those whose time has come, and false for all others, including
+   * started Jobs that are in backoff, or wait for a message or children.
    */
   readonly isDue?: boolean | undefined;
   readonly group?: string | undefined;
@@ -142,17 +142,18 @@ export function checkFilter(call: FilterCall, filter: unknown, extra?: unknown):
 
 /**
  * A variable that is undefined by mistake must not turn a bulk change into one of all Jobs, nor
- * widen a deletion at all.
+ * one of all queues, nor widen a deletion at all.
  */
 function refuseUndefinedFields(call: FilterCall, filter: JobsFilter): void {
   const fields = Object.keys(filter).filter((field) => field !== "dryRun");
   const unset = fields.filter((field) => Reflect.get(filter, field) === undefined);
   const selectsAll = unset.length === fields.length;
-  if (unset.length === 0 || (!selectsAll && call !== "deleteMany")) return;
+  const isRefused = selectsAll || call === "deleteMany" || unset.includes("queue");
+  if (unset.length === 0 || !isRefused) return;
   const what = `${call}'s ${unset.join(" and ")} ${unset.length === 1 ? "is" : "are"} undefined`;
   const alternative = selectsAll
     ? "the filter {} to select all Jobs"
-    : "omit the field to delete Jobs regardless of it";
+    : `omit the field to ${call.replace("Many", "")} Jobs regardless of it`;
   throw typeError("invalidArgument", `${what}: pass a value, or ${alternative}`);
 }
 

@@ -47,14 +47,16 @@ export async function overdueMarks(
   return new Map(overdue.map(({ schedule }) => [schedule.uid, marksOf(runtime, schedule, steps)]));
 }
 
-/** Whether the schedule is overdue, and `at` is one of its undecided occurrences. */
+/** Whether the schedule is overdue, and `at`, if given, is one of its undecided occurrences. */
 export async function isOverdueAt(
   runtime: Runtime,
   schedule: DueSchedule,
-  at: Instant,
+  at?: Instant,
 ): Promise<boolean> {
   if ((await selectOverdue(runtime, [schedule])).length === 0) return false;
-  return marksOf(runtime, schedule, { from: at, to: at + 1, stepMs: 1 }).length > 0;
+  return (
+    at === undefined || marksOf(runtime, schedule, { from: at, to: at + 1, stepMs: 1 }).length > 0
+  );
 }
 
 /** A control plane, which has no definitions, reports overdue schedules with its own threshold. */

@@ -54,7 +54,9 @@ export async function whyFacts(
   const suspension = pause && `all schedules are suspended ${pauseText(pause)}`;
   if (at === undefined) {
     const facts = explainDecision(decision, { zones, isHypothetical: true });
-    return [[suspension, facts].filter(Boolean).join("\n")];
+    const overdue =
+      (await isOverdueAt(runtime, record)) && `it is overdue, because ${OVERDUE_REASON}`;
+    return [[suspension, overdue, facts].filter(Boolean).join("\n")];
   }
   const { minute, run, others } = await rowsAt(runtime, record, at);
   const decisions = run === undefined ? [] : await decisionsAt(runtime, run);

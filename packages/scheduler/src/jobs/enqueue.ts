@@ -30,7 +30,7 @@ export function recordOfJob(
 ): JobRecord {
   checkJob(job);
   const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
-  const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, isOption: true };
+  const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, canBeRaised: true };
   const {
     id = child?.id ?? runtime.newId(),
     startAt,

@@ -13,7 +13,8 @@ import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
-import { unlockedOf } from "../stores/internal.ts";
+import { loadableBatches, unlockedOf } from "../stores/internal.ts";
+import type { Notice } from "../stores/waits.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";
@@ -29,10 +30,18 @@ const PAGE = 500;
  * True if it should run again.
  */
 export async function followNotices(runtime: Runtime): Promise<boolean> {
+  const notices = await partsOf(runtime.store).waits.notices(PAGE);
+  if (notices.length === 0) return false;
+  let hasMore = notices.length === PAGE;
+  for (const batch of await loadableBatches(runtime.store, notices)) {
+    if (await followBatch(runtime, batch)) hasMore = true;
+  }
+  return hasMore;
+}
+
+async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promise<boolean> {
   const { store } = runtime;
   const { waits } = partsOf(store);
-  const notices = await waits.notices(PAGE);
-  if (notices.length === 0) return false;
   const loaded = await mailboxOf(store).loadJobs([...byKeyText(notices).values()]);
   const jobs = byKeyText(loaded.map(({ record }) => record));
   const now = store.now();
@@ -44,7 +53,7 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
   const open = new Set(wakeUps.map(({ before }) => keyText(before)));
   if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
   for (const key of await followUnread(runtime, loaded)) open.add(key);
-  let hasMore = notices.length === PAGE || wakeUps.length > 0;
+  let hasMore = wakeUps.length > 0;
   for (const [key, parent] of byKeyText(notices.filter(({ cause }) => cause === "ended"))) {
     const progress = await cancelChildren(runtime, parent, jobs.get(key));
     if (progress !== "done") open.add(key);

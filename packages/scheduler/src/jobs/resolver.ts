@@ -6,7 +6,7 @@ import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import { internalOf } from "../stores/internal.ts";
+import { internalOf, loadableBatches } from "../stores/internal.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
 import { convertPage } from "./requests.ts";
@@ -42,8 +42,9 @@ async function resolvePage(runtime: Runtime): Promise<PassState> {
   const { settled, hasNotices } = found;
   const hasMore = (hasNotices && (await followNotices(runtime))) || found.hasMore;
   if (settled.length === 0) return hasMore ? "more" : "waiting";
-  const keys = [...byKeyText(settled).values()];
-  await decideBlocked(runtime, await store.loadJobs(keys), settled);
+  for (const edges of await loadableBatches(store, settled)) {
+    await decideBlocked(runtime, await store.loadJobs([...byKeyText(edges).values()]), edges);
+  }
   return "more";
 }
 

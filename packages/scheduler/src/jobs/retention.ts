@@ -19,6 +19,7 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import { sweepsOf } from "../stores/custom/sweeps.ts";
 import {
   internalOf,
+  loadableBatches,
   type SweepPage,
   type SweepPosition,
   type SweepStore,
@@ -106,8 +107,8 @@ async function shortenExpiries(
 ): Promise<RetentionProgress> {
   const own = jobs.filter(({ work }) => retention.mayShorten?.(work) !== false);
   let hasShortened = false;
-  for (let from = 0; from < own.length; from += PAGE) {
-    const records = await store.loadJobs(own.slice(from, from + PAGE));
+  for (const keys of await loadableBatches(store, own, PAGE)) {
+    const records = await store.loadJobs(keys);
     const all = records.filter(isFinished).flatMap((record) => shortened(record, retention));
     const free = new Set(
       await unlockedOf(

@@ -9,11 +9,12 @@ import { convertAll } from "../jobs/requests.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
 import { readJob } from "../model/job-state.ts";
+import { isDue } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import type { JobPosition, JobScan } from "../stores/listing.ts";
+import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
@@ -128,11 +129,14 @@ async function changeMatching(
   if (newest === undefined) return 0;
   const bounds = { order, createdUntil: newest.createdAt };
   // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
-  const query = { ...filter, needsWholeGroup: true, limit: BATCH };
+  const query = { ...filter, needsWholeGroup: true };
+  let limit = BATCH;
   let count = 0;
   let after: JobPosition | undefined;
   do {
-    const page = await findJobs(runtime, query, { ...bounds, after });
+    const page = await findJobs(runtime, { ...query, limit }, { ...bounds, after });
+    // A store also passes the rows that it then leaves out for their size.
+    limit = isCutBySize(page.records) ? page.records.length : BATCH;
     count += await change(page.records);
     after = page.next;
   } while (after !== undefined);
@@ -147,8 +151,9 @@ function retrying(runtime: Runtime, { dryRun }: BulkFilter): Change {
       : (await retryJobs(runtime, records)).count;
 }
 
-function cancelling(runtime: Runtime, { status, dryRun }: BulkFilter): Change {
-  return async (records) => (dryRun ? records.length : cancelBatch(runtime, records, status));
+function cancelling(runtime: Runtime, filter: BulkFilter): Change {
+  return async (records) =>
+    filter.dryRun ? records.length : cancelBatch(runtime, records, filter);
 }
 
 function promoting(runtime: Runtime, filter: BulkFilter): Change {
@@ -181,7 +186,7 @@ function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf)
 async function cancelBatch(
   runtime: Runtime,
   records: readonly JobRecord[],
-  status: JobsFilter["status"],
+  { status, isDue: wantsDue }: JobsFilter,
 ): Promise<number> {
   const { store } = runtime;
   const now = store.now();
@@ -197,7 +202,9 @@ async function cancelBatch(
       store,
       left.filter((record) => !cancelled.has(record)),
     );
-    ready = reloaded.filter((job) => statuses.includes(job.status));
+    ready = reloaded
+      .filter((job) => statuses.includes(job.status))
+      .filter((job) => wantsDue === undefined || isDue(job, store.now()) === wantsDue);
     left = ready;
   }
   return count;

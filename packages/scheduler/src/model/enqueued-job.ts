@@ -24,7 +24,8 @@ export interface EnqueuedJob extends Omit<JobPolicy, "name"> {
   readonly work: string;
   /**
    * The handler gets what `JSON.stringify` keeps, but with `Date`s as `Date`s. What would lose
-   * data, such as a `Map` or a `Buffer`, is refused. At most 256 KiB, or else `maxInputBytes`.
+   * data, such as a `Map` or a `Buffer`, is refused. At most 256 KiB, unless `maxInputBytes`
+   * raises the limit.
    */
   readonly input?: unknown;
   /**

@@ -1,6 +1,7 @@
 import { isPlainMap, pointerTo, setOwn } from "@mesh/input";
 import { isCallError, rangeError, typeError } from "./errors.ts";
 import { lossOf } from "./lost-values.ts";
+import { headlineOf } from "./thrown.ts";
 
 // A Job's input is stored as JSON. Beside it, its spec lists the strings that were `Date`s.
 
@@ -27,12 +28,12 @@ export interface InputLimit {
   /** The Job or template. */
   readonly of: string;
   /** Whether `maxInputBytes` applies to it. */
-  readonly isOption?: boolean;
+  readonly canBeRaised?: boolean;
 }
 
-export function inputTooLarge({ maxBytes, of, isOption }: InputLimit, size: string): Error {
+export function inputTooLarge({ maxBytes, of, canBeRaised }: InputLimit, size: string): Error {
   const allowed = `at most ${Math.floor(maxBytes / 1024)} are allowed`;
-  const raise = isOption && maxBytes < MAX_INPUT_BYTES ? ", or raise maxInputBytes" : "";
+  const raise = canBeRaised && maxBytes < MAX_INPUT_BYTES ? ", or raise maxInputBytes" : "";
   const fix = `store it elsewhere and pass its key${raise}`;
   return rangeError("limitExceeded", `the input of ${of} has ${size} KiB, ${allowed}: ${fix}`);
 }
@@ -46,6 +47,8 @@ interface Walk {
   readonly dates: Path[];
   /** The JSON has at least this size so far. */
   bytes: number;
+  /** False once it has met what `createJob` would refuse without this encoding. */
+  isPlain: boolean;
 }
 
 /**
@@ -55,52 +58,55 @@ interface Walk {
  */
 export function encodeInput<T extends WithInput>(job: T, limit: InputLimit): T {
   if (job.input === undefined) return job;
-  const walk: Walk = { limit, path: [], ancestors: [], dates: [], bytes: 0 };
+  const walk: Walk = { limit, path: [], ancestors: [], dates: [], bytes: 0, isPlain: true };
   try {
     const input = encodeValue(job.input, walk);
     return { ...job, input, ...(walk.dates.length > 0 && { dates: walk.dates }) };
   } catch (error) {
     if (isCallError(error)) throw error;
-    return job;
+    // `createJob` explains what is wrong with plain data.
+    if (walk.isPlain) return job;
+    const where = pointerTo(["input", ...walk.path]);
+    throw typeError("invalidArgument", `${where} cannot be read: ${headlineOf(error).message}`);
   }
 }
 
 function encodeValue(value: unknown, walk: Walk): unknown {
-  spend(walk, typeof value === "string" ? value.length + 1 : 1);
+  spend(walk, typeof value === "string" || typeof value === "number" ? `${value}`.length : 1);
   if (typeof value !== "object" || value === null) return value;
   if (walk.path.length > MAX_INPUT_DEPTH) throw tooDeep(walk);
   if (hasJson(value) || isBoxed(value)) return encodeOwnJson(value, walk);
   if (!Array.isArray(value)) return hasOnlyFields(value) ? encodeFields(value, walk) : value;
   spend(walk, value.length);
+  const copy = Array.from(value.keys(), (index) => encodeChild(value, index, walk) ?? null);
   // JSON would lose the named fields of a list.
-  if (Number.isNaN(Number(Object.keys(value).at(-1) ?? 0))) return value;
-  return Array.from(value, (item, index) => {
-    const encoded = encodeChild(value, index, item, walk);
-    return encoded === undefined ? null : encoded;
-  });
+  return Number.isNaN(Number(Object.keys(value).at(-1) ?? 0)) ? value : copy;
 }
 
 function encodeFields(value: object, walk: Walk): object {
+  walk.isPlain &&= isPlainMap(value);
   const copy: Record<string, unknown> = {};
   for (const key of Object.keys(value)) {
-    const field: unknown = Reflect.get(value, key);
+    const field = encodeChild(value, key, walk);
     if (field === undefined) continue;
-    spend(walk, key.length);
-    setOwn(copy, key, encodeChild(value, key, field, walk));
+    spend(walk, key.length + 1);
+    setOwn(copy, key, field);
   }
   return copy;
 }
 
-function encodeChild(parent: object, key: string | number, child: unknown, walk: Walk): unknown {
+function encodeChild(parent: object, key: string | number, walk: Walk): unknown {
   walk.ancestors.push(parent);
   walk.path.push(key);
-  const encoded = encodeValue(child, walk);
+  const child: unknown = Reflect.get(parent, key);
+  const encoded = child === undefined ? undefined : encodeValue(child, walk);
   walk.path.pop();
   walk.ancestors.pop();
   return encoded;
 }
 
 function encodeOwnJson(value: object, walk: Walk): unknown {
+  walk.isPlain = false;
   const text: string | undefined = JSON.stringify(value);
   spend(walk, text?.length ?? 0);
   const json: unknown = text && JSON.parse(text);
@@ -119,9 +125,8 @@ function spend(walk: Walk, bytes: number): void {
   if (walk.bytes > most) throw inputTooLarge(walk.limit, `more than ${Math.floor(most / 1024)}`);
 }
 
-/** `createJob` explains plain data that is too deep. Of an instance, it would blame the class. */
-function tooDeep({ ancestors, path }: Walk): Error {
-  if (ancestors.every((one) => Array.isArray(one) || isPlainMap(one))) return new RangeError();
+function tooDeep({ ancestors, path, isPlain }: Walk): Error {
+  if (isPlain) return new RangeError("the input is too deep");
   const repeat = ancestors.findIndex((one, depth) => ancestors.indexOf(one) < depth);
   const where = pointerTo(["input", ...(repeat < 0 ? [] : path.slice(0, repeat))]);
   const what = repeat < 0 ? `nests deeper than ${MAX_INPUT_DEPTH} levels` : "contains itself";

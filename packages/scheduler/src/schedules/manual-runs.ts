@@ -14,7 +14,7 @@ import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { givenSpecOf } from "../jobs/late-defaults.ts";
 import { rangeError } from "../model/errors.ts";
-import { decodeInput } from "../model/input.ts";
+import { decodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
 import {
   factsOf,
   flowOf,
@@ -218,9 +218,11 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
     );
   }
   const activeDeadlineSeconds = requestedDeadlineOf(record) ?? job.activeDeadlineSeconds;
+  // The process that enqueued the Job has accepted its size.
+  const withAnySize = { ...runtime, maxInputBytes: MAX_INPUT_BYTES };
   for (const again of repeatNames(id, MAX_RUNS)) {
     const fields = { id: again, unique, activeDeadlineSeconds };
-    let next = recordOfJob(runtime, { ...job, ...fields }, namespace);
+    let next = recordOfJob(withAnySize, { ...job, ...fields }, namespace);
     if (failure) next = { ...next, run: JSON.stringify({ ...factsOf(next), failure }) };
     // It takes its turn among the Jobs of the key, but replaces no newer request.
     if (debounce !== undefined) {

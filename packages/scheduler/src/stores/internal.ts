@@ -3,6 +3,8 @@
 // `{ ...store }` copies that key. A caller's own store lacks it: see `custom/`.
 
 import type { Instant } from "@mesh/input";
+import { groupBy } from "../model/collections.ts";
+import { MAX_INPUT_BYTES } from "../model/input.ts";
 import {
   byKeyText,
   type JobKey,
@@ -13,6 +15,7 @@ import {
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
+import { MAX_LARGE_BYTES } from "./listing.ts";
 import type { QueuedCount, RetryWindow } from "./monitor.ts";
 import type { RequestStore } from "./requests.ts";
 import type { Store } from "./store.ts";
@@ -39,6 +42,8 @@ export interface InternalStore {
   dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
+  /** Those of the Jobs whose specs are above the default limit, with their sizes. */
+  largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
   /** Present where Jobs can be enqueued from SQL. */
   readonly requests?: RequestStore | undefined;
   readonly sweeps: SweepStore;
@@ -184,4 +189,30 @@ export async function unlockedOf(
   if (lockedJobs === undefined || jobs.length === 0) return jobs;
   const locked = byKeyText(await lockedJobs(jobs));
   return jobs.filter((job) => !locked.has(keyText(job)));
+}
+
+/**
+ * The items in batches whose Jobs can be loaded together, however large their inputs are. Without
+ * `maxItems`, the items of one Job stay in one batch.
+ */
+export async function loadableBatches<T extends JobKey>(
+  store: Store,
+  items: readonly T[],
+  maxItems = items.length,
+): Promise<readonly (readonly T[])[]> {
+  const keys = [...byKeyText(items).values()];
+  const mayExceed = keys.length * MAX_INPUT_BYTES > MAX_LARGE_BYTES;
+  const large = (mayExceed && (await internalOf(store).largeSizes?.(keys))) || [];
+  const batchOf = new Map<string, number>();
+  let total = 0;
+  for (const job of large) {
+    batchOf.set(keyText(job), Math.floor(total / MAX_LARGE_BYTES));
+    total += job.bytes;
+  }
+  const bySize = groupBy(items, (item) => `${batchOf.get(keyText(item)) ?? 0}`);
+  return [...bySize.values()].flatMap((batch) =>
+    Array.from({ length: Math.ceil(batch.length / maxItems) }, (_, n) =>
+      batch.slice(n * maxItems, (n + 1) * maxItems),
+    ),
+  );
 }

@@ -133,7 +133,7 @@ export async function claimQueues(
 const reserves = ({ request, tx, report }: QueueClaim): boolean =>
   tx.canReserve && request.mayReserve === true && !report.isLimited;
 
-/** The Job that uses up these bytes is the last of its kind in this claim. */
+/** The bytes that this claim may still lease or reserve. The Job that exceeds them is the last. */
 const bytesFor = ({ free }: Claim, queue: QueueClaim): number =>
   reserves(queue) ? free.bytes : free.leaseBytes;
 

@@ -147,7 +147,7 @@ export function checkInputSize(json: string, limit: InputLimit): void {
   if (bytes > limit.maxBytes) throw inputTooLarge(limit, `${Math.ceil(bytes / 1024)}`);
 }
 
-/** The same with the default limit. */
+/** Throws if the JSON exceeds the default limit of an input. */
 export function checkSize(json: string, of: string): void {
   checkInputSize(json, { maxBytes: DEFAULT_INPUT_BYTES, of });
 }

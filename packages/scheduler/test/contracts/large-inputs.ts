@@ -28,11 +28,17 @@ export function largeInputContract(name: string, make: MakeStore): void {
       await expect(scheduler.enqueue({ work: "scan", input })).rejects.toThrow(
         "raise maxInputBytes",
       );
-      await connect({ maxInputBytes }).enqueue({ work: "scan", input, backoffLimit: 1 });
+      const { id } = await connect({ maxInputBytes }).enqueue({
+        work: "scan",
+        input,
+        backoffLimit: 1,
+      });
       await scheduler.runDue();
       clock.now += 60_000;
       await scheduler.runDue();
       expect(lengths).toEqual([1_100_000, 1_100_000, 1_100_000]);
+      const again = await scheduler.job(await scheduler.rerun(id));
+      expect(again?.input).toHaveLength(1_100_000);
     });
 
     it("lists end early, and bulk calls, searches and deadlines reach every Job", async () => {
@@ -56,6 +62,30 @@ export function largeInputContract(name: string, make: MakeStore): void {
       await scheduler.runDue();
       expect(await get("attention")).toMatchObject([{ kind: "failed", count: 8 }]);
       expect(await scheduler.deleteMany({ work: "scan" })).toEqual({ count: 9 });
+    });
+
+    it("children and dependents are read a bounded part at a time", async () => {
+      const jobs = Array(9).fill({ work: "unserved", input: "x".repeat(4 * MIB) });
+      const parent = ({ children }: HandlerContext) => children("all", jobs);
+      const { scheduler, store, connect } = await serviceOn(make, {
+        maxInputBytes,
+        work: { parent },
+      });
+      const { id } = await scheduler.enqueue({ work: "parent" });
+      await scheduler.enqueueMany(jobs.map((job) => ({ ...job, after: [id] })));
+      await scheduler.runDue();
+      const children = await store.waits?.unfinished({ namespace: "default", id }, "\n", 500);
+      expect(children).toHaveLength(store.database ? 6 : 9);
+
+      const sizes: number[] = [];
+      const loadJobs: typeof store.loadJobs = (keys, transaction) => {
+        sizes.push(keys.length);
+        return store.loadJobs(keys, transaction);
+      };
+      await scheduler.cancel(id);
+      await connect({ store: { ...store, loadJobs } } as never).runDue();
+      expect((await scheduler.counts()).unserved).toMatchObject({ pending: 0, cancelled: 18 });
+      expect(Math.max(...sizes)).toBe(store.database ? 6 : 9);
     });
 
     it("one claim takes a bounded part of them, whatever the free slots", async () => {

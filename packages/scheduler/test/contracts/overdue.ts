@@ -53,6 +53,7 @@ export function overdueContract(name: string, make: MakeStore): void {
       const { scheduler, clock } = await decided(make, [{ schedule: "* * * * *" }]);
       clock.now += 6 * HOUR;
       const text = await scheduler.why("invoices");
+      expect(text).toMatch(/^it is overdue, because no scheduler/);
       expect(text).toContain("would create invoices-202610131201");
       expect(text).not.toContain("created");
       // The second is beyond the occurrences that one decision covers.

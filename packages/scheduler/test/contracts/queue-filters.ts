@@ -92,6 +92,25 @@ export function queueFilterContract(name: string, make: MakeStore): void {
       expect(await step.text()).toMatch(message);
     });
 
+    it("refuses an undefined queue in a bulk call, which would reach all queues", async () => {
+      const { admin } = await withJobs(make);
+      await expect(admin.cancelMany({ queue: undefined, isDue: true })).rejects.toThrow(
+        "cancelMany's queue is undefined",
+      );
+    });
+
+    it("spares a Job that has been postponed since it was selected as ready", async () => {
+      const { scheduler, store, connect } = await serviceOn(make);
+      const { id } = await scheduler.enqueue({ work: "mail" });
+      const saveJobs: typeof store.saveJobs = async (writes) => {
+        await scheduler.reschedule(id, { delaySeconds: 60 });
+        return store.saveJobs(writes);
+      };
+      const admin = connect({ store: { ...store, saveJobs } } as never);
+      expect(await admin.cancelMany({ isDue: true })).toEqual({ count: 0 });
+      expect((await scheduler.job(id))?.dueAt).toEqual(new Date(START + 60_000));
+    });
+
     it("refuses isDue with another status", async () => {
       const { admin } = await withJobs(make);
       await expect(admin.cancelMany({ isDue: true, status: "running" })).rejects.toThrow(

@@ -86,6 +86,23 @@ describe("an input", () => {
     );
   });
 
+  it("with a getter that throws beside a Date names the getter", async () => {
+    const input = {
+      at: AT,
+      get total(): number {
+        throw new Error("not loaded");
+      },
+    };
+    await expect(open().test.enqueue({ work: "note", input })).rejects.toThrow(
+      "/input/total cannot be read: Error: not loaded",
+    );
+  });
+
+  it("of long numbers is refused by their digits, before all are read", async () => {
+    const input = Array(100_000).fill(Math.PI);
+    await expect(open().test.enqueue({ work: "note", input })).rejects.toThrow("more than 512 KiB");
+  });
+
   it("of ten times the ceiling is refused before it is read", async () => {
     const { test } = open({ maxInputBytes: 8 * 2 ** 20 });
     let reads = 0;

@@ -17,6 +17,7 @@ import { retryWrite } from "../../model/writes.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
 import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { readChildren } from "../../stores/custom/wait-reads.ts";
+import { loadableBatches } from "../../stores/internal.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
@@ -77,8 +78,7 @@ export async function runAgain(list: List, created: Created): Promise<string | u
     child && hasFailed(child) ? { id: child.id, namespace: parent.namespace } : [],
   );
   // A Job holds all its attempts, so only a few are in memory at a time.
-  for (let from = 0; from < keys.length; from += PAGE) {
-    const page = keys.slice(from, from + PAGE);
+  for (const page of await duringOutage(handle, () => loadableBatches(store, keys, PAGE))) {
     const at = store.now();
     const failed = await duringOutage(handle, () => store.loadJobs(page));
     const taken = await checked(list, () => describeTakenKey(store, parent, failed));

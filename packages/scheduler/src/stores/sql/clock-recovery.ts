@@ -6,11 +6,12 @@ import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
+import { isCutBySize } from "../listing.ts";
 import { emitter, type StoreWarning } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
-import { JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 
 /** The clocks of several machines are never exactly equal. */
 const SKEW_MS = 1_000;
@@ -61,10 +62,10 @@ export function clockRecovery(
   const rewindDelays = async (work: string, lane: string): Promise<void> => {
     let after: readonly unknown[] = [now(), "", ""];
     for (;;) {
-      const page = (await run(sql.listDelayed, [work, lane, ...after])).map(jobOf);
+      const page = await readListed(database, await run(sql.listDelayed, [work, lane, ...after]));
       const writes = page.flatMap((record) => rewoundDelay(record, now(), SKEW_MS) ?? []);
       if (writes.length > 0) await jobs.saveJobs(writes);
-      if (page.length < PAGE) return;
+      if (page.length < PAGE && !isCutBySize(page)) return;
       const { dueAt, namespace, id } = page.at(-1) as JobRecord;
       after = [dueAt, namespace, id];
     }
@@ -184,7 +185,7 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
       where since = until_at and until_at > $2`,
 
     /** Jobs with a computed due time. $1 is the handler, $2 the lane, $3 to $5 the previous Job. */
-    listDelayed: `select ${JOB_COLUMNS}
+    listDelayed: `select ${LISTED_COLUMNS}
       from ${jobs} j
       where work = $1 and lane = $2 and due_at >= $3 and worker is null
         and (history is not null or ${hasNoStart})

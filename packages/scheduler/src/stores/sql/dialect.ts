@@ -40,8 +40,6 @@ export interface SqlDialect extends Dialect {
   readonly lockName?: string;
   /** Absent where nothing can be enqueued from SQL. */
   readonly requests?: RequestSql;
-  /** The size of a string in bytes. */
-  bytesOf(string: string): string;
   /** The locking clause, or nothing where no row is ever locked. */
   rowLock(clause: string): string;
   /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */

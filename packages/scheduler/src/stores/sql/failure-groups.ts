@@ -3,7 +3,7 @@ import type { IndexedFailureGroup, InternalStore } from "../internal.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
-import { columnsWithoutAttempts } from "./large-specs.ts";
+import { COLUMNS_WITHOUT_ATTEMPTS } from "./large-specs.ts";
 
 const CURSOR: Columns = [
   ["indexKey", "index_key", "text"],
@@ -24,8 +24,7 @@ export function failureGroupMethods(
   };
 }
 
-function failureGroupStatements(dialect: SqlDialect) {
-  const { table, indexedBy, forEachRow, address, bytewise } = dialect;
+function failureGroupStatements({ table, indexedBy, forEachRow, address, bytewise }: SqlDialect) {
   const jobs = table("jobs");
   const failed = `${jobs} j ${indexedBy("jobs_failure_groups")} where status = 'failed'`;
   /** Spelled as in the index. The tilde sorts handlers above schedules, which can be very many. */
@@ -50,7 +49,7 @@ function failureGroupStatements(dialect: SqlDialect) {
     /** $2 is the earliest creation time, and $3 the limit of each group. */
     failures: `select found.* from ${forEachRow(
       CURSOR,
-      `select ${columnsWithoutAttempts(dialect)} from ${failed}
+      `select ${COLUMNS_WITHOUT_ATTEMPTS} from ${failed}
         and ${key} = i."indexKey" and created_at >= $2
           and (created_at, id) < (i."createdAt", i."id")
       order by created_at desc, id desc

@@ -11,7 +11,7 @@ import {
 import type { SqlDialect } from "./dialect.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
-import { listedColumns } from "./large-specs.ts";
+import { LISTED_COLUMNS } from "./large-specs.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
@@ -149,7 +149,7 @@ export function jobStatements(dialect: SqlDialect) {
     leaseStarted: lease("true"),
 
     /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. $4 is true for all handlers. */
-    expiredLeases: `select ${listedColumns(dialect)}
+    expiredLeases: `select ${LISTED_COLUMNS}
       from ${jobs} j
       where lease_expires_at <= $2 and ($4 or work in (select value from ${handlers}))
       order by work, lease_expires_at

@@ -81,7 +81,10 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       join ${table("schedules")} s on s.uid = i."uid"
       where s.deleted_at is null`,
 
-    /** $1 due by, $2 how many are examined, $3 limit. A pattern, because a state may be damaged. */
+    /**
+     * $1 is the latest wake time, $2 how many schedules are examined, and $3 the limit. A
+     * suspension is found with `like`, because a damaged state cannot be parsed as JSON.
+     */
     dueSchedules: `select uid, namespace, name, declared_name as "declaredName", key, state,
         wake_at as "wakeAt", waits_for_run as "waitsForRun"
       from (

@@ -11,7 +11,7 @@ import {
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
-import { columnsWithoutAttempts, isLarge, listedColumns, readListed } from "./large-specs.ts";
+import { COLUMNS_WITHOUT_ATTEMPTS, isLarge, LISTED_COLUMNS, readListed } from "./large-specs.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
@@ -86,7 +86,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
     ],
   ]);
   const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const columns = omitsAttempts ? columnsWithoutAttempts(dialect) : listedColumns(dialect);
+  const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : LISTED_COLUMNS;
   const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}
@@ -120,7 +120,7 @@ function countJobs(dialect: SqlDialect, namespace: string | undefined): Statemen
 }
 
 function listJobs(source: Source, query: FilterScan, end: JobPosition | undefined): Statement {
-  const page = { columns: listedColumns(source), offset: 0, end };
+  const page = { columns: LISTED_COLUMNS, offset: 0, end };
   return selectInOrder(source, query, page);
 }
 
@@ -192,7 +192,7 @@ function conditionsOf(source: Source, query: FilterScan, end: JobPosition | unde
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
     // Large specs are left to the caller, whose read is bounded in bytes.
     [
-      `case when ${isLarge(source, "spec")} then true
+      `case when ${isLarge("spec")} then true
         else ${source.strpos}(lower(${text}), ?) > 0 end`,
       hint,
     ],

@@ -16,7 +16,7 @@ import { INDEX_ORDER, select } from "./builder.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { WORK } from "./job-rows.ts";
-import { listedColumns, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 
 const ROLLUP: Columns = [
   ["stepMs", "step_ms", "int"],
@@ -157,8 +157,7 @@ function rollupStatements({ table, rows }: SqlDialect) {
 }
 
 /** All read a window of the index `jobs_requeued` on either side of the time $2. */
-function retryStatements(dialect: SqlDialect) {
-  const { table, forEachRow, indexedBy, address, seq, census } = dialect;
+function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
   const jobs = table("jobs");
   const near = (window: string, columns: string): string => {
     const range = (comparison: string, order: string): string => `select * from (
@@ -178,7 +177,7 @@ function retryStatements(dialect: SqlDialect) {
       ${INDEX_ORDER}`,
 
     /** $3 is the limit of each handler. The inner one keeps planners from dropping the order. */
-    listRetries: `select ${listedColumns(dialect)}
+    listRetries: `select ${LISTED_COLUMNS}
       from ${forEachRow(
         RETRY_WINDOW,
         `select address

@@ -53,7 +53,6 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     address: "ctid",
     bytewise: `collate "C"`,
     strpos: "strpos",
-    bytesOf: (string) => `octet_length(${string})`,
     lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",
     locked: " for update",

@@ -4,7 +4,7 @@ import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
-import { listedColumns, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
 /** The size of a page that is left to the caller as a whole. */
@@ -43,24 +43,28 @@ export function retentionMethods(
   } satisfies Partial<Store>;
 }
 
-function retentionStatements(dialect: SqlDialect) {
-  const { table, skipLocked, isUnlocked, indexedBy, outcomeHold } = dialect;
-  const columns = listedColumns(dialect);
+function retentionStatements({
+  table,
+  skipLocked,
+  isUnlocked,
+  indexedBy,
+  outcomeHold,
+}: SqlDialect) {
   const jobs = table("jobs");
   const schedules = table("schedules");
   const isFree = isUnlocked("j.namespace", "j.id");
   return {
     /** $1 is now, $2 the limit. */
     waking: {
-      all: `select ${columns} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
+      all: `select ${LISTED_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
 
-      deadlines: `select ${columns}
+      deadlines: `select ${LISTED_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_deadlines")}
         where wake_at <= $1 and ${IS_UNFINISHED} and ${isFree}
         order by wake_at, created_at
         limit $2 ${INDEX_ORDER}`,
 
-      expiries: `select ${columns}
+      expiries: `select ${LISTED_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_wake")}
         where wake_at <= $1 and ${IS_FINISHED} and ${outcomeHold?.allows() ?? "true"}
           and ${isFree}

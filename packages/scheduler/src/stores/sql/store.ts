@@ -11,6 +11,7 @@ import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
+import { largeSizesReader } from "./large-specs.ts";
 import { dueSchedulesReader, listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { refusedJobsReader, sqlMonitor } from "./monitor.ts";
@@ -48,6 +49,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     lockedJobs: database.isShared
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,
+    largeSizes: largeSizesReader(database),
     requests: driver.requests,
     sweeps: sqlSweeps(database),
     latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),

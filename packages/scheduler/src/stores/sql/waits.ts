@@ -11,9 +11,10 @@ import { sqlChildSummaries } from "./child-summaries.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { entryValues } from "./job-data-statements.ts";
-import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
+import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows } from "./jobs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 import { sqlMailbox } from "./mailbox.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
@@ -80,7 +81,7 @@ export function sqlWaits(
       return { rows: rows as readonly ChildRow[], bytes: Number(found[0]?.bytes ?? 0) };
     },
     unfinished: async ({ namespace, id }, exceptPrefix, limit) =>
-      (await run(sql.unfinished, [namespace, id, exceptPrefix, limit])).map(jobOf),
+      readListed(database, await run(sql.unfinished, [namespace, id, exceptPrefix, limit])),
     async outcome(parent, call) {
       const [row] = await run(sql.entry, [...identity(parent), "outcome", call]);
       return row?.value as string | undefined;
@@ -138,7 +139,7 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       ${INDEX_ORDER}`,
 
     /** $3 is the prefix, $4 the limit. */
-    unfinished: `select ${JOB_COLUMNS} from ${children}
+    unfinished: `select ${LISTED_COLUMNS} from ${children}
       where parent_id = $2 and namespace = $1 and status between 'pending' and 'running'
         and substr(parent_call, 1, length($3)) <> $3
       order by status, parent_call

@@ -53,10 +53,9 @@ const isForOthers = (offered: Offered): string => `(group_key <> ''
   and not exists (select 1 ${offered(WORKS, "t.group_key")} and ${IS_STARTABLE})
   and exists (select 1 ${offered(MEMBERS, "t.group_key")} and ${IS_STARTABLE}))`;
 
-/** `octet_length`, from SQLite 3.43 on, measures a large input without reading it. */
-export function pickStatements(hasOctetLength: boolean) {
+export function pickStatements() {
   const candidate = `work, group_key as "groupKey", priority, due_at as "dueAt", rowid as seq,
-    ${hasOctetLength ? "octet_length(spec)" : "length(cast(spec as blob))"} as bytes`;
+    octet_length(spec) as bytes`;
   const ofGroups = (offered: Offered) => ({
     /** For a worker that lacks some handlers. It returns turns for others only if unmarked. */
     ownTurns: `select group_key as "groupKey", ${isForOthers(offered)} as "isForOthers"

@@ -84,7 +84,6 @@ export const SQLITE_DIALECT: SqlDialect = {
   address: "rowid",
   bytewise: "",
   strpos: "instr",
-  bytesOf: (string) => `length(cast(${string} as blob))`,
   lastFailure: `case when json_valid(j.history) then
     json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,
   skipLocked: "",

@@ -95,12 +95,9 @@ function queueTransactions(
   lastLimits?: Map<string, unknown>,
 ): (context: Context, queue: ServedQueue) => Promise<QueueTransaction> {
   const { single, shared } = claimStatements(database);
-  let picks: PickStatements | undefined;
+  const picks = pickStatements();
   return async (context, { name, works }) => {
     const { send, now } = context;
-    picks ??= pickStatements(
-      (await send("select 1 where sqlite_version() >= '3.43'", [])).length > 0,
-    );
     const members = works
       ? (await send(CLAIM.members, [name])).map(({ work }) => work as string)
       : [name];

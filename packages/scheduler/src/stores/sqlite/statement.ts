@@ -55,10 +55,13 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     : text;
   const statement = plainStatement(
     database,
-    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
-      sources.push(field ?? Number(position) - 1);
-      return PARAMETER;
-    }),
+    withOctetLength(database, own).replace(
+      /\bi\."(\w+)"|\$(\d+)/g,
+      (_, field: string | undefined, position: string) => {
+        sources.push(field ?? Number(position) - 1);
+        return PARAMETER;
+      },
+    ),
   );
   const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
   const valuesOf = (values: readonly unknown[], item: Row = {}) =>
@@ -102,6 +105,13 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
     together?.finalize?.();
   };
   return Object.assign(send, { finalize });
+}
+
+/** SQLite has `octet_length` from 3.43 on. Its replacement reads the whole string. */
+function withOctetLength(database: SqliteDatabase, text: string): string {
+  const replaced = text.replace(/octet_length\(([\w.]+)\)/g, "length(cast($1 as blob))");
+  const lacksIt = () => query(database, "select 1 where sqlite_version() < '3.43'").length > 0;
+  return replaced !== text && lacksIt() ? replaced : text;
 }
 
 /** Whether a statement is certain to write nothing. */

@@ -12,7 +12,7 @@ import { prepare } from "../../../src/stores/sqlite/statement.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
-const { byPriority, inOrder, firstPlainJobs } = pickStatements(false);
+const { byPriority, inOrder, firstPlainJobs } = pickStatements();
 const statements = {
   ...ofJobs,
   ...ofJobs.data,
