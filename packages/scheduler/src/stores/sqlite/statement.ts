@@ -53,15 +53,12 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
   const own = ofRows
     ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ").replace(JOB_WRITE, "$1 or fail")
     : text;
-  const statement = plainStatement(
+  const statement = portableStatement(
     database,
-    withOctetLength(database, own).replace(
-      /\bi\."(\w+)"|\$(\d+)/g,
-      (_, field: string | undefined, position: string) => {
-        sources.push(field ?? Number(position) - 1);
-        return PARAMETER;
-      },
-    ),
+    own.replace(/\bi\."(\w+)"|\$(\d+)/g, (_, field: string | undefined, position: string) => {
+      sources.push(field ?? Number(position) - 1);
+      return PARAMETER;
+    }),
   );
   const isQuery = /^(select|with|pragma)\b|\breturning\b/.test(own);
   const valuesOf = (values: readonly unknown[], item: Row = {}) =>
@@ -108,10 +105,14 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
 }
 
 /** SQLite has `octet_length` from 3.43 on. Its replacement reads the whole string. */
-function withOctetLength(database: SqliteDatabase, text: string): string {
-  const replaced = text.replace(/octet_length\(([\w.]+)\)/g, "length(cast($1 as blob))");
-  const lacksIt = () => query(database, "select 1 where sqlite_version() < '3.43'").length > 0;
-  return replaced !== text && lacksIt() ? replaced : text;
+function portableStatement(database: SqliteDatabase, text: string): DriverStatement {
+  try {
+    return plainStatement(database, text);
+  } catch (error) {
+    if (!String(error).includes("no such function: octet_length")) throw error;
+    const replaced = text.replace(/octet_length\(([\w.]+)\)/g, "length(cast($1 as blob))");
+    return plainStatement(database, replaced);
+  }
 }
 
 /** Whether a statement is certain to write nothing. */
