@@ -107,4 +107,9 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     ["does not blame the policy for a schedule that no process has evaluated"],
     'It pins "about to be decided" for an occurrence that is two days overdue.',
   ),
+  ...inScheduler(
+    ["test/flow/shared-queues", "system/clocked"],
+    ["lists each queue with its handlers, limits, pause and counts"],
+    "It compares the counts of a queue whole, and those have gained the field failed.",
+  ),
 ];
