@@ -51,7 +51,7 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     COUNTS_RUNS,
   ),
   ...inScheduler(
-    ["test/jobs/work-contracts"],
+    ["test/jobs/work-contracts", "system/waits-contract"],
     ["carries a message, progress and a result between processes"],
     COUNTS_RUNS,
   ),
@@ -111,5 +111,15 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     ["test/flow/shared-queues", "system/clocked"],
     ["lists each queue with its handlers, limits, pause and counts"],
     "It compares the counts of a queue whole, and those have gained the field failed.",
+  ),
+  ...inScheduler(
+    ["system/waits-contract"],
+    ["ends the loser with its Job, and runs its finally block"],
+    COUNTS_RUNS,
+  ),
+  ...inScheduler(
+    ["system/schema-file"],
+    ["schema.sql shows what the migrations create on PostgreSQL"],
+    "It compares the schema with that release's file, which lacks the newer migration.",
   ),
 ];
