@@ -108,11 +108,6 @@ export const CHANGED_TESTS: readonly ChangedTest[] = [
     'It pins "about to be decided" for an occurrence that is two days overdue.',
   ),
   ...inScheduler(
-    ["test/flow/shared-queues", "system/clocked"],
-    ["lists each queue with its handlers, limits, pause and counts"],
-    "It compares the counts of a queue whole, and those have gained the field failed.",
-  ),
-  ...inScheduler(
     ["system/waits-contract"],
     ["ends the loser with its Job, and runs its finally block"],
     COUNTS_RUNS,

@@ -1,7 +1,7 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { FOREVER } from "@mesh/views";
 import { countJobs } from "../inspect/list.ts";
-import { compare, groupBy } from "../model/collections.ts";
+import { compare, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord, WorkPause } from "../stores/flow.ts";
@@ -30,9 +30,9 @@ export interface QueueView {
     /** Waiting for a dependency, or for an earlier run of their schedule. */
     readonly blocked: number;
     readonly running: number;
-    /** Those that are still retained, and so can be retried. */
-    readonly failed: number;
   };
+  /** The number of its failed Jobs that are still retained. Absent if there are none. */
+  readonly failed?: number;
   /** Whether a sample has decided how the waiting Jobs divide. Their total is exact. */
   readonly isEstimate: boolean;
 }
@@ -67,7 +67,7 @@ export async function readQueues(
   return [...queues]
     .sort((a, b) => compare(a.name, b.name))
     .map((queue) => {
-      const counts = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0, failed: 0 };
+      const counts = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0 };
       let isEstimate = false;
       for (const work of queue.handlers) {
         const census = censuses.get(work) ?? NOTHING_QUEUED;
@@ -75,9 +75,9 @@ export async function readQueues(
         // Jobs are unexamined only behind a backlog of due ones.
         counts.ready += census.unexamined;
         counts.running += totals.get(work)?.running ?? 0;
-        counts.failed += totals.get(work)?.failed ?? 0;
         isEstimate ||= census.isEstimate || census.unexamined > 0;
       }
+      const failed = sumOf(queue.handlers, (work) => totals.get(work)?.failed ?? 0);
       const [pause] = [...ofQueue(queue, pauses)].sort((a, b) => b.until - a.until);
       return {
         name: queue.name,
@@ -86,6 +86,7 @@ export async function readQueues(
         override: queue.hasOverride,
         ...(pause && { pause: pauseOf(pause) }),
         counts,
+        ...(failed > 0 && { failed }),
         isEstimate,
       };
     });

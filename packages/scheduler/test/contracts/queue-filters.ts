@@ -34,8 +34,8 @@ export function queueFilterContract(name: string, make: MakeStore): void {
       const queue = "media";
       const count = async (filter: object) => (await admin.jobs(filter)).items.length;
       expect(await admin.queues()).toMatchObject([
-        { name: "mail", counts: { ready: 3, delayed: 1, failed: 0 } },
-        { name: "media", counts: { ready: 6, delayed: 2, failed: 4 } },
+        { name: "mail", counts: { ready: 3, delayed: 1 } },
+        { name: "media", counts: { ready: 6, delayed: 2 }, failed: 4 },
       ]);
       expect(await count({ queue })).toBe(14);
       expect(await count({ queue, work: "thumbnail", status: "failed" })).toBe(2);

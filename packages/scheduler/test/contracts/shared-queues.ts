@@ -284,7 +284,7 @@ function moves(make: MakeStore): void {
 }
 
 function operating(make: MakeStore): void {
-  const NO_JOBS = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0, failed: 0 };
+  const NO_JOBS = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0 };
 
   it("lists each queue with its handlers, limits, pause and counts", async () => {
     const { media, enqueue, expectStarted, producer } = worldOf(make);
@@ -305,7 +305,7 @@ function operating(make: MakeStore): void {
         handlers: ["a", "b"],
         limits: { concurrency: { global: 1 } },
         pause: { reason: "full disk", until: new Date(START + 1_000) },
-        counts: { ready: 2, delayed: 1, backoff: 1, blocked: 1, running: 1, failed: 0 },
+        counts: { ready: 2, delayed: 1, backoff: 1, blocked: 1, running: 1 },
       },
     ]);
   });
