@@ -8,6 +8,8 @@ const CALLS: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>
   delayed: (scheduler) => scheduler.jobs({ queue: "media", isDue: false }),
   allDelayed: (scheduler) => scheduler.jobs({ isDue: false }),
   failed: (scheduler) => scheduler.jobs({ queue: "media", status: "failed" }),
+  all: (scheduler) => scheduler.jobs({ queue: "media" }),
+  withoutSuccesses: (scheduler) => scheduler.jobs({ queue: "reports" }),
   cancel: (scheduler) => scheduler.cancelMany({ queue: "media", dryRun: true }),
   queues: (scheduler) => scheduler.queues(),
 };
@@ -19,16 +21,18 @@ it("the filters by queue and due time read no more with ten times the finished J
   const scheduler: Scheduler = createScheduler({
     store: postgresStore(pool, { schema }),
     queues: { media: {} },
-    work: { thumbnail: member(), transcode: member() },
+    work: { thumbnail: member(), transcode: member(), reports() {} },
   });
   // The few Jobs that match are the oldest, and another queue has a long backlog.
   await scheduler.enqueueMany([{ work: "thumbnail" }, { work: "transcode", delaySeconds: 9_000 }]);
+  await scheduler.enqueue({ work: "reports" });
   await pool.query(`alter table ${schema}.jobs set (autovacuum_enabled = off)`);
   const add = (count: number, columns: string, values: string) =>
     pool.query(`insert into ${schema}.jobs (namespace, id, version, spec, created_at, ${columns})
       select 'default', gen_random_uuid(), 1, '{}', ${Date.now()} + n, ${values}
       from generate_series(1, ${count}) n`);
   await add(2, "work, status", "'transcode', 'failed'");
+  await add(2, "work, status", "'reports', 'cancelled'");
   await add(11_000, "work, status, due_at", "'mail', 'pending', 0");
 
   /** Before PostgreSQL 15, a connection reports its counts only when it ends. */
@@ -53,7 +57,9 @@ it("the filters by queue and due time read no more with ten times the finished J
     return costs;
   };
   const [few, many] = [await costsAfter(10_000), await costsAfter(90_000)];
+  const { items } = await scheduler.jobs({ queue: "reports" });
   await scheduler.stop();
+  expect(items).toHaveLength(3);
   expect(few.ready).toBeGreaterThan(0);
   const grown = Object.keys(CALLS).filter(
     (name) => (many[name] as number) > (few[name] as number) + 20,

@@ -1,4 +1,5 @@
-import type { Columns } from "../database.ts";
+import { sumOf } from "../../model/collections.ts";
+import type { Columns, Run } from "../database.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { CensusSql, Listing, OutcomeHold, RequestSql, SqlDialect } from "./dialect.ts";
 import { JOB_INSERT, WORK } from "./job-rows.ts";
@@ -159,6 +160,22 @@ const countsOf = (jobs: string, stored: string): string => `(
 
 function listing(jobs: string, stored: string): Listing {
   const counts = countsOf(jobs, stored);
+  /** Only succeeded Jobs have no partial index, so a queue without any is read from the others. */
+  const findQueueSource = async (run: Run, works: readonly string[]) => {
+    const text = `select ${COUNTED_STATUS} as status, sum(count) as count from ${stored}
+      where ${OF_WORKS} group by 1 having sum(count) > 0 ${INDEX_ORDER}`;
+    const rows = await run(text, [JSON.stringify(works)]);
+    const has = (status: string): boolean => rows.some((row) => row.status === status);
+    if (has("succeeded") || sumOf(rows, ({ count }) => Number(count)) > SORTED_QUEUE) return;
+    const predicates = [
+      ...CLAIMED.map((claimed) => `${claimed} and status || '' in ('pending', 'running')`),
+      QUEUED,
+      BLOCKED,
+      ...["failed", "cancelled"].filter(has).map((status) => `status = '${status}'`),
+    ];
+    const ofQueue = predicates.map((predicate) => `${predicate} and ${OF_WORKS}`);
+    return `${inIndexes(jobs, ofQueue)} unsucceeded`;
+  };
   return {
     counts,
 
@@ -186,7 +203,8 @@ function listing(jobs: string, stored: string): Listing {
 
     // Until a vacuum, `jobs_newest` has a dead pending entry for each finished Job, and checking
     // one reads the table. Workers keep their own indexes clean, so a short queue is read there.
-    async findSource(run, { status, works, due }) {
+    async findSource(run, { status, works, due, groupKey }) {
+      if (works && (status ?? groupKey) === undefined) return findQueueSource(run, works);
       if (!isUnfinished(status)) return undefined;
       const { text, values } = where("true", [
         [OF_WORKS.replace("$1", "?"), works && JSON.stringify(works)],
