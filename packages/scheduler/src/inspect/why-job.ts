@@ -3,6 +3,7 @@ import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
+import { isWaitOver } from "../jobs/notices.ts";
 import { groupBy } from "../model/collections.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -42,7 +43,15 @@ export async function explainJobWait(
     return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
   }
   const waits = waitsOf(record, store.now());
-  if (waits.length > 0) return explainWaits(store, record, waits, dueAt);
+  if (waits.length > 0) {
+    if (!(await isWaitOver(store, record, store.now()))) {
+      return explainWaits(store, record, waits, dueAt);
+    }
+    return {
+      reason: "snoozed",
+      message: `${id} waits for a worker to notice that its wait is over`,
+    };
+  }
   const { job } = readJob(record);
   if (startWindowMs(readJob(record)) === 0) {
     const until = new Date(deadlineOf(job) as Instant);

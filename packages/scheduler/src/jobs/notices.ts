@@ -14,6 +14,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { loadableBatches, unlockedOf } from "../stores/internal.ts";
+import type { Store } from "../stores/store.ts";
 import type { Notice } from "../stores/waits.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
@@ -47,7 +48,7 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   const now = store.now();
   const wakeUps: JobWrite[] = [];
   for (const job of jobs.values()) {
-    if (await isWaitOver(runtime, job, now)) wakeUps.push(wakeUp(job, now));
+    if (await isWaitOver(store, job, now)) wakeUps.push(wakeUp(job, now));
   }
   /** The Jobs whose notices are still needed. */
   const open = new Set(wakeUps.map(({ before }) => keyText(before)));
@@ -80,7 +81,7 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
 }
 
 /** One of several waits is enough, because the handler may have more to do after it. */
-async function isWaitOver({ store }: Runtime, job: JobRecord, now: number): Promise<boolean> {
+export async function isWaitOver(store: Store, job: JobRecord, now: number): Promise<boolean> {
   const { waits } = partsOf(store);
   const all = waitsOf(job, now);
   for (const name of new Set(all.flatMap((wait) => (wait.kind === "message" ? wait.name : [])))) {

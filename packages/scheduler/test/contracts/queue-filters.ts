@@ -111,6 +111,26 @@ export function queueFilterContract(name: string, make: MakeStore): void {
       expect((await scheduler.job(id))?.dueAt).toEqual(new Date(START + 60_000));
     });
 
+    it("lists every status of a queue in which no Job has succeeded", async () => {
+      const { admin } = await withJobs(make);
+      await admin.deleteMany({ queue: "media", status: "succeeded" });
+      await admin.cancelMany({ queue: "media", isDue: false });
+      const statuses = (await admin.jobs({ queue: "media" })).items.map(({ status }) => status);
+      const count = (status: string) => statuses.filter((one) => one === status).length;
+      expect(["pending", "failed", "cancelled"].map(count)).toEqual([6, 4, 2]);
+    });
+
+    it("says that a Job whose message has arrived waits for a worker", async () => {
+      const approve = ({ receive }: HandlerContext) => receive("approval", { timeoutSeconds: 600 });
+      const { scheduler } = await serviceOn(make, { work: { approve } });
+      const { id } = await scheduler.enqueue({ work: "approve" });
+      await scheduler.runDue();
+      await scheduler.send(id, "other", true);
+      expect((await scheduler.whyJob(id))?.message).toMatch(/the message "approval"/);
+      await scheduler.send(id, "approval", true);
+      expect((await scheduler.whyJob(id))?.message).toMatch(/a worker to notice that its wait/);
+    });
+
     it("refuses isDue with another status", async () => {
       const { admin } = await withJobs(make);
       await expect(admin.cancelMany({ isDue: true, status: "running" })).rejects.toThrow(
