@@ -169,12 +169,11 @@ function listing(jobs: string, stored: string): Listing {
     if (has("succeeded") || sumOf(rows, ({ count }) => Number(count)) > SORTED_QUEUE) return;
     const predicates = [
       ...CLAIMED.map((claimed) => `${claimed} and status || '' in ('pending', 'running')`),
-      QUEUED,
+      `${QUEUED} and ${OF_WORKS}`,
       BLOCKED,
       ...["failed", "cancelled"].filter(has).map((status) => `status = '${status}'`),
     ];
-    const ofQueue = predicates.map((predicate) => `${predicate} and ${OF_WORKS}`);
-    return `${inIndexes(jobs, ofQueue)} unsucceeded`;
+    return `${inIndexes(jobs, predicates)} unsucceeded`;
   };
   return {
     counts,
