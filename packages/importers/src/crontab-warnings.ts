@@ -1,6 +1,6 @@
 // What a line may do differently here although it starts as under cron. The tests read the text
 // of a shell command, so they prefer a needless warning to a missing one.
-import { hideSecrets } from "./clear-secrets.ts";
+import { hideSecrets } from "@mesh/input";
 import type { CronCommand } from "./cron-process.ts";
 import type { HostMount, ImportOptions, RunAs } from "./entry.ts";
 import { listPaths, pathsOfCommand } from "./host-command.ts";

@@ -5,7 +5,7 @@ import {
   type TimingLine,
 } from "@mesh/cron/crontab";
 import type { CronJobManifest, Diagnostic } from "@mesh/declaration";
-import { hideSecrets } from "./clear-secrets.ts";
+import { hideSecrets } from "@mesh/input";
 import { processOf } from "./cron-process.ts";
 import { type Destination, warningsOf } from "./crontab-warnings.ts";
 import { checked, type Entry, LEAST_REQUESTS, NEVER_LATE, ON_CONTAINER_NODES } from "./entry.ts";

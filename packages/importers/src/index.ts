@@ -1,4 +1,5 @@
-export { hideSecrets, secretAdvice, withoutSecrets } from "./clear-secrets.ts";
+export { hideSecrets } from "@mesh/input";
+export { secretAdvice, withoutSecrets } from "./clear-secrets.ts";
 export { importCompose, importOfelia } from "./compose.ts";
 export { importCrontab } from "./crontab.ts";
 export type { Entry, HostMount, ImportOptions, RunAs, Search } from "./entry.ts";

@@ -1,7 +1,8 @@
 // Replaces passwords in variables with references to secrets. A wrong guess costs one command: the
 // import and `mesh apply` both warn, and a run without its secret fails with that command as help.
 import type { JobTemplate, Manifest } from "@mesh/declaration";
-import { hideValues, isSecretVariable } from "./clear-secrets.ts";
+import { isSecretVariable } from "@mesh/input";
+import { hideValues } from "./clear-secrets.ts";
 import type { Entry } from "./entry.ts";
 
 type Variable = readonly [name: string, value: string];
