@@ -2,6 +2,7 @@ import type { Interval } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { overdueSince } from "@mesh/views";
 import { FAILURE_WINDOW_MS } from "../inspect/attention.ts";
+import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJob, Edited } from "../schedules/edit.ts";
@@ -124,7 +125,10 @@ export interface MonitoringOperations {
     /** Constant SQL on the server's tables that selects each `schedule_uid` to omit. */
     readonly exceptSql: string;
   }): Promise<readonly Pick<ScheduleSummary, "uid" | "wakeAt" | "problem">[]>;
-  /** Lists schedules whose concurrency policy holds, or may have dropped, the last occurrence. */
+  /**
+   * Lists schedules whose concurrency policy holds, or may have dropped, the last occurrence.
+   * Those that merge such occurrences into their next run are left out.
+   */
   blocked(limit: number): Promise<readonly BlockedSchedule[]>;
   /** Lists each schedule's oldest run that is on a worker or between attempts, oldest first. */
   oldestRuns(query: {
@@ -137,7 +141,9 @@ export interface MonitoringOperations {
   missed(
     uid: string,
     query: { readonly after: Instant; readonly limit: number },
-  ): Promise<readonly Pick<LedgerRecord, "firstAt" | "count" | "outcome">[]>;
+  ): Promise<readonly Pick<LedgerRecord, "firstAt" | "lastAt" | "count" | "outcome">[]>;
+  /** Whether the policy has merged the occurrences that expired up to `lastAt` into a later run. */
+  wasMerged(schedule: Pick<ScheduleRecord, "uid" | "state">, lastAt: Instant): Promise<boolean>;
   /** Lists the last failures that no success followed and that `dashboard.attention` omits. */
   unlistedFailures(query: {
     readonly since: Instant;
@@ -173,10 +179,8 @@ type Candidate = ScheduleSummary & { readonly pausedUntil: Instant | null };
 const wasOverdue = ({ wakeAt, pausedUntil }: Candidate, until: Instant): boolean =>
   overdueSince({ dueAt: wakeAt, pausedUntil }, { now: until, graceMs: 0 }) !== undefined;
 
-export function monitoringOperations(
-  { store }: Runtime,
-  sql: ControlPlaneSql,
-): MonitoringOperations {
+export function monitoringOperations(runtime: Runtime, sql: ControlPlaneSql): MonitoringOperations {
+  const { store } = runtime;
   return {
     async earliestWakeAt() {
       const [row] = await sql.query<{ at: Instant | null }>(sql.earliestWake, []);
@@ -197,10 +201,17 @@ export function monitoringOperations(
     async blocked(limit) {
       const rows = await sql.query<BlockedSchedule>(sql.blockedSchedules, [limit]);
       // SQLite returns booleans as numbers.
-      return rows.map((row) => ({ ...row, waitsForRun: Boolean(row.waitsForRun) }));
+      return rows
+        .filter(({ state }) => !mergesBehindRuns(state))
+        .map((row) => ({ ...row, waitsForRun: Boolean(row.waitsForRun) }));
     },
     oldestRuns: ({ createdBy, limit }) => sql.query(sql.oldestRuns, [createdBy, limit]),
     missed: (uid, { after, limit }) => sql.query(sql.missedOccurrences, [uid, after, limit]),
+    async wasMerged(schedule, lastAt) {
+      const filter = { scheduleUid: schedule.uid, origin: "schedule", until: lastAt, limit: 1 };
+      const [run] = await store.listRuns(filter);
+      return run !== undefined && (await mergedTest(runtime, schedule))(run.row);
+    },
     unlistedFailures: ({ since, limit, lastSuccessesSql }) =>
       sql.query(sql.unlistedFailures(lastSuccessesSql), [
         since,

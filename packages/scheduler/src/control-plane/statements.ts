@@ -167,7 +167,8 @@ function historyStatements(database: SqlDialect) {
   const ledger = table("ledger");
   return {
     /** $1 schedule uid, $2 after, $3 limit. */
-    missedOccurrences: `select first_at as "firstAt", count, outcome from ${ledger}
+    missedOccurrences: `select first_at as "firstAt", last_at as "lastAt", count, outcome
+      from ${ledger}
       where schedule_uid = $1 and last_at > $2 and reason <> 'excluded'
         and (outcome in ('skip', 'supersede') or reason in ('missed', 'deadline'))
       order by last_at limit $3`,

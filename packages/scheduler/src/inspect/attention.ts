@@ -19,6 +19,7 @@ import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { lastErrorOf, withoutKey } from "./error-pattern.ts";
 import { isoText, type Naming } from "./job-page.ts";
+import { mergedTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
@@ -61,7 +62,9 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   for (const [uid, runs] of missedBy) {
     const schedule = current.get(uid);
     if (schedule === undefined) continue;
-    const item = await missedOf(runtime, runs, missed.isComplete);
+    const isMerged = await mergedTest(runtime, schedule);
+    const lost = runs.filter(({ row }) => !isMerged(row));
+    const item = await missedOf(runtime, lost, missed.isComplete);
     found.push(item && { ...item, ...namesOf(schedule, hasUnlistedMissed) });
   }
   const problems = withProblem.map((schedule): Attention => {
