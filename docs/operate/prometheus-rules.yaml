@@ -28,7 +28,7 @@ groups:
       - alert: MeshRunsMissed
         expr: max by (namespace, name) (mesh_problems{kind="missed"}) > 0
         annotations:
-          summary: "CronJob {{ $labels.namespace }}/{{ $labels.name }} has missed occurrences"
+          summary: "{{ $labels.name }} has missed occurrences"
           description: "mesh status shows the cause and what to do."
       - alert: MeshScheduleBlocked
         expr: max by (namespace, name) (mesh_problems{kind="blocked"}) > 0

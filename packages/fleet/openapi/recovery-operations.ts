@@ -11,6 +11,11 @@ import { querySchemas, requestSchema, type Schema } from "./schemas.ts";
 const text: Schema = { type: "string" };
 const cronJob = "/v1/namespaces/{ns}/cronjobs/{name}";
 
+const DELIVERY = {
+  isDelivered: { type: "boolean" },
+  reason: { ...text, description: "Why it was not delivered" },
+} as const;
+
 export const RECOVERY: Operations = {
   "GET /v1/attention": {
     does: "Lists the problems that need attention",
@@ -18,18 +23,21 @@ export const RECOVERY: Operations = {
     response: items("AttentionItem"),
   },
   "POST /v1/test-notification": {
-    does: "Sends a test notification to every webhook receiver, and waits for their responses",
-    response: object({
-      receivers: list({
-        ...object({
-          receiver: { ...text, description: "Its host, or its position such as `notify.0`" },
-          format: text,
-          isDelivered: { type: "boolean" },
-          reason: { ...text, description: "Why it was not delivered" },
+    does: "Sends a test notification to every webhook receiver, and a heartbeat to the monitor",
+    response: {
+      ...object({
+        receivers: list({
+          ...object({
+            receiver: { ...text, description: "Its host, or its position such as `notify.0`" },
+            format: text,
+            ...DELIVERY,
+          }),
+          required: ["receiver", "format", "isDelivered"],
         }),
-        required: ["receiver", "format", "isDelivered"],
+        heartbeat: { ...object(DELIVERY), required: ["isDelivered"] },
       }),
-    }),
+      required: ["receivers"],
+    },
   },
   [`GET ${cronJob}/why`]: {
     does: "Explains an occurrence, or without `at` what the schedule would do now",

@@ -70,8 +70,11 @@ export interface MeshClient extends DashboardCalls {
   health(): Promise<HealthView>;
   namespaces(): Promise<readonly string[]>;
   createNamespace(namespace: string): Promise<void>;
-  /** Has the server send a test notification to every webhook receiver, and waits for them. */
-  testNotification(): Promise<{ readonly receivers: readonly ReceiverResult[] }>;
+  /** Has the server try every webhook receiver, and its heartbeat if it has one. */
+  testNotification(): Promise<{
+    readonly receivers: readonly ReceiverResult[];
+    readonly heartbeat?: Pick<ReceiverResult, "isDelivered" | "reason">;
+  }>;
   secrets(namespace: string): Promise<readonly SecretView[]>;
   /** Sets keys of a secret; the others go, unless they are kept. A Job reads the key `value`. */
   setSecret(

@@ -45,6 +45,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     lost: `is lost, last seen ${since}`,
     unhealthy: `has been unable to run work since ${since}`,
     duplicated: `has had two agents since ${since}`,
+    undelivered: `has accepted no alert since ${since}`,
     node: "cannot apply a module",
     container: `failed ${span}`,
   };

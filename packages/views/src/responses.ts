@@ -111,6 +111,8 @@ export type Attention = {
     | "unhealthy"
     | "duplicated"
     | "rateLimited"
+    | "missed"
+    | "undelivered"
     | undefined;
   /** The node concerned, or the one that has the blocking run. */
   readonly node?: string | undefined;

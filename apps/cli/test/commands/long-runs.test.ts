@@ -151,7 +151,7 @@ it.each([
   const occurrenceAt = NOON + 2 * MINUTE;
   const skip = { outcome: "skipped", occurrenceAt, reason: "activeRun" } as const;
   await reportScans(scene, { ...run, outcome: "started" }, skip);
-  await scene.wait(2);
+  await scene.wait(5);
   await reportScans(scene, { ...run, outcome, exitCode, finishedAt: NOON } as never);
   await scene.wait(2);
   expect(types(scene)).toBe(`container-blocked ${type}`);

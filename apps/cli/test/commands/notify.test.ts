@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import type { ServerConfig } from "@mesh/fleet";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openInbox } from "../../../../packages/fleet/test/support/receiver.ts";
@@ -26,6 +29,18 @@ describe("mesh notify test", () => {
     expect(out).toMatch(/it returned HTTP 403.*delivered/is);
     expect(err).toMatch(/1 of 2 receivers.*MESH_NOTIFY_URL/s);
     expect(out + err).not.toMatch(/hook|key=/);
+  });
+
+  it.each([
+    ["OK", 0, "heartbeat delivered"],
+    ["OK (not found)", 1, "heartbeat failed: the monitor has no check with this address"],
+  ])("tries the heartbeat, whose monitor answers %s", async (answer, exitCode, line) => {
+    const monitor = createServer((_, response) => response.end(answer));
+    onTestFinished(() => void monitor.close().closeAllConnections());
+    await once(monitor.listen(0, "127.0.0.1"), "listening");
+    const heartbeatUrl = `http://127.0.0.1:${(monitor.address() as AddressInfo).port}/`;
+    const result = await notifyTest({ notify: [{ url: (await openInbox()).url }], heartbeatUrl });
+    expect(result).toMatchObject({ exitCode, out: expect.stringContaining(line) });
   });
 
   it("fails and names the variable if there is no receiver", async () => {

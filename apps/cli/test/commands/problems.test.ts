@@ -54,6 +54,15 @@ const scan = (n: number) => ({
 const failedScan = (n: number) =>
   ({ ...scan(n), outcome: "failed", finishedAt: NOON, exitCode: 3 }) as const;
 const scanFails = (scene: Scene) => reportScans(scene, ...[1, 2, 3].map(failedScan));
+const scanMisses = (scene: Scene) =>
+  reportScans(scene, {
+    outcome: "missed",
+    firstAt: NOON,
+    lastAt: NOON,
+    count: 1,
+    countIsExact: true,
+    reason: "it was missed",
+  });
 async function scanHangs(scene: Scene) {
   const skip = {
     outcome: "skipped",
@@ -61,7 +70,7 @@ async function scanHangs(scene: Scene) {
     reason: "activeRun",
   } as const;
   await reportScans(scene, { ...scan(1), outcome: "started" }, skip);
-  await scene.wait(2);
+  await scene.wait(5);
 }
 const rarelySkips = hangs("Skip", { schedule: "1,2,8,9 * * * *" });
 const BLOCKED = "dump has been blocked";
@@ -96,7 +105,14 @@ const PROBLEMS = [
   ["an unreachable node", silent(2), "unreachable", "a is unreachable", "node-unreachable"],
   ["a lost node", silent(6), "lost", "a is lost", "node-unreachable node-lost"],
   ["a module that is not applied", moduleFails, "node", "no such folder", "module-failed"],
-  ["a failing container", scanFails, "container", "failed 3 times", "container-failed"],
+  [
+    "a failing container",
+    scanFails,
+    "container",
+    "failed 3 times",
+    "container-failed ".repeat(3).trim(),
+  ],
+  ["a container's missed run", scanMisses, "missed", "on a did not run", "missed"],
   ["a hung container", scanHangs, "blocked", "on a has been blocked", "container-blocked"],
 ] as const;
 
@@ -142,7 +158,7 @@ it("notifies of a problem again when it returns", async () => {
   const scene = await startScene();
   const success = { ...failedScan(2), outcome: "succeeded", exitCode: 0 } as const;
   await reportScans(scene, failedScan(1), success, failedScan(3));
-  expect(scene.inbox.got.map(({ container }) => container)).toEqual(["scan", "scan"]);
+  expect(scene.inbox.got.map(({ container }) => container)).toEqual(["scan", "scan", "scan"]);
 });
 
 it("gives a failed container's error line and output", async () => {

@@ -1,4 +1,5 @@
 import type { Migration, MigrationContext } from "@mesh/scheduler/control-plane";
+import { alertTables } from "./alert-tables.ts";
 import { dialectOf } from "./dialect.ts";
 import { noticeTables } from "./notification-triggers.ts";
 import { problemTables } from "./problem-tables.ts";
@@ -57,6 +58,7 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("nodes")} add column agent_id text`,
     `alter table ${of("nodes")} add column second_agent text`,
   ],
+  alertTables,
 ];
 
 /** Brings the fleet's tables up to date. */

@@ -20,6 +20,8 @@ export interface Fleet {
   readonly namespaces: Set<string>;
   /** A cache, by key, of the Jobs that this server has just placed, whose reports are expected. */
   readonly placed: Map<string, StoredJob>;
+  /** This server's receivers, by the key of their queue and the label that users see. */
+  readonly receivers: readonly Readonly<Record<"name" | "label", string>>[];
   /** Sends a test notification to every receiver, and returns their results. */
   testReceivers(signal: AbortSignal): Promise<readonly ReceiverResult[]>;
   /** Runs every controller once, for tests on a virtual clock. Returns when work is next due. */

@@ -35,7 +35,7 @@ export interface Notice {
   readonly occurrence?: string | undefined;
   readonly reason?: string | undefined;
   readonly run?: string | undefined;
-  /** The last lines that the run has printed, without its environment values and secrets. */
+  /** The last lines that the run has printed, without its secrets and passwords. */
   readonly output?: string | undefined;
   /** Its page in the dashboard, if the server knows its own address. */
   readonly url?: string | undefined;

@@ -10,6 +10,8 @@ export interface FleetSettings {
   readonly output?: OutputLimits | undefined;
   /** Where users open the dashboard, for the links in notifications. */
   readonly publicUrl?: string | undefined;
+  /** The address of an outside monitor. */
+  readonly heartbeatUrl?: string | undefined;
 }
 
 /** Optional ceilings: they delay when tasks get a node, and change nothing that is created. */

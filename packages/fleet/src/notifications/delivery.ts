@@ -3,9 +3,8 @@ import type { Fleet } from "../model/fleet.ts";
 import type { Notice } from "../model/notice.ts";
 import type { Endpoint } from "../webhooks/receivers.ts";
 import { type Failure, parseRetryAfter, post, type RequestLimits } from "../webhooks/request.ts";
+import { causeOf, INTERVAL_MS, quietMsAfter } from "./repeats.ts";
 
-/** The time between two messages about one subject, and the longest backoff a new one inherits. */
-export const INTERVAL_MS = 60_000;
 const CLAIM_MS = 30_000;
 const BACKOFF_MS = 5_000;
 const MAX_BACKOFF_MS = 600_000;
@@ -23,6 +22,8 @@ interface Claim {
   readonly tries: number;
   readonly count: number;
   readonly notice: Notice;
+  /** In a chat, how many messages in a row have had its cause once it is sent. Otherwise 0. */
+  readonly repeats: number;
 }
 
 /** Sends the message that has been due longest, if any. Returns when to call again. */
@@ -39,10 +40,29 @@ export async function deliver(
   if (claim === undefined) return scheduler.now();
   const message = { notice: claim.notice, more: claim.count - 1 };
   const failure = await post(endpoint.receiver, message, scheduler.now(), limits);
-  if (failure === undefined) await complete(fleet, claim);
-  else if (failure.status === undefined && limits.stopping.aborted) await retry(fleet, claim, 0);
+  if (failure === undefined) {
+    await complete(fleet, claim);
+    await markWorking(fleet, endpoint);
+  } else if (failure.status === undefined && limits.stopping.aborted) await retry(fleet, claim, 0);
   else return handleFailure(fleet, claim, failure);
   return scheduler.now();
+}
+
+/** Ends the problem of a receiver, which has just accepted a message. */
+export async function markWorking({ database }: Fleet, { name }: Endpoint): Promise<void> {
+  await database.run(
+    `update ${database.table("receivers")} set failing_since = null, failure = null
+      where name = $1 and failing_since is not null`,
+    [name],
+  );
+}
+
+async function markFailing(fleet: Fleet, { name }: Endpoint, reason: string): Promise<void> {
+  await fleet.database.run(
+    `update ${fleet.database.table("receivers")}
+      set failing_since = coalesce(failing_since, $2), failure = $3 where name = $1`,
+    [name, fleet.scheduler.now(), reason],
+  );
 }
 
 async function handleFailure(fleet: Fleet, claim: Claim, failure: Failure): Promise<number> {
@@ -51,8 +71,10 @@ async function handleFailure(fleet: Fleet, claim: Claim, failure: Failure): Prom
   const now = fleet.scheduler.now();
   const pauseMs = parseRetryAfter(failure.retryAfter, now) || (status === 429 ? BACKOFF_MS : 0);
   if (pauseMs > 0) await pause(fleet, endpoint, now + pauseMs);
+  // A receiver that asks for a pause works, unless it keeps asking.
+  if (status !== 429 || tries >= ATTEMPTS_IF_REJECTED) await markFailing(fleet, endpoint, reason);
   if (REJECTIONS.has(status) && tries >= ATTEMPTS_IF_REJECTED) {
-    await complete(fleet, claim);
+    await complete(fleet, { ...claim, repeats: 0 });
     const help = "check the receiver's format and secret";
     report(fleet, notice, `could not notify ${endpoint.label}, and gave up: ${reason}; ${help}`);
     return now;
@@ -90,12 +112,15 @@ async function claimMessage(
   const [row] = await database.run(
     `update ${database.table("messages")} set next_at = $3, tries = tries + 1
       where receiver = $1 and schedule_uid = $2 and next_at <= $4 and count > 0
-      returning tries, count, notice`,
+      returning tries, count, notice, cause, sent_cause, repeats`,
     [endpoint.name, uid, expiresAt, now],
   );
   if (row === undefined) return undefined;
   const notice = JSON.parse(row.notice as string) as Notice;
-  return { endpoint, uid, expiresAt, tries: Number(row.tries), count: Number(row.count), notice };
+  const earlier = row.cause === row.sent_cause ? Number(row.repeats) : 0;
+  const repeats = endpoint.isChat && row.cause !== null ? earlier + 1 : 0;
+  const [tries, count] = [Number(row.tries), Number(row.count)];
+  return { endpoint, uid, expiresAt, tries, count, notice, repeats };
 }
 
 /** A stalled server must not change a message that another has claimed since. */
@@ -103,10 +128,16 @@ const STILL_CLAIMED = "receiver = $1 and schedule_uid = $2 and next_at = $3";
 
 /** Removes what was claimed; notices that arrived during the attempt stay queued. */
 async function complete({ database, scheduler }: Fleet, claim: Claim): Promise<void> {
+  const { endpoint, uid, expiresAt, count, notice, repeats } = claim;
+  const now = scheduler.now();
+  const repeatAt = now + quietMsAfter(repeats);
+  const cause = repeats === 0 ? null : causeOf(notice);
   await database.run(
-    `update ${database.table("messages")} set count = count - $4, next_at = $5, tries = 0
+    `update ${database.table("messages")}
+      set count = count - $4, tries = 0, sent_cause = $5, repeats = $6, sent_at = $7,
+        next_at = case when cause = $5 then cast($8 as bigint) else cast($9 as bigint) end
       where ${STILL_CLAIMED}`,
-    [claim.endpoint.name, claim.uid, claim.expiresAt, claim.count, scheduler.now() + INTERVAL_MS],
+    [endpoint.name, uid, expiresAt, count, cause, repeats, now, repeatAt, now + INTERVAL_MS],
   );
 }
 

@@ -11,8 +11,9 @@ import {
   type Wants,
   wants,
 } from "../webhooks/receivers.ts";
-import { deliver, INTERVAL_MS } from "./delivery.ts";
+import { deliver } from "./delivery.ts";
 import { type QueuedNotice, readHappenings } from "./outbox.ts";
+import { causeOf, INTERVAL_MS, MAX_INTERVAL_MS } from "./repeats.ts";
 import { sendTest } from "./send-test.ts";
 
 const RECEIVER: Columns = [
@@ -27,7 +28,9 @@ const MESSAGE: Columns = [
   ["tries", "tries", "int"],
   ["count", "count", "int"],
   ["notice", "notice", "text"],
+  ["cause", "cause", "text"],
 ];
+const SUBJECT: Columns = MESSAGE.slice(1, 2);
 
 /** Notifies receivers of problems, and retries until they accept. */
 export interface Notifier {
@@ -82,6 +85,7 @@ export function createNotifier(
       tidiedAt = scheduler.now();
       await noteOverdue(fleet);
       await clearResolvedAlerts(fleet);
+      await forgetDelivered(fleet);
     }
     const { isMore, hasNotices } = await takeNotices(fleet);
     if (hasNotices) wake();
@@ -128,6 +132,13 @@ export async function forgetReceivers({ database, scheduler }: Fleet): Promise<v
   }
 }
 
+/** A delivered message only records when the next may be sent, and how often it was repeated. */
+async function forgetDelivered({ database, scheduler }: Fleet): Promise<void> {
+  const text = `delete from ${database.table("messages")}
+    where count = 0 and next_at < $1 and (sent_cause is null or next_at < $2)`;
+  await database.run(text, [scheduler.now(), scheduler.now() - MAX_INTERVAL_MS]);
+}
+
 async function announce(
   { database, scheduler }: Fleet,
   endpoints: readonly Endpoint[],
@@ -160,11 +171,23 @@ async function takeNotices(fleet: Fleet) {
     const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
     const mine = notices.filter(({ row }) => own.has(row));
     const items = found.flatMap((row) => messagesFor(row, mine, scheduler.now()));
+    // A failure after a recovery is news, also to a receiver that does not want recoveries.
+    const recovered = mine.filter(({ notice }) => notice.type === "recovered");
+    const reset = `update ${table}
+      set sent_cause = null,
+        next_at = case when tries > 0 then next_at else sent_at + ${INTERVAL_MS} end
+      where sent_cause is not null
+        and schedule_uid in (select i."scheduleUid" from ${database.rows(SUBJECT)} i)`;
+    if (recovered.length > 0) await run(reset, [{ columns: SUBJECT, items: recovered }]);
     if (items.length === 0) return;
-    // A new notice does not wait out the backoff of the one it replaces.
-    const latest = `excluded.next_at + ${INTERVAL_MS}`;
+    // A new notice waits out neither the backoff of the one it replaces, nor the pause of another
+    // cause. A claim has raised `tries`, and ends within the interval, so it is left alone.
+    const latest = `case when ${name}.tries > 0 then excluded.next_at + ${INTERVAL_MS}
+      when ${name}.sent_cause = excluded.cause then ${name}.next_at
+      else coalesce(${name}.sent_at, excluded.next_at) + ${INTERVAL_MS} end`;
     const text = `${insertRows(database, table, MESSAGE)} on conflict (receiver, schedule_uid)
       do update set count = ${name}.count + excluded.count, notice = excluded.notice,
+        cause = excluded.cause,
         next_at = case when ${name}.next_at > ${latest} then ${latest} else ${name}.next_at end`;
     await run(text, [{ columns: MESSAGE, items }]);
   });
@@ -174,11 +197,11 @@ async function takeNotices(fleet: Fleet) {
 /** One message for each schedule, about the newest notice; the others are counted. */
 function messagesFor(row: Row, notices: readonly QueuedNotice[], nextAt: number) {
   const wanted = JSON.parse(row.wants as string) as Wants;
-  const messages = new Map<string, { count: number; notice: string }>();
+  const messages = new Map<string, { count: number; notice: string; cause: string | undefined }>();
   for (const { scheduleUid, notice } of notices) {
     if (!wants(wanted, notice)) continue;
     const count = (messages.get(scheduleUid)?.count ?? 0) + 1;
-    messages.set(scheduleUid, { count, notice: JSON.stringify(notice) });
+    messages.set(scheduleUid, { count, notice: JSON.stringify(notice), cause: causeOf(notice) });
   }
   return [...messages].map(([scheduleUid, message]) => ({
     receiver: row.name,

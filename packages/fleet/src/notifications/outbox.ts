@@ -11,18 +11,20 @@ import { outputTails } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobView, originOf } from "../model/job-views.ts";
 import type { Notice } from "../model/notice.ts";
-import { blockedKey, NOTIFIED_SKIPS as SKIPS } from "../problems/blocked.ts";
+import { type Alert, alertOf, becauseOf, type Step, stepOf } from "../problems/alert-rule.ts";
+import { findStepRun, isLost, stepFailure } from "../problems/containers.ts";
 import { jobValues, redact } from "../problems/redact.ts";
 import { linkTo } from "./links.ts";
 
 /** A row of the outbox; most are written by triggers. */
 interface Happening {
   readonly id: number;
-  /** What it is about: a schedule, the other Jobs of a namespace, or the key of a problem. */
+  /** What it is about: a schedule, a step, the other Jobs of a namespace, or a problem's key. */
   readonly scheduleUid: string;
   readonly kind: "failed" | "succeeded" | "skip" | "expire" | "overdue" | "job-failed" | "problem";
   /** The notice of a problem, as JSON. */
   readonly notice?: string | undefined;
+  /** For a step, the key in `container_runs`. */
   readonly jobId?: string | undefined;
   readonly firstAt?: number | undefined;
   readonly lastAt?: number | undefined;
@@ -58,18 +60,19 @@ export async function readHappenings(fleet: Fleet) {
       state: schedule.state,
     };
   });
-  // A schedule that was removed altogether concerns nobody any more.
-  const known = all.filter(({ namespace }) => namespace !== undefined);
+  const notices: QueuedNotice[] = [];
+  const ofRuns = await runAlerts(fleet, all);
+  for (const one of all) {
+    const alert = ofRuns.get(one) ?? (await otherAlert(fleet, one));
+    if (alert === undefined) continue;
+    const link = linkTo(fleet.settings.publicUrl, alert);
+    const notice = { id: randomUUID(), ...link, ...alert };
+    notices.push({ row: String(one.id), scheduleUid: one.scheduleUid, notice });
+  }
   return {
     isMore: rows.length === PAGE,
     ids: { columns: ID, items: all.map(({ id }) => ({ id: String(id) })) },
-    notices: [
-      ...(await runNotices(fleet, known)),
-      ...[...(await otherNotices(fleet, known)), ...all.flatMap(problemNotice)].map((one) => ({
-        ...one,
-        notice: { ...one.notice, ...linkTo(fleet.settings.publicUrl, one.notice) },
-      })),
-    ],
+    notices,
   };
 }
 
@@ -80,25 +83,19 @@ export interface QueuedNotice {
   readonly notice: Notice;
 }
 
-function problemNotice({ id, scheduleUid: key, notice }: Happening): readonly QueuedNotice[] {
-  if (notice === undefined) return [];
-  const stored = JSON.parse(notice) as Omit<Notice, "id">;
-  return [{ row: String(id), scheduleUid: key, notice: { id: randomUUID(), ...stored } }];
-}
-
-/** Notices about finished runs. */
-async function runNotices(
+/** The alerts about finished Jobs. */
+async function runAlerts(
   fleet: Fleet,
   happenings: readonly Happening[],
-): Promise<readonly QueuedNotice[]> {
-  const ofRuns = happenings.filter(({ jobId }) => jobId !== undefined);
+): Promise<ReadonlyMap<Happening, Alert>> {
+  const ofRuns = happenings.filter(({ namespace, jobId }) => namespace && jobId !== undefined);
   const keys = ofRuns.map(({ namespace, jobId }) => ({ namespace, id: jobId as string }));
   const found = await fleet.scheduler.jobs.load(keys);
   const jobs = new Map(found.map((job) => [keyText(job), job]));
   const views = new Map(found.map((job) => [keyText(job), jobView(job).state]));
   const taskIds = [...views.values()].flatMap(({ tasks }) => tasks.at(-1)?.id ?? []);
   const tails = await outputTails(fleet, taskIds, SEARCHED_CHARACTERS);
-  const notices: QueuedNotice[] = [];
+  const alerts = new Map<Happening, Alert>();
   for (const one of ofRuns) {
     const { kind, namespace, jobId: run = "" } = one;
     const key = keyText({ namespace, id: run });
@@ -109,22 +106,20 @@ async function runNotices(
     const at = job && originOf(job)?.occurrenceAt;
     // A Job that was removed has no page.
     const link = linkTo(fleet.settings.publicUrl, { ...one, run: job?.id });
-    const common = { run, ...link, ...(at ? { occurrence: new Date(at).toISOString() } : {}) };
+    const common = { ...link, ...(at ? { occurrence: new Date(at).toISOString() } : {}) };
     if (kind === "succeeded") {
-      notices.push(noticeOf(one, "recovered", `has recovered: ${run} succeeded`, common));
+      alerts.set(one, { ...alertOf(one, { kind, run }), ...common });
       continue;
     }
     const failure = await (state ? failureOf(fleet, state, output) : removedFailure(fleet, one));
-    const conjunction = failure.reason?.startsWith("exit code") ? "with" : "because";
-    const because = failure.reason === undefined ? "" : `, ${conjunction} ${failure.reason}`;
-    const fields = { ...common, ...failure };
-    notices.push(
+    const message = `Job ${namespace}/${run} has failed${becauseOf(failure.reason)}`;
+    const alert =
       kind === "job-failed"
-        ? noticeOf(one, kind, `has failed${because}`, fields)
-        : noticeOf(one, "failed", `has failed: ${run}${because}`, fields),
-    );
+        ? { type: kind, message, namespace, schedule: "", run }
+        : alertOf(one, { kind: "failed", run, reason: failure.reason });
+    alerts.set(one, { ...alert, ...common, ...failure });
   }
-  return notices;
+  return alerts;
 }
 
 type Failure = Pick<Notice, "reason" | "output">;
@@ -158,33 +153,38 @@ async function removedFailure(fleet: Fleet, run: Happening): Promise<Failure> {
   return { reason: reason && explainJobReason(reason) };
 }
 
-/** Notices about occurrences that were missed or are overdue. */
-async function otherNotices(
-  fleet: Fleet,
-  happenings: readonly Happening[],
-): Promise<readonly QueuedNotice[]> {
-  const notices: QueuedNotice[] = [];
-  for (const one of happenings) {
-    const { kind, lastAt = 0, reason, count = 1 } = one;
-    const at = new Date(lastAt).toISOString();
-    if (kind === "overdue") {
-      const why = reason ?? "no server has evaluated it";
-      const predicate = `is overdue since ${at}: ${why}`;
-      notices.push(noticeOf(one, "overdue", predicate, { occurrence: at, reason: why }));
-    }
-    if ((kind !== "expire" && kind !== "skip") || reason === "excluded") continue;
-    if (kind === "skip" && !(await isThirdSkip(fleet, one))) continue;
-    if (kind === "skip" && (await wasNotifiedAsBlocked(fleet, one))) continue;
-    const why =
-      (await whyUnstarted(fleet, one)) ?? explainReason(reason as OutcomeReason, specOf(one));
-    const what = count === 1 ? `its occurrence of ${at}` : `${count} occurrences up to ${at}`;
-    const predicate =
-      kind === "expire"
-        ? `did not run ${what}, because ${why}`
-        : `was skipped three times in a row, the last time at ${at}, because ${why}`;
-    notices.push(noticeOf(one, "missed", predicate, { occurrence: at, reason: why }));
+/** The alert of any other row, if it has one. The scan for problems notifies of skips. */
+async function otherAlert(fleet: Fleet, one: Happening): Promise<Alert | undefined> {
+  const { kind, scheduleUid: uid, notice, lastAt = 0, reason, count = 1 } = one;
+  if (notice !== undefined) return JSON.parse(notice) as Alert;
+  const step = stepOf(uid);
+  if (step !== undefined) return stepAlert(fleet, step, one);
+  // A schedule that was removed altogether concerns nobody any more.
+  if (one.namespace === undefined) return undefined;
+  if (kind === "overdue") {
+    return alertOf(one, { kind, at: lastAt, reason: reason ?? "no server has evaluated it" });
   }
-  return notices;
+  if (kind !== "expire" || reason === "excluded") return undefined;
+  if (await fleet.scheduler.monitoring.wasMerged({ uid, state: one.state }, lastAt)) return;
+  const why =
+    (await whyUnstarted(fleet, one)) ?? explainReason(reason as OutcomeReason, specOf(one));
+  return alertOf(one, { kind: "missed", count, lastAt, reason: why });
+}
+
+async function stepAlert(fleet: Fleet, step: Step, one: Happening): Promise<Alert | undefined> {
+  const found = await findStepRun(fleet, step, one.jobId ?? "");
+  if (found === undefined) return undefined;
+  const { host, record } = found;
+  if (record.outcome === "missed") {
+    return isLost(record) ? alertOf(step, { ...record, kind: "missed" }) : undefined;
+  }
+  // A late report may have replaced the failure that was assumed for the run.
+  if (record.outcome !== one.kind) return undefined;
+  const [run, occurrence] = [record.runId, new Date(record.occurrenceAt).toISOString()];
+  if (record.outcome !== "failed")
+    return { ...alertOf(step, { kind: "succeeded", run }), occurrence };
+  const { reason, output } = await stepFailure(fleet, host, step.module, record);
+  return { ...alertOf(step, { kind: "failed", run, reason }), occurrence, output };
 }
 
 /** An expired occurrence has a Job if no node started its run in time, and the Job says why. */
@@ -196,43 +196,10 @@ async function whyUnstarted(fleet: Fleet, one: Happening): Promise<string | unde
   return run?.job && (await failureOf(fleet, jobView(run.job).state)).reason;
 }
 
-function noticeOf(
-  { id, scheduleUid, namespace, schedule = "", jobId }: Happening,
-  type: Notice["type"],
-  predicate: string,
-  more: Partial<Notice>,
-): QueuedNotice {
-  const subject = schedule ? `CronJob ${namespace}/${schedule}` : `Job ${namespace}/${jobId}`;
-  const message = `${subject} ${predicate}`;
-  const notice = { id: randomUUID(), type, message, namespace, schedule, ...more };
-  return { row: String(id), scheduleUid, notice };
-}
-
 function specOf({ state }: Happening) {
   try {
     return parseScheduleState(readStored(state, undefined)).spec;
   } catch {
     return undefined;
   }
-}
-
-async function wasNotifiedAsBlocked({ database }: Fleet, one: Happening): Promise<boolean> {
-  const text = `select key from ${database.table("open_problems")} where key = $1`;
-  return (await database.run(text, [blockedKey(one.scheduleUid)])).length > 0;
-}
-
-/** Whether a schedule's skipped occurrences, without a run in between, have just become three. */
-async function isThirdSkip({ scheduler }: Fleet, one: Happening): Promise<boolean> {
-  const { scheduleUid, lastAt: until, count = 1 } = one;
-  const rows = await scheduler.schedules.runs({
-    scheduleUid,
-    origin: "schedule",
-    until,
-    limit: SKIPS + 1,
-  });
-  const earlier = rows.filter(({ row }) => row.lastAt < (until ?? 0));
-  const end = earlier.findIndex(({ row }) => row.outcome !== "skip" || row.reason === "excluded");
-  const inRow = end === -1 ? earlier : earlier.slice(0, end);
-  const before = inRow.reduce((sum, { row }) => sum + row.count, 0);
-  return before < SKIPS && before + count >= SKIPS;
 }

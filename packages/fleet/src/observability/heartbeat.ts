@@ -1,7 +1,8 @@
 import type { Logger } from "pino";
 import { oneLine } from "../errors/one-line.ts";
-import type { Health } from "../model/fleet.ts";
-import { request } from "../webhooks/request.ts";
+import type { Fleet, Health } from "../model/fleet.ts";
+import { failingReceivers } from "../problems/undelivered.ts";
+import { request, startOfBody } from "../webhooks/request.ts";
 
 /** A little under a minute, so that a monitor which expects a call each minute sees no gap. */
 const INTERVAL_MS = 55_000;
@@ -28,9 +29,8 @@ export function startHeartbeat(
   const send = async (): Promise<string | undefined> => {
     const { status, problems } = await health.read();
     if (status !== "ok") return `the server is unhealthy: ${problems.join("; ")}`;
-    const limits = { stopping: stopping.signal, timeoutMs };
-    const failure = await request(url, { method: "GET" }, limits);
-    return failure && `${failure.reason}; check MESH_HEARTBEAT_URL`;
+    const failure = await sendHeartbeat(url, stopping.signal, timeoutMs);
+    return failure && `${failure}; check MESH_HEARTBEAT_URL`;
   };
   const beat = async (): Promise<void> => {
     const startedAt = performance.now();
@@ -53,3 +53,38 @@ export function startHeartbeat(
     clearTimeout(timer);
   };
 }
+
+/** Requests the monitor once. Returns why it did not accept the heartbeat, if it did not. */
+export async function sendHeartbeat(
+  url: string,
+  stopping: AbortSignal,
+  timeoutMs = TIMEOUT_MS,
+): Promise<string | undefined> {
+  let isUnknown = false;
+  const failure = await request(
+    url,
+    { method: "GET" },
+    { stopping, timeoutMs },
+    async (response) => {
+      // Healthchecks answers with the status 200 for a check that does not exist.
+      isUnknown = (await startOfBody(response)).startsWith("OK (not found)");
+      return response.status;
+    },
+  );
+  return isUnknown ? "the monitor has no check with this address" : failure?.reason;
+}
+
+/**
+ * The health that the heartbeat reports, in which undelivered alerts count too. `/v1/health` leaves
+ * them out, because a load balancer must not drop a server for the fault of a webhook.
+ */
+export const healthWithAlerts = (fleet: Fleet): Pick<Health, "read"> => ({
+  async read() {
+    const health = await fleet.health.read();
+    if (health.status !== "ok") return health;
+    const problems = (await failingReceivers(fleet)).map(
+      ({ label, failure }) => `webhook ${label} accepts no alert: ${failure}`,
+    );
+    return problems.length === 0 ? health : { ...health, status: "failing", problems };
+  },
+});

@@ -3,6 +3,7 @@ import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom
 import type { Fleet, Metrics } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { listProblems } from "../problems/list.ts";
+import { failingReceivers } from "../problems/undelivered.ts";
 import { listNamespaces } from "../resources/namespaces.ts";
 
 export const METRICS_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
@@ -139,7 +140,7 @@ function createGauges(registry: Registry) {
       "resource",
     ),
     used: gauge("used", "Resources allocated to Jobs: cpu in cores, memory in bytes", "resource"),
-    unsent: gauge("notifications_waiting", "Notifications awaiting delivery"),
+    unsent: gauge("notifications_waiting", "Notifications queued for a failing receiver"),
   };
 }
 
@@ -177,8 +178,8 @@ async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]
   await readLastSuccesses(fleet, gauges);
   const wakeAt = (await scheduler.monitoring.earliestWakeAt()) ?? now;
   gauges.overdue.set(Math.max(0, now - wakeAt) / 1000);
-  const unsent = `select count(*) as count from ${table("messages")} where count > 0`;
-  gauges.unsent.set(Number((await run(unsent, []))[0]?.count));
+  const failing = await failingReceivers(fleet);
+  gauges.unsent.set(failing.reduce((sum, { queued }) => sum + queued, 0));
   return listNamespaces(fleet, 1000);
 }
 

@@ -11,12 +11,9 @@ import {
 } from "@mesh/scheduler/control-plane";
 import { stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { alertOf, areSkipsNotified, type Incident, NOTIFIED_SKIPS } from "./alert-rule.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
-/** So many skipped occurrences in a row are notified as they are recorded. */
-export const NOTIFIED_SKIPS = 3;
-/** A nightly schedule must not wait days for its third skip. */
-const SKIP_NOTICE_MS = 5 * 60_000;
 const MAX_SCHEDULES = 1_000;
 
 /** `overrunAt` allows every run at least this long. */
@@ -24,19 +21,20 @@ const MIN_OVERRUN_MS = 5 * 60_000;
 
 type Schedule = Pick<BlockedSchedule, "uid" | "namespace" | "name" | "state">;
 
-/** Since when a run is in the way, and the notification that is due for that. */
+/** Since when a run is in the way, and the incident, once that is due for a notification. */
 interface Blockage {
   readonly at: number;
-  readonly notice: Problem["notice"];
-  /** Whether its skipped occurrences were notified as they were recorded. */
-  readonly wasNotified?: boolean;
+  readonly incident: Incident | undefined;
   /** Continues the problem's message. */
   readonly detail?: string;
 }
 
 export const blockedKey = (scheduleUid: string): string => `blocked:${scheduleUid}`;
 
-/** The schedule and the run in the `recoveryKey` of a blocked schedule. */
+/** The `recoveryKey` of a blocked schedule or step. */
+export const blockingKey = (uid: string, runId: string): string => `blocking:${uid}/${runId}`;
+
+/** The uid and the run in a `blockingKey`. */
 export function blockingRunOf(key: string): Readonly<Record<"uid" | "id", string>> | undefined {
   const [, uid, id] = /^blocking:(.+)\/(.+)$/.exec(key) ?? [];
   return uid === undefined || id === undefined ? undefined : { uid, id };
@@ -73,8 +71,7 @@ function overrun({ scheduler }: Fleet, schedule: Schedule, run: StoredJob): Bloc
     if (at === undefined || at > scheduler.now()) return undefined;
     const detail = `, long after its start at ${new Date(startedAt).toISOString()}`;
     const reason = `its run ${run.id} ${stateText(run)}${detail}`;
-    const message = `CronJob ${schedule.namespace}/${schedule.name} is overdue: ${reason}`;
-    return { at, detail, notice: { type: "overdue", message, reason } };
+    return { at, detail, incident: { kind: "overrun", reason } };
   } catch {
     // An unreadable schedule or Job is reported elsewhere, and must not hide other problems.
     return undefined;
@@ -121,7 +118,7 @@ const runKeys = ({ namespace, runs }: BlockedSchedule) =>
   (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
 
 function held({ scheduler }: Fleet, schedule: BlockedSchedule): Blockage | undefined {
-  const { namespace, name, state, baseAt, waitsForRun } = schedule;
+  const { state, baseAt, waitsForRun } = schedule;
   if (!waitsForRun) return undefined;
   let at: number | undefined;
   try {
@@ -130,49 +127,45 @@ function held({ scheduler }: Fleet, schedule: BlockedSchedule): Blockage | undef
   } catch {
     // Its next decision reports an unreadable schedule, which must not hide other problems.
   }
-  return at === undefined ? undefined : overdue(namespace, name, at);
+  return at === undefined ? undefined : overdue(at);
 }
 
 /** Occurrences that were skipped, superseded or expired since the run was created. */
 async function passedOver(
   { scheduler }: Fleet,
-  { uid, namespace, name }: BlockedSchedule,
+  { uid }: BlockedSchedule,
   run: StoredJob,
 ): Promise<Blockage | undefined> {
   const rows = await scheduler.monitoring.missed(uid, {
     after: run.createdAt,
     limit: NOTIFIED_SKIPS,
   });
-  const [first] = rows;
-  if (first === undefined) return undefined;
+  const [first, last] = [rows[0], rows.at(-1)];
+  if (first === undefined || last === undefined) return undefined;
   const at = first.firstAt;
-  if (first.outcome !== "skip") return overdue(namespace, name, at);
+  if (first.outcome !== "skip") return overdue(at);
   const count = rows.reduce((sum, row) => sum + row.count, 0);
-  if (count >= NOTIFIED_SKIPS) return { at, notice: undefined, wasNotified: true };
-  if (at > scheduler.now() - SKIP_NOTICE_MS) return { at, notice: undefined };
-  const occurrence = new Date(at).toISOString();
-  const reason = explainReason("activeRun");
-  const message = `CronJob ${namespace}/${name} was skipped at ${occurrence}, because ${reason}`;
-  return { at, notice: { type: "missed", message, occurrence, reason } };
+  const skips = { kind: "skipped", count, firstAt: at, lastAt: last.lastAt } as const;
+  return { at, incident: areSkipsNotified(skips, scheduler.now()) ? skips : undefined };
 }
 
-function overdue(namespace: string, name: string, at: number): Blockage {
-  const occurrence = new Date(at).toISOString();
-  const reason = explainReason("activeRun");
-  const message = `CronJob ${namespace}/${name} is overdue since ${occurrence}: ${reason}`;
-  return { at, notice: { type: "overdue", message, occurrence, reason } };
-}
+const overdue = (at: number): Blockage => ({
+  at,
+  incident: { kind: "overdue", at, reason: explainReason("activeRun") },
+});
 
 function problemOf(schedule: Schedule, run: StoredJob, blockage: Blockage): Problem {
-  const { at, notice, wasNotified, detail = "" } = blockage;
+  const { at, incident, detail = "" } = blockage;
+  const { uid, namespace, name } = schedule;
+  const notice = incident && alertOf({ namespace, schedule: name }, incident);
   return {
-    key: blockedKey(schedule.uid),
-    recoveryKey: notice || wasNotified ? `blocking:${schedule.uid}/${run.id}` : undefined,
+    key: blockedKey(uid),
+    recoveryKey: notice && blockingKey(uid, run.id),
     attention: {
       kind: "problem",
       condition: "blocked",
-      namespace: schedule.namespace,
-      schedule: schedule.name,
+      namespace,
+      schedule: name,
       work: "",
       jobId: isStopping(run) ? undefined : run.id,
       node: run.worker,

@@ -1,40 +1,109 @@
+import { explainReason } from "@mesh/concurrency";
 import { explainFailure } from "@mesh/jobs";
+import type { RunRecord } from "@mesh/protocol";
+import type { Attention } from "@mesh/views";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { errorLine, lastLines } from "../jobs/error-line.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { containersOf } from "../nodes/registry.ts";
+import type { Notice } from "../model/notice.ts";
+import { containersOf, findNode } from "../nodes/registry.ts";
+import { alertOf, areSkipsNotified, type Occurrences, type Step, stepUid } from "./alert-rule.ts";
+import { blockingKey } from "./blocked.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 import { moduleValues, redact } from "./redact.ts";
 
-/** Occurrences in a row of one container that failed, or that an active run made it skip. */
-interface Streak {
-  readonly node: string;
-  readonly module: string;
-  readonly container: string;
-  readonly firstAt: number;
-  readonly lastAt: number;
-  readonly count: number;
-  /** The last failure, as JSON. */
-  readonly record?: string;
-}
+/** Occurrences of one step that had the same trouble. */
+type Streak = Step & Occurrences;
 
-type Failure = Parameters<typeof explainFailure>[0] & { readonly output?: string };
+type FailedRecord = Extract<RunRecord, { outcome: "failed" }>;
+type MissedRecord = Extract<RunRecord, { outcome: "missed" }>;
 
 const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container = c.container";
+/** Missed occurrences are listed for this long, as those of a CronJob are. */
+const MISSED_WINDOW_MS = 24 * 60 * 60_000;
+const MAX_MISSED_ROWS = 1_000;
 
-export const containerKey = (
-  type: "container-blocked" | "container-failed",
-  { node, module, container }: Pick<Streak, "node" | "module" | "container">,
-): string => `${type}:${node}/${module}/${container}`;
-
-/** Scheduled containers that have failed since their last success, or are blocked by a run. */
+/** Scheduled containers that are failing, are blocked by a run, or have missed occurrences. */
 export async function containerProblems(
-  { database, scheduler }: Fleet,
+  fleet: Fleet,
   nodes: readonly NodeRecord[],
 ): Promise<readonly Problem[]> {
+  const hostOf = (step: Step): NodeRecord | undefined =>
+    nodes.find((node) => node.name === step.node && schedules(node, step));
+  const problems: Problem[] = [];
+  for (const streak of await failedStreaks(fleet)) {
+    const host = hostOf(streak);
+    if (host === undefined) continue;
+    const record = readStored<Partial<FailedRecord>>(streak.record, {});
+    const { reason: message = "" } = await stepFailure(fleet, host, streak.module, record);
+    problems.push(problemOf(`failed:${stepUid(streak)}`, streak, { message }));
+  }
+  for (const streak of (await blockedStreaks(fleet)).filter(hostOf)) {
+    const message = "its occurrences are skipped while an earlier run is still active";
+    const isDue = areSkipsNotified(streak, fleet.scheduler.now());
+    problems.push({
+      ...problemOf(blockedStepKey(streak), streak, { condition: "blocked", message }),
+      ...(isDue && {
+        notice: alertOf(streak, { ...streak, kind: "skipped" }),
+        recoveryKey: blockingKey(stepUid(streak), streak.key.slice("run:".length)),
+      }),
+    });
+  }
+  for (const { reason: message, countIsExact, ...streak } of await missedStreaks(fleet)) {
+    const details = { condition: "missed", message, countIsExact } as const;
+    if (hostOf(streak)) problems.push(problemOf(`missed:${stepUid(streak)}`, streak, details));
+  }
+  return problems;
+}
+
+export const blockedStepKey = ({ node, module, container }: Step): string =>
+  `container-blocked:${node}/${module}/${container}`;
+
+/** Whether the node's declaration still has the step. */
+export const schedules = (node: NodeRecord, { module, container }: Step): boolean =>
+  containersOf(node, module).some((one) => one.name === container && "schedule" in one);
+
+/** The row of `container_runs` with this key, unless the node no longer schedules the step. */
+export async function findStepRun(
+  fleet: Fleet,
+  step: Step,
+  key: string,
+): Promise<{ readonly host: NodeRecord; readonly record: RunRecord } | undefined> {
+  const host = await findNode(fleet, step.node);
+  if (host === undefined || !schedules(host, step)) return undefined;
+  const [row] = await fleet.database.run(
+    `select record from ${fleet.database.table("container_runs")}
+      where node = $1 and module = $2 and container = $3 and key = $4`,
+    [step.node, step.module, step.container, key],
+  );
+  const record = readStored<RunRecord | undefined>(row?.record as string | undefined, undefined);
+  return record && { host, record };
+}
+
+/** False for the occurrences that an edit has passed over. An agent reports only the words. */
+export const isLost = ({ reason }: MissedRecord): boolean => reason !== explainReason("edited");
+
+/** The cause of a failed run and its last lines, without secrets. */
+export async function stepFailure(
+  fleet: Fleet,
+  host: NodeRecord,
+  module: string,
+  failure: Partial<FailedRecord>,
+): Promise<Pick<Notice, "reason" | "output">> {
+  const values = await moduleValues(fleet, host, module);
+  const output = redact(failure.output ?? "", values);
+  const cause = explainFailure({ ...failure, message: redact(failure.message ?? "", values) });
+  return {
+    reason: [cause, !failure.reason && errorLine(output)].filter(Boolean).join(": ") || undefined,
+    output: lastLines(output) || undefined,
+  };
+}
+
+/** The failures since each step's last success, with the last one as JSON. */
+async function failedStreaks({ database }: Fleet) {
   const runs = database.table("container_runs");
-  const failing = `select c.node, c.module, c.container,
+  const text = `select c.node, c.module, c.container,
       min(c.at) as "firstAt", max(c.at) as "lastAt", count(*) as count,
       (select r.record from ${runs} r where ${SAME_CONTAINER} and r.outcome = 'failed'
         order by r.at desc limit 1) as record
@@ -46,7 +115,13 @@ export async function containerProblems(
     where c.node = picked.node and c.module = picked.module and c.container = picked.container
       and c.outcome = 'failed' and c.key like 'run:%' and c.at >= picked.succeeded_at
     group by c.node, c.module, c.container`;
-  const blocked = `select c.node, c.module, c.container,
+  return (await database.run(text, [])) as unknown as readonly (Streak & { record: string })[];
+}
+
+/** The skips since each step's active run started, with the key of that run. */
+async function blockedStreaks({ database, scheduler }: Fleet) {
+  const runs = database.table("container_runs");
+  const text = `select c.node, c.module, c.container, max(c.key) as key,
       min(r.at) as "firstAt", max(r.at) as "lastAt", count(*) as count
     from ${runs} c cross join ${runs} r
     where ${SAME_CONTAINER} and r.outcome = 'skipped' and r.at > c.at
@@ -54,54 +129,50 @@ export async function containerProblems(
       and not exists (select 1 from ${runs} r
       where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
     group by c.node, c.module, c.container having min(r.at) <= $1`;
-  const streaks = [
-    ...(await database.run(failing, [])),
-    ...(await database.run(blocked, [scheduler.now() - GRACE_MS])),
-  ] as unknown as readonly Streak[];
-  return streaks.flatMap((streak) => {
-    const node = nodes.find(({ name }) => name === streak.node);
-    if (node === undefined) return [];
-    const isScheduled = containersOf(node, streak.module).some(
-      (one) => one.name === streak.container && "schedule" in one,
-    );
-    return isScheduled ? [problemOf(streak, node)] : [];
-  });
+  const rows = await database.run(text, [scheduler.now() - GRACE_MS]);
+  return rows as unknown as readonly (Streak & { key: string })[];
 }
 
-function problemOf(streak: Streak, host: NodeRecord): Problem {
-  const { node, module, container, record, firstAt, lastAt, count } = streak;
-  const isBlocked = record === undefined;
-  const failure = readStored<Failure>(record, {});
-  const values = moduleValues(host, module);
-  const output = redact(failure.output ?? "", values);
-  const cause = explainFailure({ ...failure, message: redact(failure.message ?? "", values) });
-  const message = isBlocked
-    ? "its occurrences are skipped while an earlier run is still active"
-    : [cause, !failure.reason && errorLine(output)].filter(Boolean).join(": ");
-  const work = `${container} of ${module} on ${node}`;
-  const type = isBlocked ? "container-blocked" : "container-failed";
-  const occurrence = new Date(lastAt).toISOString();
-  const headline = `Container ${work} ${isBlocked ? "is blocked" : "has failed"}`;
+/** Each step's recently missed occurrences, with the reason of the newest. */
+async function missedStreaks({ database, scheduler }: Fleet) {
+  // The first condition selects the index. A row's `at` is the start of what may be a long outage.
+  const text = `select node, module, container, record from ${database.table("container_runs")}
+    where outcome in ('failed', 'missed') and outcome || '' = 'missed'
+    order by at desc limit ${MAX_MISSED_ROWS}`;
+  const streaks = new Map<string, Step & Omit<MissedRecord, "outcome">>();
+  for (const row of await database.run(text, [])) {
+    const { record: stored, ...step } = row as Step & { record: string };
+    const record = readStored<MissedRecord | undefined>(stored, undefined);
+    if (!record || !isLost(record) || record.lastAt < scheduler.now() - MISSED_WINDOW_MS) continue;
+    const newer = streaks.get(stepUid(step));
+    streaks.set(stepUid(step), {
+      ...(newer ?? { ...step, ...record }),
+      firstAt: record.firstAt,
+      count: record.count + (newer?.count ?? 0),
+      countIsExact: record.countIsExact && (newer?.countIsExact ?? true),
+    });
+  }
+  return [...streaks.values()];
+}
+
+function problemOf(
+  key: string,
+  { node, module, container, firstAt, lastAt, count }: Streak,
+  details: Pick<Attention, "message"> & Partial<Pick<Attention, "condition" | "countIsExact">>,
+): Problem {
   return {
-    key: containerKey(type, streak),
+    key,
     attention: {
       kind: "container",
-      condition: isBlocked ? "blocked" : undefined,
       namespace: "",
-      work,
+      work: `${container} of ${module} on ${node}`,
       node,
       module,
       container,
       ...since(firstAt),
-      lastAt: occurrence,
+      lastAt: new Date(lastAt).toISOString(),
       count,
-      message,
-    },
-    notice: {
-      type,
-      occurrence,
-      message: `${headline}: ${message}`,
-      output: lastLines(output) || undefined,
+      ...details,
     },
   };
 }

@@ -17,7 +17,8 @@ import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
 import { overdueSchedules } from "./overdue.ts";
 import { type Problem, since } from "./problem.ts";
-import { moduleValues, redact, secretValues } from "./redact.ts";
+import { jobValues, moduleValues, redact } from "./redact.ts";
+import { undeliveredProblems } from "./undelivered.ts";
 import { waitingProblems } from "./waiting.ts";
 
 /** Everything that needs attention, exactly as `mesh status` and the dashboard receive it. */
@@ -46,7 +47,7 @@ async function readErrorLine(fleet: Fleet, taskId: string): Promise<string | und
   if (output === undefined) return undefined;
   const [job] = (await loadJobs(fleet, [parseTaskId(taskId).job])).values();
   if (job === undefined || stateOf(job) === undefined) return undefined;
-  const { values, isComplete } = await secretValues(fleet, jobView(job).state);
+  const { values, isComplete } = await jobValues(fleet, jobView(job).state);
   return isComplete ? errorLine(redact(output, values)) : undefined;
 }
 
@@ -65,8 +66,9 @@ export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
     ...nodes.flatMap((node) => duplicatedNode(node, fleet.scheduler.now())),
     ...(await blockedSchedules(fleet)),
     ...(await overdueSchedules(fleet)),
-    ...nodes.flatMap(moduleProblems),
+    ...(await moduleProblems(fleet, nodes)),
     ...(await containerProblems(fleet, nodes)),
+    ...(await undeliveredProblems(fleet)),
   ];
 }
 
@@ -123,25 +125,26 @@ function duplicatedNode(record: NodeRecord, now: number): readonly Problem[] {
   ];
 }
 
-function moduleProblems(record: NodeRecord): readonly Problem[] {
-  const { name: node, status, seenAt } = record;
-  const { problems = [] } = readStored<Partial<NodeStatus>>(status, {});
-  return problems.map(({ module, message: reported }) => {
-    const message = `Module ${module}: ${redact(reported, moduleValues(record, module))}`;
-    return {
-      key: `module:${node}/${module}`,
-      attention: {
-        kind: "node",
-        namespace: "",
-        work: node,
-        node,
-        module,
-        message,
-        ...since(seenAt),
-      },
-      notice: { type: "module-failed", message: `Node ${node} has a problem. ${message}` },
-    };
-  });
+async function moduleProblems(
+  fleet: Fleet,
+  nodes: readonly NodeRecord[],
+): Promise<readonly Problem[]> {
+  const found: Problem[] = [];
+  for (const record of nodes) {
+    const { name: node, status, seenAt } = record;
+    const { problems = [] } = readStored<Partial<NodeStatus>>(status, {});
+    for (const { module, message: reported } of problems) {
+      const values = await moduleValues(fleet, record, module);
+      const message = `Module ${module}: ${redact(reported, values)}`;
+      const subject = { kind: "node", namespace: "", work: node, node, module } as const;
+      found.push({
+        key: `module:${node}/${module}`,
+        attention: { ...subject, message, ...since(seenAt) },
+        notice: { type: "module-failed", message: `Node ${node} has a problem. ${message}` },
+      });
+    }
+  }
+  return found;
 }
 
 const MAX_SCHEDULES = 1_000;

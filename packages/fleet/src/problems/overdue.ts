@@ -3,6 +3,8 @@ import { overdueSince } from "@mesh/views";
 import { insertRows, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { listNodes, scheduledContainersOf } from "../nodes/registry.ts";
+import { stepOf, stepUid } from "./alert-rule.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
 const PAGE = 1000;
@@ -68,12 +70,17 @@ async function note({ database }: Fleet, items: readonly Row[]): Promise<void> {
 }
 
 /** Deletes the alerts of schedules that are gone or have caught up, so that they can recur. */
-export async function clearResolvedAlerts({ database, scheduler }: Fleet): Promise<void> {
+export async function clearResolvedAlerts(fleet: Fleet): Promise<void> {
+  const { database, scheduler } = fleet;
   const { run, table, rows } = database;
   const threshold = { now: scheduler.now(), graceMs: GRACE_MS };
   const alerts = await run(`select ${selectList(ALERT)} from ${table("alerts")}`, []);
   const schedules = await scheduler.schedules.load(alerts.map((row) => row.scheduleUid as string));
+  const hasSteps = alerts.some(({ scheduleUid }) => stepOf(scheduleUid as string));
+  const nodes = hasSteps ? await listNodes(fleet) : [];
+  const steps = new Set(nodes.flatMap(scheduledContainersOf).map(stepUid));
   const resolved = alerts.filter(({ scheduleUid, kind }) => {
+    if (steps.has(scheduleUid as string)) return false;
     const schedule = schedules.get(scheduleUid as string);
     if (schedule === undefined) return true;
     if (kind !== "overdue" || schedule.problem !== null) return false;
@@ -82,6 +89,4 @@ export async function clearResolvedAlerts({ database, scheduler }: Fleet): Promi
   const text = `delete from ${table("alerts")}
     where (schedule_uid, kind) in (select i."scheduleUid", i."kind" from ${rows(ALERT)} i)`;
   if (resolved.length > 0) await run(text, [{ columns: ALERT, items: resolved }]);
-  // A delivered message only records when the next may be sent.
-  await run(`delete from ${table("messages")} where count = 0 and next_at < $1`, [scheduler.now()]);
 }

@@ -1,9 +1,8 @@
 import { isActive } from "@mesh/scheduler/control-plane";
 import type { Fleet } from "../model/fleet.ts";
-import type { Notice } from "../model/notice.ts";
-import { latestContainerRuns } from "../nodes/latest-runs.ts";
+import { type Alert, alertOf, type Scheduled, type Step, stepOf } from "./alert-rule.ts";
 import { blockedKey, blockingRunOf } from "./blocked.ts";
-import { containerKey } from "./containers.ts";
+import { blockedStepKey, findStepRun } from "./containers.ts";
 
 /** The notification that a problem is over. */
 export interface Recovery {
@@ -11,7 +10,7 @@ export interface Recovery {
   readonly closedKey: string;
   /** The key of the problem, so that it follows that problem's notification. */
   readonly key: string;
-  readonly notice: Omit<Notice, "id">;
+  readonly notice: Alert;
 }
 
 /**
@@ -27,39 +26,37 @@ export async function findRecoveries(
   for (const closedKey of closed) {
     const run = blockingRunOf(closedKey);
     if (run === undefined || blocked.has(run.uid)) continue;
-    const notice = await scheduleRecovery(fleet, run);
-    if (notice) recoveries.set(run.uid, { closedKey, key: blockedKey(run.uid), notice });
+    const step = stepOf(run.uid);
+    const subject = await (step ? endedStep(fleet, step, run.id) : endedSchedule(fleet, run));
+    if (subject === undefined || (await isFailing(fleet, run.uid))) continue;
+    const notice = alertOf(subject, { kind: "unblocked", run: run.id });
+    const key = step ? blockedStepKey(step) : blockedKey(run.uid);
+    recoveries.set(run.uid, { closedKey, key, notice });
   }
-  return [...recoveries.values(), ...(await containerRecoveries(fleet, closed))];
+  return [...recoveries.values()];
 }
 
-async function scheduleRecovery(
-  { database, scheduler }: Fleet,
+/** The CronJob, if it still exists and the run has ended without a failure. */
+async function endedSchedule(
+  { scheduler }: Fleet,
   { uid, id }: Readonly<Record<"uid" | "id", string>>,
-): Promise<Recovery["notice"] | undefined> {
+): Promise<Scheduled | undefined> {
   const [schedule] = await scheduler.schedules.list({ uid, limit: 1 });
   if (schedule === undefined) return undefined;
   const { namespace, name } = schedule;
   const [run] = await scheduler.jobs.load([{ namespace, id }]);
   if (run !== undefined && (isActive(run) || run.status === "failed")) return undefined;
-  const failing = `select kind from ${database.table("alerts")}
-    where schedule_uid = $1 and kind = 'failed'`;
-  if ((await database.run(failing, [uid])).length > 0) return undefined;
-  const message = `CronJob ${namespace}/${name} has recovered: its run ${id} has ended`;
-  return { type: "recovered", message, namespace, schedule: name, run: id };
+  return { namespace, schedule: name };
 }
 
-async function containerRecoveries(
-  fleet: Fleet,
-  closed: readonly string[],
-): Promise<readonly Recovery[]> {
-  if (!closed.some((key) => key.startsWith("container-blocked:"))) return [];
-  return (await latestContainerRuns(fleet)).flatMap(({ node, module, container, outcome }) => {
-    const place = { node, module, container };
-    const key = containerKey("container-blocked", place);
-    if (outcome !== "succeeded" || !closed.includes(key)) return [];
-    const message = `Container ${container} of ${module} on ${node} has recovered`;
-    const notice = { type: "recovered", message, namespace: "", schedule: "", ...place } as const;
-    return [{ closedKey: key, key, notice }];
-  });
+/** The step, if it is still scheduled and the run has ended without a failure. */
+async function endedStep(fleet: Fleet, step: Step, runId: string): Promise<Step | undefined> {
+  const outcome = (await findStepRun(fleet, step, `run:${runId}`))?.record.outcome;
+  return outcome === undefined || outcome === "started" || outcome === "failed" ? undefined : step;
+}
+
+async function isFailing({ database }: Fleet, uid: string): Promise<boolean> {
+  const text = `select kind from ${database.table("alerts")}
+    where schedule_uid = $1 and kind = 'failed'`;
+  return (await database.run(text, [uid])).length > 0;
 }

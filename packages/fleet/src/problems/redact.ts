@@ -1,4 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
+import { hideSecrets, isSecretVariable } from "@mesh/input";
 import type { JobState } from "@mesh/jobs";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -6,11 +7,13 @@ import { containersOf } from "../nodes/registry.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;
+const MASK = "[redacted]";
 const WORD = /[\p{L}\p{N}]/u;
 
 /**
- * The text without these values, their single lines, or their JSON, URL and base64 encodings. The
- * text may be the tail of a longer one, so a value that is cut off at its start is removed too.
+ * The text without these values, their single lines, or their JSON, URL and base64 encodings, and
+ * without what it labels as a password. The text may be the tail of a longer one, so a value that
+ * is cut off at its start is removed too.
  */
 export function redact(raw: string, values: readonly string[]): string {
   // Colour codes within a value, as from grep, would hide it here but not from a reader.
@@ -32,9 +35,14 @@ export function redact(raw: string, values: readonly string[]): string {
   let result = "";
   for (let at = 0; at < text.length; at += 1) {
     if (!isHidden[at]) result += text[at];
-    else if (!isHidden[at - 1]) result += "[redacted]";
+    else if (!isHidden[at - 1]) result += MASK;
   }
-  return result;
+  // A plain word after a colon continues a sentence, as in "invalid token: expired".
+  const isProse = (value: string, before: string): boolean =>
+    /:\s+$/.test(before) && /^\p{L}+[.,:]?$/u.test(value);
+  const hide = (value: string, before: string): string =>
+    isProse(value, before) || value.includes(MASK) ? value : MASK;
+  return hideSecrets(result, hide).text;
 }
 
 function formsOf(value: string): readonly string[] {
@@ -59,18 +67,10 @@ interface Values {
   readonly isComplete: boolean;
 }
 
-/** The environment values and secrets of a Job's last attempt. */
-export async function jobValues(fleet: Fleet, state: JobState): Promise<Values> {
-  // An account's name is no secret, and occurs in the paths that an error names.
-  const { LOGNAME: _, USER: __, ...environment } = state.job.spec.environment ?? {};
-  const { values, isComplete } = await secretValues(fleet, state);
-  return { values: [...Object.values(environment), ...values], isComplete };
-}
-
-/** The secrets of a Job's last attempt. */
-export async function secretValues({ database }: Fleet, { job, tasks }: JobState): Promise<Values> {
+/** The secrets of a Job's last attempt, and what looks like a password in its spec. */
+export async function jobValues({ database }: Fleet, { job, tasks }: JobState): Promise<Values> {
   const { secrets = [] } = job.spec;
-  const values: string[] = [];
+  const values = [...passwordsOf(job.spec)];
   const createdAt = tasks.at(-1)?.createdAt ?? job.createdAt;
   const text = `select value, updated_at as "updatedAt" from ${database.table("secrets")}
     where namespace = $1 and name = $2 and key = $3`;
@@ -83,7 +83,43 @@ export async function secretValues({ database }: Fleet, { job, tasks }: JobState
   return { values, isComplete };
 }
 
-/** The environment values of a module's containers on a node. */
-export function moduleValues(node: NodeRecord, module: string): readonly string[] {
-  return containersOf(node, module).flatMap(({ environment }) => Object.values(environment ?? {}));
+/** The same for a module's containers on a node. */
+export async function moduleValues(
+  _fleet: Fleet,
+  node: NodeRecord,
+  module: string,
+): Promise<readonly string[]> {
+  return containersOf(node, module).flatMap(passwordsOf);
+}
+
+/** A leak into a chat costs more than a wrong guess in an import, so more names count here. */
+const SECRET_NAMES = [
+  /pass(?:word|wd|phrase)|secret|token|credential/i,
+  /(?:^|_)(?:key|auth|dsn|salt|cookie|webhook)(?:_|\d|$)/i,
+];
+const SETTING_NAME = /_(?:file|path|dir|user|username|host|port|name|type|mode|ttl)$/i;
+/** At least 20 letters and digits in a row, with both kinds, as in a key or a webhook's address. */
+const RANDOM_PART = /(?<![a-z\d])(?=[a-z]*\d)(?=\d*[a-z])[a-z\d]{20,}/gi;
+
+/** What looks like a password in the command and the variables. */
+export function passwordsOf(
+  work: Pick<JobState["job"]["spec"], "environment" | "command">,
+): readonly string[] {
+  const found: string[] = [];
+  const collect = (text: string): void => {
+    hideSecrets(text, (value) => {
+      found.push(value.replace(/^(["'])(.*)\1$/, "$2"));
+      return value;
+    });
+  };
+  collect(work.command?.join(" ") ?? "");
+  for (const [name, value] of Object.entries(work.environment ?? {})) {
+    collect(value);
+    found.push(...(value.match(RANDOM_PART) ?? []));
+    // Only the name is judged here, so that the host in a database's address stays readable.
+    const isLikely = SECRET_NAMES.some((part) => part.test(name)) && !SETTING_NAME.test(name);
+    const hasSecretName = isLikely || isSecretVariable(name, "value");
+    if (hasSecretName && !/^(?:[01]|true|false|yes|no|on|off)$/i.test(value)) found.push(value);
+  }
+  return found;
 }

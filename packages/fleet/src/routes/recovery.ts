@@ -16,6 +16,7 @@ import {
   whyQuery,
 } from "../http/schemas.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { sendHeartbeat } from "../observability/heartbeat.ts";
 import { listProblems } from "../problems/list.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 
@@ -35,7 +36,12 @@ export const recoveryRoutes: Routes = (app) => {
   app.post("/v1/test-notification", async ({ fleet, query, body }, reply) => {
     parseInput(noQuery, query);
     parseInput(noBody, body);
-    return { receivers: await fleet.testReceivers(signalOf(reply)) };
+    const [{ heartbeatUrl }, signal] = [fleet.settings, signalOf(reply)];
+    const [receivers, reason] = await Promise.all([
+      fleet.testReceivers(signal),
+      heartbeatUrl && sendHeartbeat(heartbeatUrl, signal),
+    ]);
+    return { receivers, heartbeat: heartbeatUrl && { isDelivered: !reason, reason } };
   });
 
   app.get<Named>(`${cronJob}/why`, async ({ fleet, params: { ns, name }, query }) => {

@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { StartError } from "../errors/start-error.ts";
-import { FORMATS, type Format } from "../webhooks/formats.ts";
-import { httpUrl, type ReceiverConfig, signingSecret } from "../webhooks/receivers.ts";
+import { FORMATS } from "../webhooks/formats.ts";
+import { formatOf, httpUrl, type ReceiverConfig, signingSecret } from "../webhooks/receivers.ts";
 import type { ServerConfig } from "./config.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -42,18 +42,4 @@ function receiverOf(variables: Variables): ReceiverConfig | undefined {
   const name = format === undefined ? "MESH_NOTIFY_SECRET" : "MESH_NOTIFY_FORMAT";
   const help = "set MESH_NOTIFY_URL too; a receiver in the file has its own format and secret";
   throw new StartError("config.invalid", `${name} is set without MESH_NOTIFY_URL`, help);
-}
-
-/** The webhook addresses of chat services, as host and path. */
-const SERVICES: readonly (readonly [Format, RegExp])[] = [
-  ["slack", /^hooks\.slack(-gov)?\.com\/services\//],
-  ["discord", /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+\/?$/],
-  ["teams", /^[^/]+\.(webhook\.office|logic\.azure|api\.powerplatform)\.com\//],
-  // Mattermost is self-hosted, so only its id of 26 characters identifies it.
-  ["mattermost", /\/hooks\/[a-z0-9]{26}$/],
-];
-
-function formatOf(url: string): Format {
-  const { hostname, pathname } = new URL(url);
-  return SERVICES.find(([, address]) => address.test(hostname + pathname))?.[0] ?? "json";
 }

@@ -15,7 +15,7 @@ import { createMetrics } from "../observability/metrics.ts";
 import { createPendingPolls } from "../placement/pending-polls.ts";
 import { unschedulableReporter } from "../placement/unschedulable.ts";
 import { ensureNamespace } from "../resources/namespaces.ts";
-import type { Receiver } from "../webhooks/receivers.ts";
+import { endpointsOf, type Receiver } from "../webhooks/receivers.ts";
 import { pruner } from "./retention.ts";
 
 /** The namespace that always exists. */
@@ -52,7 +52,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
   const feed: Feed = withListener(createFeed(database, scheduler.now, onError), (event) => {
     options.onEvent?.(event);
     metrics.recordEvent(event);
-    if (/\.(failed|expired|skipped)$/.test(event.type)) notifier.wake();
+    if (/\.(failed|expired|missed)$/.test(event.type)) notifier.wake();
   });
   const waits = createWaits(scheduler);
   let loops: ReadonlyMap<string, Controller> = new Map();
@@ -82,6 +82,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
     get polls() {
       return polls;
     },
+    receivers: endpointsOf(options.receivers ?? []),
     testReceivers: (signal) => notifier.test(signal),
     async pass() {
       const leaseCheckAt = await leases.check();

@@ -12,7 +12,7 @@ import { databaseFileOf, openDataFolder } from "../db/data-dir.ts";
 import { isUpgraded } from "../db/upgraded-database.ts";
 import { StartError } from "../errors/start-error.ts";
 import { type Disk, openDisk } from "../observability/health.ts";
-import { startHeartbeat } from "../observability/heartbeat.ts";
+import { healthWithAlerts, startHeartbeat } from "../observability/heartbeat.ts";
 import { bufferLines, createLog, eventLogger, retryLogger } from "../observability/log.ts";
 import { upgradeDataFolder } from "../upgrade/upgrade-folder.ts";
 import { buildApp, stopServing } from "./app.ts";
@@ -76,7 +76,9 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
     undo.push(() => fleet.waits.close());
     fleet.start();
     const { heartbeatUrl } = settings;
-    if (heartbeatUrl !== undefined) undo.push(startHeartbeat(heartbeatUrl, fleet.health, log));
+    if (heartbeatUrl !== undefined) {
+      undo.push(startHeartbeat(heartbeatUrl, healthWithAlerts(fleet), log));
+    }
     const scheme = tls === undefined ? "http" : "https";
     const url = `${scheme}://${host.includes(":") ? `[${host}]` : host}:${bound}`;
     log.info(

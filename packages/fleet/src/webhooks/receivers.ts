@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { stringMap } from "../admission/string-map.ts";
 import { isSameJson } from "../db/json.ts";
 import { KINDS, type Notice } from "../model/notice.ts";
-import { FORMATS } from "./formats.ts";
+import { FORMATS, type Format } from "./formats.ts";
 import { isSigningSecret } from "./signature.ts";
 
 const names = v.optional(v.array(v.pipe(v.string(), v.minLength(1))));
@@ -91,6 +91,8 @@ export interface Endpoint {
   readonly name: string;
   /** Identifies it in events, logs and health checks. */
   readonly label: string;
+  /** Slack and Discord also display the default format. */
+  readonly isChat: boolean;
 }
 
 /** One endpoint for each distinct receiver, with unique names and labels. */
@@ -110,10 +112,26 @@ export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[]
       receiver,
       wants,
       name: twins === 0 ? hash : `${hash}-${twins}`,
+      isChat: (receiver.format ?? formatOf(url)) !== "json",
       label: usesHost ? host : `notify.${index}`,
     });
   }
   return endpoints;
+}
+
+/** The webhook addresses of chat services, as host and path. */
+const SERVICES: readonly (readonly [Format, RegExp])[] = [
+  ["slack", /^hooks\.slack(-gov)?\.com\/services\//],
+  ["discord", /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+\/?$/],
+  ["teams", /^[^/]+\.(webhook\.office|logic\.azure|api\.powerplatform)\.com\//],
+  // Mattermost is self-hosted, so only its id of 26 characters identifies it.
+  ["mattermost", /\/hooks\/[a-z0-9]{26}$/],
+];
+
+/** The format of the chat service with this address, or else `json`. */
+export function formatOf(url: string): Format {
+  const { hostname, pathname } = new URL(url);
+  return SERVICES.find(([, address]) => address.test(hostname + pathname))?.[0] ?? "json";
 }
 
 function isHttpUrl(text: string): boolean {

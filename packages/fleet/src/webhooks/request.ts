@@ -97,21 +97,27 @@ function headersOf(receiver: Receiver, attempt: Parameters<typeof signatureHeade
   return headers;
 }
 
-const TEAMS_RESPONSE_LENGTH = 1024;
-
 /** A Teams connector reports errors, throttling included, in the body of a 200 response. */
-async function teamsStatus({ status, body }: Response): Promise<number> {
-  if (status !== 200 || body === null) return status;
+async function teamsStatus(response: Response): Promise<number> {
+  const text = await startOfBody(response);
+  return Number(/endpoint returned HTTP error (\d{3})/.exec(text)?.[1] ?? response.status);
+}
+
+const READ_LENGTH = 1024;
+
+/** The first characters of a response with the status 200. Empty for any other. */
+export async function startOfBody({ status, body }: Response): Promise<string> {
+  if (status !== 200 || body === null) return "";
   let text = "";
   try {
     for await (const chunk of body) {
       text += Buffer.from(chunk).toString();
-      if (text.length >= TEAMS_RESPONSE_LENGTH) break;
+      if (text.length >= READ_LENGTH) break;
     }
   } catch {
     // The status has arrived, so a body that breaks off is no reason to send a duplicate.
   }
-  return Number(/endpoint returned HTTP error (\d{3})/.exec(text)?.[1] ?? status);
+  return text;
 }
 
 /** Error messages can quote the URL or a header; codes cannot. */

@@ -91,7 +91,8 @@ describe("webhook delivery", () => {
     const { run, table } = bench.fleet.database;
     const notice = { id: "1", type: "failed", message: "m", namespace: "", schedule: "", ...about };
     await run(
-      `insert into ${table("messages")} select name, 'key', 0, 0, 1, $1 from ${table("receivers")}`,
+      `insert into ${table("messages")} (receiver, schedule_uid, next_at, tries, count, notice)
+        select name, 'key', 0, 0, 1, $1 from ${table("receivers")}`,
       [JSON.stringify(notice)],
     );
     await bench.settle();

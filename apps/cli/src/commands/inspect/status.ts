@@ -92,7 +92,7 @@ async function linesOf(context: Context, one: AttentionView): Promise<readonly s
     latestTime: (at) => `${localText(at, reader)}, ${fromNow(at, s.now())}`,
   });
   const reason = [exit, printable(detail)].filter(Boolean);
-  const colour = one.kind === "missed" ? "yellow" : "red";
+  const colour = (one.condition ?? one.kind) === "missed" ? "yellow" : "red";
   return [
     `${paint(printable(subject), colour)} ${summary}`,
     ...(reason.length === 0 ? [] : [`  ${reason.join(": ")}`]),
@@ -181,6 +181,7 @@ async function nextSteps(
     case "missed":
       return [["explain", why], await backfillStep(context, one)];
     case "problem":
+      if (one.condition === "undelivered") return [["after a fix", lineFor("notify test")]];
       return [
         ["details", line(`describe cronjob ${schedule}`)],
         ["view logs", jobId && line(`logs job ${jobId}`)],
@@ -195,6 +196,8 @@ async function nextSteps(
     case "container": {
       const { module, container, node } = one;
       const options = `--container ${container}${node === undefined ? "" : ` --node ${node}`}`;
+      if (one.condition === "missed")
+        return [["list runs", lineFor(`get runs --module ${module}`)]];
       return [["view logs", module && lineFor(`logs module ${module} ${options}`)]];
     }
   }
