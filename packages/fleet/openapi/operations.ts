@@ -12,6 +12,7 @@ import {
 } from "@mesh/protocol";
 import { legacyPollRequest } from "../src/dispatch/poll.ts";
 import {
+  applyCronJobQuery,
   applyJobQuery,
   applyQuery,
   decisionsQuery,
@@ -22,6 +23,7 @@ import {
   listQuery,
   nodeBody,
   outputQuery,
+  pruneBody,
   resumeBody,
   runsQuery,
   secretBody,
@@ -123,10 +125,19 @@ const CRONJOBS: Operations = {
   },
   [`GET ${crons}/{name}`]: { does: "Returns one CronJob", response: ref("CronJobView") },
   [`PUT ${crons}/{name}`]: {
-    does: "Applies a CronJob: creates or updates it",
-    query: limited(applyQuery),
+    does: "Applies a CronJob: creates or updates it, and records its `owner`",
+    query: limited(applyCronJobQuery),
     body: ref("CronJobRequest"),
     response: ref("ApplyAnswer"),
+  },
+  "GET /v1/owners": {
+    does: "Returns the owner of each CronJob that has one",
+    response: ref("OwnersView"),
+  },
+  "POST /v1/namespaces/{ns}/prune": {
+    does: "Deletes the CronJobs of `owner` whose names `keep` lacks",
+    body: requestSchema(pruneBody),
+    response: ref("PruneAnswer"),
   },
   [`DELETE ${crons}/{name}`]: { does: "Deletes a CronJob and keeps its run history" },
   [`POST ${crons}/{name}/suspend`]: {

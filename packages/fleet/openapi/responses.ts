@@ -12,6 +12,8 @@ import type {
   ModuleView,
   NodeView,
   OutputPiece,
+  OwnersView,
+  PruneAnswer,
   RunView,
   SecretView,
   StepView,
@@ -35,6 +37,8 @@ import type {
 
 export interface Responses {
   readonly ApplyAnswer: ApplyAnswer;
+  readonly OwnersView: OwnersView;
+  readonly PruneAnswer: PruneAnswer;
   readonly AttentionItem: AttentionItem;
   readonly ClaimView: ClaimView;
   readonly CronJobView: CronJobView;

@@ -23,6 +23,7 @@ import { parse } from "./parse.ts";
 import { at, withQuery } from "./paths.ts";
 import type {
   ApplyAnswer,
+  ApplyCronJobOptions,
   ApplyJobOptions,
   ClaimView,
   CronJobView,
@@ -35,6 +36,9 @@ import type {
   ModuleView,
   NodeView,
   OutputPiece,
+  OwnersView,
+  PruneAnswer,
+  PruneOptions,
   ReceiverResult,
   RunView,
   SecretView,
@@ -99,7 +103,13 @@ export interface MeshClient extends DashboardCalls {
   deleteJob(namespace: string, nameOrId: string): Promise<void>;
   cancelJob(namespace: string, nameOrId: string): Promise<JobView>;
   createCronJob(namespace: string, manifest: CronJobManifest): Promise<CronJobView>;
-  applyCronJob(ns: string, manifest: CronJobManifest, options?: DryRun): Promise<ApplyAnswer>;
+  applyCronJob(
+    ns: string,
+    manifest: CronJobManifest,
+    options?: ApplyCronJobOptions,
+  ): Promise<ApplyAnswer>;
+  owners(): Promise<OwnersView>;
+  pruneCronJobs(namespace: string, options: PruneOptions): Promise<PruneAnswer>;
   cronJobs(namespace: string): Promise<readonly CronJobView[]>;
   cronJob(namespace: string, name: string): Promise<CronJobView>;
   deleteCronJob(namespace: string, name: string): Promise<void>;
@@ -228,6 +238,8 @@ export function createClient(options: {
     createCronJob: (ns, manifest) => call("POST", cron(ns), manifest),
     applyCronJob: (ns, manifest, o) =>
       call("PUT", withQuery(cron(ns, manifest.name), { ...o }), manifest),
+    owners: () => call("GET", at("owners")),
+    pruneCronJobs: (ns, o) => call("POST", at("namespaces", ns, "prune"), o),
     cronJobs: (ns) => list(cron(ns), ALL),
     cronJob: (ns, name) => call("GET", cron(ns, name)),
     deleteCronJob: (ns, name) => call("DELETE", cron(ns, name)),

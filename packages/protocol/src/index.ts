@@ -43,6 +43,7 @@ export { BaseStartError } from "./start-error.ts";
 export type {
   AboutView,
   ApplyAnswer,
+  ApplyCronJobOptions,
   ApplyJobOptions,
   AttentionItem,
   AttentionView,
@@ -59,6 +60,9 @@ export type {
   ModuleView,
   NodeView,
   OutputPiece,
+  OwnersView,
+  PruneAnswer,
+  PruneOptions,
   ReceiverResult,
   RunOrigin,
   RunView,

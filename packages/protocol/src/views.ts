@@ -219,6 +219,32 @@ export interface ApplyJobOptions extends DryRun {
   readonly replace?: boolean | undefined;
 }
 
+/** With `owner`, a prune for that owner may delete the CronJob. One of another owner is refused. */
+export interface ApplyCronJobOptions extends DryRun {
+  readonly owner?: string | undefined;
+}
+
+/** Selects the CronJobs of `owner` whose names `keep` lacks. */
+export interface PruneOptions {
+  readonly owner: string;
+  readonly keep: readonly string[];
+}
+
+/** What a prune has deleted. */
+export interface PruneAnswer {
+  /** The names of the CronJobs, sorted. */
+  readonly pruned: readonly string[];
+}
+
+/** The CronJobs that have an owner, by namespace and name. */
+export interface OwnersView {
+  readonly cronJobs: readonly {
+    readonly namespace: string;
+    readonly name: string;
+    readonly owner: string;
+  }[];
+}
+
 /** What an apply has changed, or with `dryRun` would change, with warnings about the manifest. */
 export interface ApplyAnswer {
   readonly outcome: "created" | "updated" | "unchanged" | "replaced";

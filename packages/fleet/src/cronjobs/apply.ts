@@ -13,6 +13,7 @@ import { workOf } from "../model/job-spec.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
+import { refuseOtherOwner } from "./owners.ts";
 
 /** Creates a CronJob, and throws if the name is in use. */
 export async function createCronJob(
@@ -31,15 +32,19 @@ export async function createCronJob(
   return readCronJob(fleet, namespace, manifest.name);
 }
 
-/** Creates or updates a CronJob. A change of its timing is not retroactive. */
+/**
+ * Creates or updates a CronJob. A change of its timing is not retroactive.
+ * Without `owner`, the CronJob keeps the owner that it has.
+ */
 export async function applyCronJob(
   fleet: Fleet,
   namespace: string,
   { manifest, warnings: found }: Admitted<"CronJob">,
-  { dryRun }: { readonly dryRun: boolean },
+  { dryRun, owner }: { readonly dryRun: boolean; readonly owner?: string | undefined },
 ): Promise<ApplyAnswer> {
   await requireNamespace(fleet, namespace);
-  const options = { mustBeNew: false, dryRun };
+  if (owner !== undefined) await refuseOtherOwner(fleet, { namespace, name: manifest.name, owner });
+  const options = { mustBeNew: false, dryRun, owner };
   const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
   const { before: known, after, passedOver } = edited;
   const { secrets } = manifest.jobTemplate;
@@ -100,12 +105,17 @@ async function apply(
   { scheduler }: Fleet,
   namespace: string,
   manifest: CronJobManifest,
-  options: { readonly mustBeNew: boolean; readonly dryRun: boolean },
+  {
+    owner,
+    ...options
+  }: { readonly mustBeNew: boolean; readonly dryRun: boolean; readonly owner?: string | undefined },
 ): Promise<Edited | undefined> {
   const { schedule, jobTemplate } = scheduleFromManifest(manifest);
   try {
     const cronJob: CronJob = { ...schedule, jobTemplate: workOf(namespace, jobTemplate) };
-    return await scheduler.schedules.apply(cronJob, namespace, options);
+    return await (owner === undefined
+      ? scheduler.schedules.apply(cronJob, namespace, options)
+      : scheduler.schedules.applyOwned(cronJob, namespace, { owner, dryRun: options.dryRun }));
   } catch (error) {
     throw refusedBy(error);
   }

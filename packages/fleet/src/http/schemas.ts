@@ -84,6 +84,13 @@ export const decisionsQuery = v.strictObject({ limit: limit(20), cursor });
 const yesOrNo = v.optional(v.picklist(["true", "false"]), "false");
 /** With `dryRun` nothing is stored, and the response is the same. */
 export const applyQuery = v.strictObject({ dryRun: yesOrNo });
+const owner = v.pipe(
+  v.string(),
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: an owner is printed and stored
+  v.regex(/^[^\x00-\x1f]{1,200}$/, "must have 1 to 200 characters, and no control characters"),
+);
+export const applyCronJobQuery = v.strictObject({ dryRun: yesOrNo, owner: v.optional(owner) });
+export const pruneBody = v.strictObject({ owner, keep: v.array(name) });
 export const applyJobQuery = v.strictObject({ replace: yesOrNo, dryRun: yesOrNo });
 export const runsQuery = v.strictObject({
   namespace: v.optional(name),

@@ -8,7 +8,12 @@ import {
   type JobStatus,
 } from "@mesh/jobs";
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
-import { type JobTransition, readJob, type StoredJob } from "@mesh/scheduler/control-plane";
+import {
+  factsOf,
+  type JobTransition,
+  readJob,
+  type StoredJob,
+} from "@mesh/scheduler/control-plane";
 import type { Admitted } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { invalid, type Refusal, refusal } from "../errors/api-error.ts";
@@ -78,6 +83,7 @@ export async function createJob(
 
 /**
  * Creates or replaces a Job. Identical content changes nothing, whether it is active or finished.
+ * The Job is kept until it is deleted or its TTL ends, because a later apply would run it again.
  */
 export async function applyJob(
   fleet: Fleet,
@@ -96,14 +102,19 @@ export async function applyJob(
     known && { status: known.status as JobStatus, isSame: isSame === true },
     options,
   );
+  const insert = async (): Promise<void> => {
+    const record = await insertJob(fleet, namespace, spec, options);
+    if (!options.dryRun) await keepApplied(fleet, record);
+  };
   switch (decided) {
     case "create":
-      await insertJob(fleet, namespace, spec, options);
+      await insert();
       return { outcome: "created", warnings };
     case "unchanged":
+      if (!options.dryRun) await keepApplied(fleet, known as StoredJob);
       return { outcome: "unchanged", warnings };
     case "replace":
-      await insertJob(fleet, namespace, spec, options);
+      await insert();
       if (!options.dryRun) await deleteJob(fleet, namespace, jobIdOf(known as StoredJob));
       return { outcome: "replaced", warnings, ...(before && { before }) };
     case "active": {
@@ -117,6 +128,14 @@ export async function applyJob(
       throw refusal(409, "job.differs", text, help);
     }
   }
+}
+
+/** Exempts the Job from retention, in place of any earlier Job of its name. */
+async function keepApplied({ scheduler: { jobs } }: Fleet, record: StoredJob): Promise<void> {
+  if (factsOf(record).isKept) return;
+  const earlier = await jobs.loadRenamed({ namespace: record.namespace, id: nameOf(record) });
+  await jobs.setKept(record, true);
+  for (const job of earlier) if (factsOf(job).isKept) await jobs.setKept(job, false);
 }
 
 /** Stores a new Job under its name. An ended one that has the name keeps its id, and is kept. */

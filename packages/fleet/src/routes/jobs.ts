@@ -9,11 +9,12 @@ import {
   suspendCronJob,
   triggerCronJob,
 } from "../cronjobs/manage.ts";
+import { pruneCronJobs } from "../cronjobs/owners.ts";
 import { readRuns } from "../cronjobs/runs.ts";
 import { type Routes, signalOf } from "../http/context.ts";
 import {
+  applyCronJobQuery,
   applyJobQuery,
-  applyQuery,
   decisionsQuery,
   jobQuery,
   jobsQuery,
@@ -22,6 +23,7 @@ import {
   noQuery,
   outputQuery,
   parseInput,
+  pruneBody,
   resumeBody,
   runsQuery,
   tasksQuery,
@@ -110,10 +112,20 @@ export const cronJobRoutes: Routes = (app) => {
   });
 
   app.put<Named>(one, async ({ fleet, params: { ns, name }, query, body }) => {
-    const { dryRun } = parseInput(applyQuery, query);
+    const { dryRun, owner } = parseInput(applyCronJobQuery, query);
     const admitted = admit("CronJob", body);
     checkPathName(name, admitted.manifest.name, "/name");
-    return applyCronJob(fleet, ns, admitted, { dryRun: dryRun === "true" });
+    return applyCronJob(fleet, ns, admitted, { dryRun: dryRun === "true", owner });
+  });
+
+  app.get("/v1/owners", async ({ fleet, query }) => {
+    parseInput(noQuery, query);
+    return { cronJobs: await fleet.scheduler.schedules.owners() };
+  });
+
+  app.post<InNamespace>("/v1/namespaces/:ns/prune", async ({ fleet, params, query, body }) => {
+    parseInput(noQuery, query);
+    return pruneCronJobs(fleet, params.ns, parseInput(pruneBody, body));
   });
 
   app.get<InNamespace>(many, async ({ fleet, params: { ns }, query }) => {

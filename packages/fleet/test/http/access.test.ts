@@ -57,7 +57,7 @@ async function startWorld({ isOnDisk = false } = {}) {
   await leaveClaim({ mesh }, host, "data");
   await mesh.setSecret("default", "key", { value: SECRET });
   await mesh.createJob("default", { ...job("once"), secrets: [{ name: "key" }] });
-  await mesh.createCronJob("default", minutely);
+  await mesh.applyCronJob("default", minutely, { owner: "git" });
   for (const name of ["held", "free"]) await mesh.applyModule(moduleOf(name));
   await mesh.assignModule("held", "a");
   await bench.settle();
@@ -105,6 +105,7 @@ const INPUTS: Record<string, { names?: Record<string, string>; body?: object }> 
   [`POST ${NS}/cronjobs`]: { body: { ...minutely, name: "new" } },
   [`PUT ${NS}/cronjobs/{}`]: { body: { ...minutely, schedule: "0 * * * *" } },
   [`POST ${NS}/cronjobs/{}/backfill`]: { body: { from: NOON - HOUR, to: NOON - HOUR } },
+  [`POST ${NS}/prune`]: { body: { owner: "git", keep: [] } },
   [`PUT ${NS}/secrets/{}`]: { body: { values: { other: SECRET } } },
   "PUT /v1/modules/{}": { names: { modules: "new" }, body: moduleOf("new") },
   "PUT /v1/modules/{}/nodes/{}": { names: { modules: "free" } },

@@ -1,16 +1,10 @@
 import { type Diagnostic, quote } from "@mesh/input";
 import { typeError } from "../model/errors.ts";
-import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleLabel } from "../model/schedule.ts";
+import type { ScheduleFacts } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { CronJobInput, PlannedEdit, PreparedSchedule } from "../schedules/edit.ts";
-import {
-  emitPassedOver,
-  planEdit,
-  prepareSchedule,
-  removalOf,
-  warningsOf,
-} from "../schedules/edit.ts";
+import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
+import { emitPassedOver, prepareSchedule, warningsOf } from "../schedules/edit.ts";
+import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
@@ -114,20 +108,13 @@ function withPosition(error: unknown, index: number, name: unknown): unknown {
   return error;
 }
 
-/** What happens to one schedule of the list. */
-interface Step extends Pick<PlannedEdit, "passedOver" | "warnings" | "change"> {
-  readonly schedule: PreparedSchedule;
-  readonly outcome: PlannedEdit["outcome"] | "restored";
-}
-
 function planSync(
   runtime: Runtime,
   list: readonly PreparedSchedule[],
   stored: readonly ScheduleFacts[],
   owner: string,
 ) {
-  const oldestFirst = stored.toSorted((a, b) => compareAge(a.record, b.record));
-  const latest = new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
+  const latest = latestByName(stored);
   const steps = list.map((one, index) => {
     const { name, declaredName = name } = one.identity;
     try {
@@ -137,39 +124,9 @@ function planSync(
     }
   });
   const listed = new Set(list.map(({ identity }) => identity.name));
-  const removals = stored
-    .filter(({ record }) => !listed.has(record.name))
-    .map((facts): ScheduleChange => ({ record: removalOf(runtime, facts) }));
+  const removals = planRemovals(runtime, stored, listed);
   const changes = [...steps.flatMap(({ change }) => change ?? []), ...removals];
   return { answer: { steps, removed: removals.length }, changes };
-}
-
-/** Only the last holder of a name may continue: an earlier checkpoint would repeat its runs. */
-function compareAge(a: ScheduleRecord, b: ScheduleRecord): number {
-  return (a.deletedAt ?? Infinity) - (b.deletedAt ?? Infinity) || a.baseAt - b.baseAt;
-}
-
-function planStep(
-  runtime: Runtime,
-  schedule: PreparedSchedule,
-  latest: ScheduleFacts | undefined,
-  owner: string,
-): Step {
-  const isRemoved = latest?.record.deletedAt !== undefined;
-  const previousOwner = latest?.record.owner;
-  if (!isRemoved && (previousOwner ?? owner) !== owner) {
-    const what = `${scheduleLabel(schedule.identity)} belongs to the owner ${quote(previousOwner)}`;
-    throw typeError("invalidArgument", `${what}: rename it, or sync that owner without it first`);
-  }
-  // `remove` clears the owner, so only a removal by `sync` is undone.
-  const facts = isRemoved && previousOwner === undefined ? undefined : latest;
-  // A list that was valid once must stay valid, also on an empty database.
-  const { change, passedOver, warnings } = planEdit(runtime, schedule, facts, { allowEnded: true });
-  const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
-  if (edited === undefined) return { schedule, outcome: "unchanged" };
-  const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
-  const outcome = facts === undefined ? "created" : isRemoved ? "restored" : "updated";
-  return { schedule, outcome, passedOver, warnings, change: { ...change, record } };
 }
 
 function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly Diagnostic[] {

@@ -4,7 +4,7 @@ import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
-import { newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
+import { factsOf, newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -27,7 +27,9 @@ export interface JobOperations {
   loadRenamed(key: JobKey): Promise<readonly StoredJob[]>;
   /** Lists Jobs, newest first. */
   list(filter: JobFilter): Promise<readonly StoredJob[]>;
-  /** Returns those of the Jobs that retention keeps as the latest runs of their schedules. */
+  /** Exempts a Job from `keepDays`, but not from its own TTL, or ends that exemption. */
+  setKept(job: StoredJob, isKept: boolean): Promise<void>;
+  /** Returns those of the Jobs that retention keeps as latest runs, or because of `setKept`. */
   latestRuns(jobs: readonly StoredJob[]): Promise<readonly StoredJob[]>;
   /** Lists the ids next to a name, nearest first. */
   searchIds(search: NameSearch<"from" | "before">): Promise<readonly string[]>;
@@ -79,6 +81,10 @@ export function jobOperations(
       return load(await sql.query<JobKey>(sql.renamedJobKeys, [namespace, `${id}.`, `${id}/`]));
     },
     list: (filter) => store.listJobs(filter),
+    async setKept(job, isKept) {
+      const run = JSON.stringify({ ...factsOf(job), isKept: isKept || undefined });
+      await sql.query(sql.setJobFacts, [job.namespace, job.id, job.run ?? "", run]);
+    },
     async latestRuns(jobs) {
       const latest = await latestRunKeys(runtime, jobs);
       return jobs.filter((job) => latest.has(keyText(job)));

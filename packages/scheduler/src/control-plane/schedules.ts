@@ -14,6 +14,7 @@ import {
   suspend,
 } from "../schedules/edit.ts";
 import { trigger } from "../schedules/manual-runs.ts";
+import { applyOwned, pruneOwned } from "../schedules/owners.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
 import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/listing.ts";
 import type { NameSearch, StoredJob } from "./jobs.ts";
@@ -27,6 +28,19 @@ export interface ScheduleOperations {
     namespace: string,
     options: { readonly mustBeNew: boolean; readonly dryRun: boolean },
   ): Promise<Edited | undefined>;
+  /** Applies one schedule for an owner by the rules of `sync`, and removes none. */
+  applyOwned(
+    cronJob: CronJob,
+    namespace: string,
+    options: { readonly owner: string; readonly dryRun: boolean },
+  ): Promise<Edited>;
+  /** Removes the owner's schedules that `keep` lacks, as `sync` does. Returns their names. */
+  prune(
+    namespace: string,
+    options: { readonly owner: string; readonly keep: readonly string[] },
+  ): Promise<readonly string[]>;
+  /** Lists the schedules that have an owner, by namespace and name. */
+  owners(): Promise<readonly Record<"namespace" | "name" | "owner", string>[]>;
   /** Stops creating runs. */
   suspend(key: ScheduleKey): Promise<void>;
   /** Returns the occurrences that will not run. */
@@ -74,6 +88,9 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
   const { store } = runtime;
   return {
     apply: (cronJob, namespace, options) => applySchedule(runtime, cronJob, namespace, options),
+    applyOwned: (cronJob, namespace, options) => applyOwned(runtime, cronJob, namespace, options),
+    prune: (namespace, options) => pruneOwned(runtime, namespace, options),
+    owners: () => sql.query(sql.scheduleOwners, []),
     suspend: (key) => suspend(runtime, key),
     resume: (key, catchUp) => resume(runtime, key, catchUp),
     trigger: (key, triggerId) => trigger(runtime, key, triggerId),

@@ -46,6 +46,10 @@ function jobStatements({ table, rows, bytewise }: SqlDialect) {
     renamedJobKeys: `select namespace, id from ${jobs}
       where namespace = $1 and id like '%.%' and id ${bytewise} > $2 and id ${bytewise} < $3`,
 
+    /** $1 namespace, $2 id, $3 the facts as read, $4 the new ones. No transition writes them. */
+    setJobFacts: `update ${jobs} set run = $4
+      where namespace = $1 and id = $2 and coalesce(run, '') = $3`,
+
     /** $1 workers. */
     anyJobOfWorkers: `select i."value" as worker,
         (select j.id from ${jobs} j
@@ -82,6 +86,10 @@ function scheduleStatements(database: SqlDialect) {
   const schedules = table("schedules");
   const pausedUntil = `(select max(until_at) from ${table("pauses")}) as "pausedUntil"`;
   return {
+    scheduleOwners: `select namespace, name, owner from ${table("schedules")}
+      where owner is not null and deleted_at is null
+      order by namespace, name`,
+
     scheduleKeys: `select uid, namespace, name from ${schedules} where deleted_at is null`,
 
     /** $1 uids. */

@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
-import { readJob } from "../model/job-state.ts";
+import { isKept, readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keepsLatestRuns, keyText } from "../model/records.ts";
 import {
@@ -89,12 +89,13 @@ export async function heldKeys(
   return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
 }
 
-/** The keys of those Jobs that are kept as the latest runs of their schedules. */
+/** The keys of those Jobs that are kept as the latest runs of their schedules, or on request. */
 export async function latestRunKeys(
   { store, keep }: Runtime,
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
-  const runs = keepsLatestRuns(keep) ? jobs.filter((job) => job.scheduleUid !== undefined) : [];
+  const mayBeKept = (job: JobRecord): boolean => job.scheduleUid !== undefined || isKept(job);
+  const runs = keepsLatestRuns(keep) ? jobs.filter(mayBeKept) : [];
   return new Set(runs.length > 0 ? (await internalOf(store).latestRuns?.(runs))?.map(keyText) : []);
 }
 

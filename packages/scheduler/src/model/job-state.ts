@@ -56,6 +56,8 @@ export interface RunFacts {
   readonly parent?: ParentLink | undefined;
   /** Set for a Job that calls `onFailed`. */
   readonly failure?: FailureReport | undefined;
+  /** A control plane keeps the Job beyond `keepDays`, unless it has a TTL of its own. */
+  readonly isKept?: true | undefined;
 }
 
 /** Which call of `children` has created a Job. The parent is in the same namespace. */
@@ -117,6 +119,10 @@ export const factsOf = (given: Pick<JobRecord, "run">): RunFacts =>
 
 /** Avoids parsing the facts: `recordOfJob` makes `parent` the first field of their JSON. */
 export const isChild = ({ run }: JobRecord): boolean => run?.startsWith('{"parent":') === true;
+
+/** Avoids parsing the facts, which may be unreadable. */
+export const isKept = ({ run }: Pick<JobRecord, "run">): boolean =>
+  run?.includes('"isKept":true') === true;
 
 export const parentOf = (job: JobRecord): ParentLink | undefined =>
   isChild(job) ? factsOf(job).parent : undefined;

@@ -29,8 +29,10 @@ export function latestRunConditions({ table }: Pick<Dialect, "table">) {
         where k.schedule_uid = own.uid and k.last_at = ${at} and ${condition} limit 1)`,
     );
   return {
+    /** Also true for a Job with the fact `isKept`, which retention treats like a latest run. */
     job: (j: string): string =>
-      `(${j}.schedule_uid is not null and ${ofSchedule(j, hasRow(`k.job_id = ${j}.id`))})`,
+      `((${j}.run like '%"isKept":true%') is true
+        or ${j}.schedule_uid is not null and ${ofSchedule(j, hasRow(`k.job_id = ${j}.id`))})`,
 
     /** Also true for a run that is still active, which may become the latest. */
     ledgerRow: (l: string): string =>

@@ -1,0 +1,104 @@
+// The rules for schedules that have an owner, which `sync` and the control plane share.
+
+import { quote } from "@mesh/input";
+import { typeError } from "../model/errors.ts";
+import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
+import { scheduleLabel } from "../model/schedule.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
+import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
+import { emitPassedOver, planEdit, prepareSchedule, removalOf, warningsOf } from "./edit.ts";
+
+/** Applies one schedule as `sync` does, and removes none. A restored one counts as created. */
+export async function applyOwned(
+  runtime: Runtime,
+  cronJob: CronJobInput,
+  namespace: string,
+  { owner, dryRun }: { readonly owner: string; readonly dryRun: boolean },
+): Promise<Edited> {
+  const schedule = prepareSchedule(runtime, cronJob, namespace);
+  const { identity, spec } = schedule;
+  const {
+    outcome,
+    before,
+    after,
+    passedOver,
+    warnings = [],
+  } = await partsOf(runtime.store).editSchedules(
+    { namespace, owner, names: [identity.name] },
+    (stored) => {
+      const step = planStep(runtime, schedule, latestByName(stored).get(identity.name), owner);
+      return { answer: step, changes: dryRun || step.change === undefined ? [] : [step.change] };
+    },
+  );
+  if (!dryRun) emitPassedOver(runtime, identity, passedOver);
+  const edited = { after, passedOver, warnings: [...warnings, ...warningsOf(runtime, spec)] };
+  return outcome === "restored"
+    ? { ...edited, outcome: "created" }
+    : { ...edited, outcome, before };
+}
+
+/** Removes the owner's schedules that `keep` lacks, as `sync` does. Returns their names. */
+export function pruneOwned(
+  runtime: Runtime,
+  namespace: string,
+  { owner, keep }: { readonly owner: string; readonly keep: readonly string[] },
+): Promise<readonly string[]> {
+  return partsOf(runtime.store).editSchedules({ namespace, owner, names: [] }, (stored) => {
+    const removals = planRemovals(runtime, stored, new Set(keep));
+    const answer = removals.map(({ record }) => record.name).sort();
+    return { answer, changes: removals };
+  });
+}
+
+/** The last holder of each name, which may be a removed schedule. */
+export function latestByName(stored: readonly ScheduleFacts[]): ReadonlyMap<string, ScheduleFacts> {
+  const oldestFirst = stored.toSorted((a, b) => compareAge(a.record, b.record));
+  return new Map(oldestFirst.map((facts) => [facts.record.name, facts]));
+}
+
+/** A removal keeps the owner, so that `planStep` can restore the schedule. */
+export function planRemovals(
+  runtime: Runtime,
+  stored: readonly ScheduleFacts[],
+  listed: ReadonlySet<string>,
+): readonly ScheduleChange[] {
+  return stored
+    .filter(({ record }) => !listed.has(record.name))
+    .map((facts) => ({ record: removalOf(runtime, facts) }));
+}
+
+/** What happens to one schedule of the list. */
+export interface Step extends Omit<PlannedEdit, "outcome"> {
+  readonly schedule: PreparedSchedule;
+  readonly outcome: PlannedEdit["outcome"] | "restored";
+}
+
+/** Only the last holder of a name may continue: an earlier checkpoint would repeat its runs. */
+function compareAge(a: ScheduleRecord, b: ScheduleRecord): number {
+  return (a.deletedAt ?? Infinity) - (b.deletedAt ?? Infinity) || a.baseAt - b.baseAt;
+}
+
+/** Creates, updates, adopts or restores a schedule. Throws if it has another owner. */
+export function planStep(
+  runtime: Runtime,
+  schedule: PreparedSchedule,
+  latest: ScheduleFacts | undefined,
+  owner: string,
+): Step {
+  const isRemoved = latest?.record.deletedAt !== undefined;
+  const previousOwner = latest?.record.owner;
+  if (!isRemoved && (previousOwner ?? owner) !== owner) {
+    const what = `${scheduleLabel(schedule.identity)} belongs to the owner ${quote(previousOwner)}`;
+    throw typeError("invalidArgument", `${what}: rename it, or sync that owner without it first`);
+  }
+  // `remove` clears the owner, so only a removal by `sync` is undone.
+  const facts = isRemoved && previousOwner === undefined ? undefined : latest;
+  // A list that was valid once must stay valid, also on an empty database.
+  const { change, ...edit } = planEdit(runtime, schedule, facts, { allowEnded: true });
+  const edited = change?.record ?? (isRemoved || !previousOwner ? facts?.record : undefined);
+  if (edited === undefined) return { ...edit, schedule, outcome: "unchanged" };
+  const record = { ...edited, owner, deletedAt: undefined, wakeAt: runtime.store.now() };
+  const outcome = facts === undefined ? "created" : isRemoved ? "restored" : "updated";
+  return { ...edit, schedule, outcome, change: { ...change, record } };
+}
