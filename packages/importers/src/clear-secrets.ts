@@ -2,6 +2,7 @@
 import type { Manifest } from "@mesh/declaration";
 import { hideSecrets, isSecretVariable } from "@mesh/input";
 import type { Entry } from "./entry.ts";
+import { machineName } from "./machine-names.ts";
 import { plainName } from "./names.ts";
 
 /** A quoted source without these values, and without what else looks like a secret. */
@@ -18,13 +19,15 @@ export function withoutSecrets(entry: Entry): Entry {
   const secrets = [...new Set(found.map(({ name }) => name))];
   // Notes name variables but never quote their values, so masking could only garble advice.
   const notes = [...entry.notes];
-  if (secrets.length > 0) notes.push(`it has ${secretAdvice(secrets)}`);
+  if (secrets.length > 0) notes.push(`it has ${secretAdvice(secrets, entry)}`);
   return { ...entry, original, notes, secrets };
 }
 
 /** Names what was found and says what to do with it, in several lines. */
-export function secretAdvice(names: readonly string[]): string {
-  const secret = plainName(names[0] ?? "");
+export function secretAdvice(names: readonly string[], entry?: Entry): string {
+  const [first] = entry?.manifests ?? [];
+  const placement = first?.kind === "CronJob" ? first.jobTemplate.placement : undefined;
+  const secret = machineName(plainName(names[0] ?? ""), placement);
   const env = (names[0] ?? "").toUpperCase().replaceAll("-", "_");
   return [
     `what looks like a secret (${names.join(", ")}): keep it out of the file`,

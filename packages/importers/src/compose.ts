@@ -12,6 +12,7 @@ import {
   USER_NOTE,
   warningEntry,
 } from "./entry.ts";
+import { withMachineNames } from "./machine-names.ts";
 import { createNames } from "./names.ts";
 import { readOfeliaIni } from "./ofelia-ini.ts";
 import { readOfeliaSchedule } from "./ofelia-schedule.ts";
@@ -105,7 +106,7 @@ function importJobs(
     project: { file: compose, directory: options.directory?.replaceAll("$", () => "$$") },
     claimFor: createClaimNames(),
   };
-  const converted = withOffers(jobs.map((job) => entryOf(job, context)));
+  const converted = withOffers(withMachineNames(jobs.map((job) => entryOf(job, context))));
   const entries = [...withSecretVariables(converted), ...others];
   return { entries, timeZone: admitTimeZone(zone.timeZone).ok ? zone.timeZone : "UTC" };
 }

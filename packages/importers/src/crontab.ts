@@ -11,6 +11,7 @@ import { type Destination, warningsOf } from "./crontab-warnings.ts";
 import { checked, type Entry, LEAST_REQUESTS, NEVER_LATE, ON_CONTAINER_NODES } from "./entry.ts";
 import { type Exclusion, exclusionsOf } from "./flock.ts";
 import { listPaths, nameOfCommand, pathsOfCommand } from "./host-command.ts";
+import { withMachineNames } from "./machine-names.ts";
 import { createNames } from "./names.ts";
 import { withOffers } from "./offers.ts";
 import { withSecretVariables } from "./secret-variables.ts";
@@ -52,7 +53,7 @@ export function importCrontab(text: string, options: CrontabOptions): readonly E
       entries.push(entryOf(line, at, exclusionOf(line)));
     }
   }
-  return withSecretVariables(withOffers(entries));
+  return withSecretVariables(withOffers(withMachineNames(entries)));
 }
 
 interface Place extends CrontabOptions {

@@ -5,6 +5,7 @@ export { importCrontab } from "./crontab.ts";
 export type { Entry, HostMount, ImportOptions, RunAs, Search } from "./entry.ts";
 export { formatOf } from "./file-format.ts";
 export { importKubernetes } from "./kubernetes.ts";
+export { asStored, isSamePlacement, machineName, selectsNodes } from "./machine-names.ts";
 export { hasMoved, type NextStart, nextStarts } from "./next-starts.ts";
 export { isWithin, offersOf } from "./offers.ts";
 export { isUserName } from "./user-column.ts";

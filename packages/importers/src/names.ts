@@ -1,6 +1,6 @@
 import { isLabel } from "@mesh/input";
 
-const MAX_NAME = 40;
+export const MAX_NAME = 40;
 
 /** Gives each manifest a name of its own that the rules allow, near to what is preferred. */
 export function createNames(maxLength = MAX_NAME): (preferred: string) => string {

@@ -140,7 +140,7 @@ function secretLines(entries: readonly Entry[]): readonly string[] {
   if (holders.length === 0) return [];
   const names = new Set(holders.flatMap(({ secrets = [] }) => secrets));
   const locations = holders.map(({ place }) => place).join(", ");
-  return ["", `warning: ${locations}: ${secretAdvice([...names])}`].flatMap((text) =>
+  return ["", `warning: ${locations}: ${secretAdvice([...names], holders[0])}`].flatMap((text) =>
     text.split("\n"),
   );
 }

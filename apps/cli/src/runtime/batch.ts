@@ -19,12 +19,14 @@ export interface Step {
 /**
  * Runs the steps in order and prints each result at once. A rejected step does not stop the others,
  * but fails the command at the end. If the server becomes unreachable, it stops and lists the steps
- * not tried. `done` is the word for success, such as `applied`.
+ * not tried. `done` is the word for success, such as `applied`. `finish` runs only if every step
+ * has succeeded, and its results follow theirs.
  */
 export async function oneByOne(
   context: Context,
   steps: readonly Step[],
   done: string,
+  finish?: () => Promise<readonly StepResult[]>,
 ): Promise<void> {
   const { json, paint, s } = context;
   const results: object[] = [];
@@ -55,7 +57,14 @@ export async function oneByOne(
       if (!json) for (const line of formatFailure(failure, paint).lines) s.terminal.err(line);
     }
   }
-  printData();
+  try {
+    for (const { data, lines } of (failures.length === 0 && (await finish?.())) || []) {
+      results.push(data);
+      if (!json) for (const line of lines) s.terminal.out(line);
+    }
+  } finally {
+    printData();
+  }
   if (failures.length === 0) return;
   throw cannot("partly", `${failures.length} of ${steps.length} could not be ${done}`);
 }

@@ -10,9 +10,11 @@ import {
   fileOption,
   filesOf,
   type GivenFiles,
+  type GivenManifest,
   manifestName,
   readGoodManifests,
   recursiveOption,
+  resolveNames,
   unpinnedFrames,
 } from "../../input/manifest-files.ts";
 import { examples } from "../../output/help.ts";
@@ -20,8 +22,15 @@ import { oneByOne, type Step, type StepResult } from "../../runtime/batch.ts";
 import type { Context } from "../../runtime/command-context.ts";
 import { contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
+import {
+  checkOwnerOptions,
+  cronJobNames,
+  type OwnerOptions,
+  ownerOption,
+  previewPrune,
+} from "./prune.ts";
 
-interface ApplyOptions extends GivenFiles {
+interface ApplyOptions extends GivenFiles, OwnerOptions {
   readonly replace: boolean;
   readonly dryRun: boolean;
 }
@@ -41,18 +50,25 @@ function addApply(program: Command, s: Surroundings): void {
     .option(...recursiveOption)
     .option("--dry-run", "preview the changes without applying them", false)
     .option("--replace", "replace a finished Job with the same name and a different spec", false)
+    .option(...ownerOption)
+    .option("--prune", "delete the owner's CronJobs in the namespace that the files lack", false)
     .addHelpText("after", "\nA file may hold several documents (---): Module, Job, CronJob.")
     .addHelpText(
       "after",
       examples(
         "mesh apply -f backup.yaml --dry-run  # preview the changes and next runs",
         "mesh apply -f schedules/             # every manifest of a folder",
+        "mesh apply -f schedules/ --prune --owner infra",
         "mesh apply -f - < backup.yaml",
       ),
     )
     .action(async (more: string[], options: ApplyOptions, command: Command) => {
       const context = contextOf(command, s);
-      const given = await readGoodManifests(filesOf("apply", options, more), s, options);
+      const read = await readGoodManifests(filesOf("apply", options, more), s, options);
+      checkOwnerOptions(options, read);
+      const given = await resolveNames(context, read);
+      // The preview refuses an old server and another owner's CronJob before anything changes.
+      const previewed = await previewPrune(context, given, options);
       const changed: Manifest[] = [];
       const steps = given.map(({ manifest }): Step => {
         const run = async () => {
@@ -63,7 +79,9 @@ function addApply(program: Command, s: Surroundings): void {
         return { name: manifestName(manifest), run };
       });
       try {
-        await oneByOne(context, steps, "applied");
+        await oneByOne(context, steps, "applied", () =>
+          pruneOthers(context, given, previewed, options),
+        );
       } finally {
         warnOfUnpinned(context, changed);
         if (options.dryRun && !context.json) s.terminal.out(nothingDone);
@@ -81,8 +99,8 @@ function addCreate(program: Command, s: Surroundings): void {
     .addHelpText("after", examples("mesh create -f import.yaml"))
     .action(async (more: string[], options: GivenFiles, command: Command) => {
       const context = contextOf(command, s);
-      const given = await readGoodManifests(filesOf("create", options, more), s, options);
-      const manifests = given.map(({ manifest }) => manifest);
+      const read = await readGoodManifests(filesOf("create", options, more), s, options);
+      const manifests = (await resolveNames(context, read)).map(({ manifest }) => manifest);
       const steps = manifests.map((manifest): Step => {
         if (manifest.kind === "Module") {
           const help = "use mesh apply -f";
@@ -109,7 +127,7 @@ const nothingDone = "This was a dry run: nothing on the server has changed.";
 async function applyOne(
   context: Context,
   manifest: Manifest,
-  { replace, dryRun }: { readonly replace: boolean; readonly dryRun: boolean },
+  { replace, dryRun, owner }: ApplyOptions,
 ): Promise<ApplyAnswer> {
   const { client, namespace } = context;
   const options = { dryRun: dryRun || undefined };
@@ -121,8 +139,25 @@ async function applyOne(
         .applyJob(namespace, manifest, { ...options, replace: replace || undefined })
         .catch((error: unknown) => rejectJob(context, manifest, error));
     case "CronJob":
-      return client.applyCronJob(namespace, manifest, options);
+      return client.applyCronJob(namespace, manifest, { ...options, owner });
   }
+}
+
+async function pruneOthers(
+  { client, namespace, paint }: Context,
+  given: readonly GivenManifest[],
+  previewed: readonly string[],
+  { prune, owner, dryRun }: ApplyOptions,
+): Promise<readonly StepResult[]> {
+  if (!prune || owner === undefined) return [];
+  const keep = cronJobNames(given);
+  const pruned = dryRun
+    ? previewed
+    : (await client.pruneCronJobs(namespace, { owner, keep })).pruned;
+  return pruned.map((name) => ({
+    data: { name: `cronjob/${name}`, outcome: "pruned", ...(dryRun ? { dryRun } : {}) },
+    lines: [`cronjob/${name} ${paint(dryRun ? "would be pruned" : "pruned", "yellow")}`],
+  }));
 }
 
 /** Adds the differences to the error for a Job that already exists with another definition. */

@@ -1,5 +1,6 @@
 import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
+import type { CronJobView } from "@mesh/protocol";
 import type { Command } from "commander";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
@@ -11,6 +12,7 @@ import {
   manifestName,
   readGoodManifests,
   recursiveOption,
+  resolveNames,
 } from "../../input/manifest-files.ts";
 import { examples } from "../../output/help.ts";
 import { lineDiff, paintDiff } from "../../output/line-diff.ts";
@@ -19,6 +21,7 @@ import { printable } from "../../output/paint.ts";
 import type { Context } from "../../runtime/command-context.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
+import { checkOwnerOptions, type OwnerOptions, ownerOption, previewPrune } from "./prune.ts";
 
 /** `mesh diff`: what an apply would change, as a unified diff. */
 export function addDiffCommand(program: Command, s: Surroundings): void {
@@ -28,6 +31,8 @@ export function addDiffCommand(program: Command, s: Surroundings): void {
     .argument("[file...]", "additional files, for example from *.yaml")
     .option(...fileOption)
     .option(...recursiveOption)
+    .option(...ownerOption)
+    .option("--prune", "also show the CronJobs that apply --prune would delete", false)
     .addHelpText(
       "after",
       `
@@ -35,24 +40,31 @@ Formatting and explicit default values are ignored.
 Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
     )
     .addHelpText("after", examples("mesh diff -f backup.yaml", "mesh diff -R -f schedules/"))
-    .action(async (more: string[], options: GivenFiles, command: Command) => {
+    .action(async (more: string[], options: GivenFiles & OwnerOptions, command: Command) => {
       const context = contextOf(command, s);
-      const given = await readGoodManifests(filesOf("diff", options, more), s, options);
+      const read = await readGoodManifests(filesOf("diff", options, more), s, options);
+      checkOwnerOptions(options, read);
+      const given = await resolveNames(context, read).catch(comparisonFailed);
       const compared = [];
       for (const one of given) compared.push({ ...one, before: await storedOf(context, one) });
+      const pruned = await prunedBy(context, given, options).catch(comparisonFailed);
       const different = compared.filter(({ before, manifest }) => differs(before, manifest));
-      const data = compared.map(({ before, manifest }) => ({
-        name: manifestName(manifest),
-        differs: differs(before, manifest),
-        ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
-      }));
-      show(context, data, () =>
-        different.flatMap(({ file, manifest, before }) => [
+      const data = [
+        ...compared.map(({ before, manifest }) => ({
+          name: manifestName(manifest),
+          differs: differs(before, manifest),
+          ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
+        })),
+        ...pruned.map((one) => ({ name: manifestName(one), differs: true, pruned: true })),
+      ];
+      show(context, data, () => [
+        ...different.flatMap(({ file, manifest, before }) => [
           ...titleLines(context.paint, manifestName(manifest), { file, isNew: !before }),
           ...diffLines(before, manifest).map((line) => paintDiff(line, context.paint)),
         ]),
-      );
-      if (different.length > 0) throw new CommandError(somethingDiffers);
+        ...pruned.flatMap((one) => removalLines(context.paint, one)),
+      ]);
+      if (different.length + pruned.length > 0) throw new CommandError(somethingDiffers);
     });
 }
 
@@ -80,16 +92,43 @@ async function storedOf(
         const { state } = await client.job(namespace, manifest.name);
         return { kind: "Job", ...state.job.spec };
       }
-      case "CronJob": {
-        const { schedule, jobTemplate } = await client.cronJob(namespace, manifest.name);
-        return { kind: "CronJob", ...schedule.spec, jobTemplate };
-      }
+      case "CronJob":
+        return manifestOf(await client.cronJob(namespace, manifest.name));
     }
   } catch (error) {
     if (isNotFound(error)) return undefined;
-    const failure = failureOf(error, manifestName(manifest));
-    throw failure === undefined ? error : new CommandError({ ...failure, exitCode: 2 });
+    return comparisonFailed(error, manifestName(manifest));
   }
+}
+
+function comparisonFailed(error: unknown, subject?: string): never {
+  const failure = failureOf(error, subject);
+  throw failure === undefined ? error : new CommandError({ ...failure, exitCode: 2 });
+}
+
+function manifestOf({ schedule, jobTemplate }: CronJobView): Manifest {
+  return { kind: "CronJob", ...schedule.spec, jobTemplate };
+}
+
+/** The stored CronJobs that an apply with these options would delete. */
+async function prunedBy(
+  context: Context,
+  given: readonly GivenManifest[],
+  options: OwnerOptions,
+): Promise<readonly Manifest[]> {
+  const pruned: Manifest[] = [];
+  for (const name of await previewPrune(context, given, options)) {
+    pruned.push(manifestOf(await context.client.cronJob(context.namespace, name)));
+  }
+  return pruned;
+}
+
+function removalLines(paint: Paint, manifest: Manifest): readonly string[] {
+  return [
+    paint(`--- ${manifestName(manifest)} on the server`, "bold"),
+    paint("+++ /dev/null", "bold"),
+    ...lineDiff(formatManifestYaml(manifest), "").map((line) => paintDiff(line, paint)),
+  ];
 }
 
 function titleLines(

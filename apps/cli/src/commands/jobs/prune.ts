@@ -1,0 +1,73 @@
+import { quote } from "@mesh/input";
+import { isApiError } from "@mesh/protocol";
+import { badInput, cannot } from "../../errors/command-error.ts";
+import type { GivenManifest } from "../../input/manifest-files.ts";
+import type { Context } from "../../runtime/command-context.ts";
+
+/** The options that `apply` and `diff` share. */
+export interface OwnerOptions {
+  readonly owner?: string | undefined;
+  readonly prune: boolean;
+}
+
+export const ownerOption = [
+  "--owner <name>",
+  "who applies these CronJobs, such as the name of a repository",
+] as const;
+
+/** Throws for options that are incomplete, or that would prune everything by mistake. */
+export function checkOwnerOptions(
+  { owner, prune }: OwnerOptions,
+  given: readonly GivenManifest[],
+): void {
+  if (owner === "" || (prune && owner === undefined)) {
+    const message = prune ? "--prune needs an owner" : "--owner is empty";
+    throw badInput(
+      "usage.prune",
+      message,
+      "give --owner NAME, the same in every apply of these files",
+    );
+  }
+  if (prune && given.length === 0) {
+    const help = "to delete the last CronJob: mesh delete cronjob NAME";
+    throw badInput("usage.prune", "no manifest was found; nothing was pruned", help);
+  }
+}
+
+/**
+ * Returns the names that a prune would delete; none without `--prune`. Throws if the server has no
+ * owners, or if a given CronJob has another owner.
+ */
+export async function previewPrune(
+  context: Context,
+  given: readonly GivenManifest[],
+  { owner, prune }: OwnerOptions,
+): Promise<readonly string[]> {
+  if (owner === undefined) return [];
+  const { client, namespace, s } = context;
+  const { cronJobs } = await client.owners().catch((error: unknown) => {
+    if (!isApiError(error) || error.error.code !== "route.unknown") throw error;
+    const message = "the server is too old for --owner and --prune; nothing was changed";
+    throw cannot("prune.unsupported", message, "upgrade the server");
+  });
+  const keep = new Set(cronJobNames(given));
+  const here = cronJobs.filter((one) => one.namespace === namespace);
+  const taken = here.find((one) => keep.has(one.name) && one.owner !== owner);
+  if (taken !== undefined) {
+    const message = `cronjob/${taken.name} belongs to the owner ${quote(taken.owner)}`;
+    const help = "rename it, or first remove it from that owner's files and prune";
+    throw cannot("cronjob.other-owner", `${message}; nothing was changed`, help);
+  }
+  if (!prune) return [];
+  const elsewhere = cronJobs.filter((one) => one.owner === owner && one.namespace !== namespace);
+  if (elsewhere.length > 0) {
+    const others = [...new Set(elsewhere.map((one) => one.namespace))].join(", ");
+    s.terminal.err(`note: only ${namespace} is pruned; this owner also has CronJobs in ${others}`);
+  }
+  return here.filter((one) => one.owner === owner && !keep.has(one.name)).map(({ name }) => name);
+}
+
+/** The names that a prune must keep. */
+export function cronJobNames(given: readonly GivenManifest[]): readonly string[] {
+  return given.flatMap(({ manifest }) => (manifest.kind === "CronJob" ? [manifest.name] : []));
+}
