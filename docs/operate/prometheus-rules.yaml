@@ -74,6 +74,11 @@ groups:
         annotations:
           summary: "Node {{ $labels.name }} has two agents"
           description: "mesh status shows the cause and what to do."
+      - alert: MeshNodeAhead
+        expr: max by (namespace, name) (mesh_problems{kind="ahead"}) > 0
+        annotations:
+          summary: "Node {{ $labels.name }} has newer modules than the server"
+          description: "mesh status shows the cause and what to do."
       - alert: MeshSchedulesLate
         expr: max(mesh_schedules_overdue_seconds) > 60
         for: 1m

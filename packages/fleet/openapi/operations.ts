@@ -199,6 +199,10 @@ const NODES: Operations = {
     body: requestSchema(nodeBody),
     response: ref("NodeView"),
   },
+  "POST /v1/nodes/{name}/sync": {
+    does: "Replaces the modules of a node that is ahead of the server with the server's",
+    response: ref("NodeView"),
+  },
   "DELETE /v1/nodes/{name}": {
     does: "Removes a node that is not ready, with its token, modules and volume claims",
   },

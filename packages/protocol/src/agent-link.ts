@@ -103,6 +103,11 @@ export const pollRequestSchema = v.strictObject({
   ...sender,
   /** The generation of the declaration that the node got last, whether or not it refused it. */
   generation: v.optional(count),
+  /**
+   * The modules of the declaration that the node accepted last, in a poll without `isCurrent`.
+   * `hash` is the hexadecimal SHA-256 of the hashes of a module's resources, joined with commas.
+   */
+  modules: v.optional(list(v.strictObject({ module: name, hash: name }), 10_000)),
   /** The node has got every response since the last one that had everything. */
   isCurrent: v.optional(v.boolean()),
   /** Tasks that the node is already stopping: it need not be asked again. */

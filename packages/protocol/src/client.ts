@@ -182,6 +182,8 @@ export interface MeshClient extends DashboardCalls {
   nodeClaims(name: string): Promise<readonly ClaimView[]>;
   /** A cordoned node gets no new tasks. Those that it has go on. */
   cordonNode(name: string, cordoned: boolean): Promise<NodeView>;
+  /** Replaces the modules of a node that is `ahead` with the server's. */
+  syncNode(name: string): Promise<NodeView>;
   /** Removes a node that is not ready, with its token, modules and volume claims. */
   removeNode(name: string): Promise<void>;
   /** Ends the node's token. The node can join again with a new join token. */
@@ -264,6 +266,7 @@ export function createClient(options: {
     nodeTasks: (name) => list(at("nodes", name, "tasks"), ALL),
     nodeClaims: (name) => list(at("nodes", name, "claims"), ALL),
     cordonNode: (name, cordoned) => call("PUT", at("nodes", name), { cordoned }),
+    syncNode: (name) => call("POST", at("nodes", name, "sync")),
     removeNode: (name) => call("DELETE", at("nodes", name)),
     revokeNode: (name) => call("DELETE", at("nodes", name, "token")),
     createJoinToken: (o) => call("POST", at("join-tokens"), { ...o }),

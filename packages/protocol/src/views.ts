@@ -137,6 +137,8 @@ export interface NodeView {
   readonly modules: readonly string[];
   /** The generation of the newest declaration for the node. `status` says if it is applied. */
   readonly generation: number;
+  /** It has newer modules than the server, as after a restore, and gets no declaration. */
+  readonly ahead?: boolean;
   readonly status?: NodeStatus;
   /** Absent if its policy offers no folder, network or user. */
   readonly offers?: {

@@ -174,6 +174,7 @@ const calls: readonly [string, (client: MeshClient) => Promise<unknown>, string,
   ["outputPage", (c) => c.outputPage("r1", { from: 2 }), "GET /v1/output/r1?from=2"],
   ["output", (c) => c.output("r1", { from: 2 }), "GET /v1/output/r1?from=2"],
   ["nodeTasks", (c) => c.nodeTasks("a"), "GET /v1/nodes/a/tasks"],
+  ["syncNode", (c) => c.syncNode("a"), "POST /v1/nodes/a/sync"],
   ["cordonNode", (c) => c.cordonNode("a", true), "PUT /v1/nodes/a", { cordoned: true }],
   [
     "createJoinToken",

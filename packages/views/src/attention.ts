@@ -46,6 +46,7 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     unhealthy: `has been unable to run work since ${since}`,
     duplicated: `has had two agents since ${since}`,
     undelivered: `has accepted no alert since ${since}`,
+    ahead: `has had newer modules than the server since ${since}`,
     node: "cannot apply a module",
     container: `failed ${span}`,
   };

@@ -110,6 +110,7 @@ export type Attention = {
     | "lost"
     | "unhealthy"
     | "duplicated"
+    | "ahead"
     | "rateLimited"
     | "missed"
     | "undelivered"

@@ -244,7 +244,8 @@ function scheduleState({ problem, schedule, active }: CronJobView, isPaused: boo
 }
 
 /** Whether the node has applied the newest declaration and holds all of it. */
-export function currentText({ status, generation }: NodeView): string {
+export function currentText({ status, generation, ahead }: NodeView): string {
+  if (ahead) return "no (ahead of the server)";
   if (status === undefined) return "unknown";
   if (status.generation !== generation) return `no (${status.generation} of ${generation})`;
   const { length } = status.problems;

@@ -174,6 +174,7 @@ create table nodes (
   volumes_folder text,
   agent_id text,
   second_agent text,
+  hold text,
   primary key (name)
 );
 

@@ -222,7 +222,8 @@ create table mesh_nodes (
   unhealthy_at bigint,
   volumes_folder text,
   agent_id text,
-  second_agent text
+  second_agent text,
+  hold text
 );
 
 create table mesh_open_problems (

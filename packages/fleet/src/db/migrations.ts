@@ -59,6 +59,8 @@ export const MIGRATIONS: readonly Migration[] = [
     `alter table ${of("nodes")} add column second_agent text`,
   ],
   alertTables,
+  // A node keeps modules that are newer than a restored database.
+  ({ of }) => [`alter table ${of("nodes")} add column hold text`],
 ];
 
 /** Brings the fleet's tables up to date. */

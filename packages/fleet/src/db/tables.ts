@@ -50,6 +50,7 @@ export const NODE: Columns = [
   ["unhealthyAt", "unhealthy_at", "bigint"],
   ["agentId", "agent_id", "text"],
   ["secondAgent", "second_agent", "text"],
+  ["hold", "hold", "text"],
 ];
 
 export const EVENT: Columns = [
@@ -138,4 +139,6 @@ export interface NodeRecord {
   /** The agent that it belongs to, and as JSON the one that was refused last. */
   readonly agentId?: string | undefined;
   readonly secondAgent?: string | undefined;
+  /** A `Hold` as JSON. While it is set, the node gets no declaration. */
+  readonly hold?: string | undefined;
 }

@@ -5,7 +5,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
-import { refreshDeclaration } from "../nodes/modules.ts";
+import { compareWithAgent } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks } from "../nodes/registry.ts";
 import { assignmentsOf } from "./assignments.ts";
 
@@ -36,19 +36,23 @@ export async function handlePoll(
   return waitForChanges(fleet, node, request, poller);
 }
 
-/** Returns the node, after raising its generation if the agent has seen a higher one. */
+/** Returns the node, after holding it if its agent is ahead of the server. */
 export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<NodeRecord> {
   const { node: name, generation = 0 } = request;
   const node = await requireOwnAgent(fleet, request);
-  if (generation <= node.generation) return node;
+  if (generation <= node.generation && node.hold === undefined) return node;
   if (generation > HIGHEST_GENERATION) {
     const message = `unknown declaration generation ${generation}`;
     const help = "stop the agent, and start it with a new data folder";
     throw refusal(400, "poll.generation", message, help);
   }
-  await refreshDeclaration(fleet, name, { atLeast: generation + 1 });
+  await compareWithAgent(fleet, name, { generation, modules: request.modules });
   return requireNode(fleet, name);
 }
+
+/** Whether the agent is sent the node's declaration. */
+const needsDeclaration = (node: NodeRecord, generation: number | undefined): boolean =>
+  node.hold === undefined && generation !== node.generation;
 
 export async function fullResponse(
   fleet: Fleet,
@@ -58,7 +62,7 @@ export async function fullResponse(
   const placed = await fleet.scheduler.assignments.list(node.name);
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);
-  const isNew = generation !== node.generation;
+  const isNew = needsDeclaration(node, generation);
   return {
     isWhole: true,
     ...(isNew ? { declaration: declarationOf(node) } : {}),
@@ -75,7 +79,7 @@ async function changesFor(
   const placed = await fleet.scheduler.assignments.listStopping(node.name);
   const tasks = await assignmentsOf(fleet, node, placed);
   const toStop = tasks.filter(({ taskId }) => !stopping.includes(taskId));
-  const isNew = generation !== node.generation;
+  const isNew = needsDeclaration(node, generation);
   if (toStop.length === 0 && !isNew) return undefined;
   return { isWhole: false, ...(isNew ? { declaration: declarationOf(node) } : {}), tasks: toStop };
 }

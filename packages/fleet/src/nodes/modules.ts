@@ -4,14 +4,24 @@ import {
   type ModuleManifest,
   renderDeclaration,
 } from "@mesh/declaration";
-import type { ApplyAnswer, ModuleView } from "@mesh/protocol";
+import type { ApplyAnswer, ModuleView, PollRequest } from "@mesh/protocol";
 import type { Run } from "@mesh/scheduler/control-plane";
 import type { Admitted } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { isSameJson } from "../db/json.ts";
 import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
+import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { requireNode } from "./registry.ts";
+import {
+  type Choice,
+  differences,
+  type Hold,
+  holdOf,
+  newHold,
+  recordChoice,
+  saveHold,
+} from "./hold.ts";
+import { nodeEvent, requireNode } from "./registry.ts";
 
 interface Module {
   readonly manifest: ModuleManifest;
@@ -41,7 +51,9 @@ function statements({ database }: Fleet) {
     assign: `insert into ${assignments} (module, node) values ($1, $2)
       on conflict do nothing returning node`,
     unassign: `delete from ${assignments} where module = $1 and node = $2 returning node`,
-    declaration: `select declaration, generation from ${nodes} where name = $1`,
+    // The update locks the row, because a poll and a command on two servers may both change it.
+    declaration: `update ${nodes} set hold = hold where name = $1
+      returning declaration, generation, hold`,
     declare: `update ${nodes} set declaration = $2, generation = $3 where name = $1`,
   };
 }
@@ -60,24 +72,81 @@ export async function declarationFor(
   );
 }
 
+async function readDeclared(fleet: Fleet, node: string, run: Run) {
+  const [row] = await run(statements(fleet).declaration, [node]);
+  return (
+    row && {
+      declaration: JSON.parse(row.declaration as string) as HostDeclaration,
+      generation: row.generation as number,
+      hold: holdOf({ hold: (row.hold as string | null) ?? undefined }),
+    }
+  );
+}
+
 /**
- * Renders the node's declaration anew. Its generation grows only when the content differs, or to
- * `atLeast`: a node that has seen a higher one than the server remembers refuses to go back.
+ * Renders the node's declaration anew, and ends a hold that has no differences left or is
+ * overridden. The generation grows only when the content differs, or to pass that of a held agent,
+ * which refuses to go back. Returns whether anything changed.
  */
-export async function refreshDeclaration(
+async function refreshDeclaration(
   fleet: Fleet,
   node: string,
-  { atLeast = 0, run = fleet.database.run }: { readonly atLeast?: number; readonly run?: Run } = {},
+  { run, overridesHold = false }: { readonly run: Run; readonly overridesHold?: boolean },
+): Promise<boolean> {
+  const stored = await readDeclared(fleet, node, run);
+  if (stored === undefined) return false;
+  const { declaration, generation, hold } = stored;
+  const fresh = await declarationFor(fleet, node, generation, run);
+  const endsHold = hold !== undefined && (overridesHold || differences(hold, fresh)?.length === 0);
+  if (endsHold) await saveHold(fleet, node, undefined, run);
+  else if (isSameJson({ ...declaration, generation }, fresh)) return false;
+  const next = Math.max(generation, endsHold ? (hold.agent?.generation ?? 0) : 0) + 1;
+  await run(statements(fleet).declare, [
+    node,
+    JSON.stringify({ ...fresh, generation: next }),
+    next,
+  ]);
+  return true;
+}
+
+/** Starts, updates or ends a node's hold, from what its agent reports in a poll. */
+export async function compareWithAgent(
+  fleet: Fleet,
+  node: string,
+  reported: { readonly generation: number; readonly modules: PollRequest["modules"] },
 ): Promise<void> {
-  const sql = statements(fleet);
-  const [row] = await run(sql.declaration, [node]);
-  if (row === undefined) return;
-  const { generation } = row as { generation: number };
-  const now = JSON.parse(row.declaration as string) as HostDeclaration;
-  const fresh = await declarationFor(fleet, node, Math.max(generation + 1, atLeast), run);
-  const isSame = isSameJson({ ...now, generation: 0 }, { ...fresh, generation: 0 });
-  if (isSame && generation >= atLeast) return;
-  await run(sql.declare, [node, JSON.stringify(fresh), fresh.generation]);
+  const { generation } = reported;
+  const isReleased = await fleet.database.transact(async (run) => {
+    const stored = await readDeclared(fleet, node, run);
+    if (stored === undefined) return false;
+    const before = stored.hold ?? newHold(stored.generation);
+    if (generation <= before.knownGeneration) {
+      await saveHold(fleet, node, undefined, run);
+      return false;
+    }
+    const known = before.agent?.generation === generation ? before.agent.modules : undefined;
+    const since = before.agent?.since ?? fleet.scheduler.now();
+    const modules = reported.modules ?? known;
+    const hold: Hold = { ...before, agent: { generation, modules, since } };
+    if (isSameJson(hold, before)) return false;
+    await saveHold(fleet, node, hold, run);
+    return refreshDeclaration(fleet, node, { run });
+  });
+  if (isReleased) await fleet.database.notify("changes");
+}
+
+/** Ends a node's hold, so that the server's modules replace those that it has. */
+export async function syncNode(fleet: Fleet, node: string): Promise<void> {
+  const hold = holdOf(await requireNode(fleet, node));
+  // The next generation must pass the agent's, which is unknown until it has polled.
+  if (hold !== undefined && hold.agent === undefined) {
+    const message = `node ${node} has not connected since the restore`;
+    throw refusal(409, "node.not-connected", message, "start its agent, and see mesh status");
+  }
+  const { database, feed } = fleet;
+  await database.transact((run) => refreshDeclaration(fleet, node, { run, overridesHold: true }));
+  await database.notify("changes");
+  feed.emit(nodeEvent(node, "node.synced", "gets the server's modules"));
 }
 
 /** Changes modules and their nodes' declarations in one transaction. */
@@ -120,6 +189,7 @@ export async function applyModule(
       return { result: { outcome: "unchanged", nodes }, nodes: [] };
     }
     if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
+    if (!dryRun) await recordChoice(fleet, { module: name, choices: ["version"] }, run);
     const own = before === undefined ? {} : { before };
     const outcome = before === undefined ? "created" : "updated";
     return { result: { outcome, nodes, ...own }, nodes };
@@ -141,7 +211,8 @@ export async function deleteModule(fleet: Fleet, name: string): Promise<void> {
     const nodes = await nodesOf(fleet, name, run);
     await run(sql.unassignAll, [name]);
     await run(sql.delete, [name]);
-    return { result: nodes, nodes };
+    const held = await recordChoice(fleet, { module: name, choices: ["assignment"] }, run);
+    return { result: nodes, nodes: [...nodes, ...held] };
   });
   const where = nodes.length === 0 ? "" : `, also from ${nodes.join(", ")}`;
   fleet.feed.emit(moduleEvent(name, "module.deleted", `is deleted${where}`));
@@ -158,7 +229,11 @@ export async function assignModule(
   const isChanged = await change(fleet, async (run) => {
     await requireModule(fleet, name, run);
     const changed = await run(isWanted ? sql.assign : sql.unassign, [name, node]);
-    return { result: changed.length > 0, nodes: changed.length > 0 ? [node] : [] };
+    // Assigning a module again is how an operator asks a held node for the server's version.
+    const isRepeated = isWanted && changed.length === 0;
+    const choices: Choice[] = isRepeated ? ["assignment", "version"] : ["assignment"];
+    await recordChoice(fleet, { module: name, choices, node }, run);
+    return { result: changed.length > 0, nodes: [node] };
   });
   if (isChanged) {
     const [type, text] = isWanted ? ["assigned", "assigned to"] : ["unassigned", "unassigned from"];

@@ -13,6 +13,7 @@ import { jobIdOf, parseTaskId, taskIdOf } from "../model/job-ids.ts";
 import { jobView } from "../model/job-views.ts";
 import { secondAgentOf } from "../nodes/agents.ts";
 import { listNodes } from "../nodes/registry.ts";
+import { nodeAhead } from "./ahead.ts";
 import { blockedSchedules } from "./blocked.ts";
 import { containerProblems } from "./containers.ts";
 import { overdueSchedules } from "./overdue.ts";
@@ -67,6 +68,7 @@ export async function findProblems(fleet: Fleet): Promise<readonly Problem[]> {
     ...(await blockedSchedules(fleet)),
     ...(await overdueSchedules(fleet)),
     ...(await moduleProblems(fleet, nodes)),
+    ...nodes.flatMap(nodeAhead),
     ...(await containerProblems(fleet, nodes)),
     ...(await undeliveredProblems(fleet)),
   ];

@@ -3,10 +3,18 @@ import type { FastifyInstance } from "fastify";
 import { actingAs } from "../http/actor.ts";
 import { actorOf } from "../http/auth.ts";
 import type { Routes } from "../http/context.ts";
-import { joinTokenBody, listQuery, nodeBody, noQuery, parseInput } from "../http/schemas.ts";
+import {
+  joinTokenBody,
+  listQuery,
+  noBody,
+  nodeBody,
+  noQuery,
+  parseInput,
+} from "../http/schemas.ts";
 import { readNodeTasks } from "../jobs/lists.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { removeNode } from "../nodes/lifecycle.ts";
+import { syncNode } from "../nodes/modules.ts";
 import { cordonNode, readNodePage, readNodes, requireNode } from "../nodes/registry.ts";
 import { createJoinToken, hasToken, joinNode, revokeToken } from "../nodes/tokens.ts";
 
@@ -38,6 +46,13 @@ export const nodeRoutes: Routes = (app) => {
     parseInput(noQuery, query);
     const { cordoned } = parseInput(nodeBody, body);
     await cordonNode(fleet, name, cordoned);
+    return viewOf(fleet, name);
+  });
+
+  app.post<OneName>("/v1/nodes/:name/sync", async ({ fleet, params: { name }, query, body }) => {
+    parseInput(noQuery, query);
+    parseInput(noBody, body);
+    await syncNode(fleet, name);
     return viewOf(fleet, name);
   });
 

@@ -7,6 +7,7 @@ import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { databaseFileOf, earlierCopyOf } from "../db/data-dir.ts";
 import { isStartError, StartError } from "../errors/start-error.ts";
+import { holdRestoredNodes } from "../nodes/hold.ts";
 import { format1FileOf, lockFormat1 } from "../upgrade/format1-file.ts";
 import type { ServerConfig } from "./config.ts";
 import { openFleet } from "./open-fleet.ts";
@@ -130,7 +131,10 @@ async function check(copy: string, backup: string): Promise<void> {
   throw new StartError("restore.unusable", text, "use a file created by mesh backup");
 }
 
-/** Skips every occurrence up to now, unless `catchUp` is set. Returns the number of schedules. */
+/**
+ * Holds the nodes' modules, and skips every occurrence up to now unless `catchUp` is set. Returns
+ * the number of schedules.
+ */
 async function settle(
   store: Store,
   catchUp: boolean,
@@ -142,6 +146,7 @@ async function settle(
     throw cannotOpen(error, storage);
   });
   try {
+    await holdRestoredNodes(fleet);
     return catchUp ? 0 : await fleet.scheduler.schedules.skipToNow();
   } finally {
     await fleet.stop();

@@ -117,7 +117,7 @@ describe("an agent that sends impossible values affects no other (S5)", () => {
       const refused = await refusalOf(mesh.poll({ node: "a", generation }));
       expect([refused.status, refused.error.code]).toEqual([400, "poll.generation"]);
     }
-    const highest = await mesh.poll({ node: "a", generation: 2 ** 52 });
+    const highest = await mesh.poll({ node: "a", generation: 2 ** 52, modules: [] });
     expect(highest.declaration?.generation).toBe(2 ** 52 + 1);
     await mesh.applyModule({ kind: "Module", module: "m", version: 1, resources: [] });
     await mesh.assignModule("m", "a");

@@ -78,6 +78,7 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["GET", "/v1/nodes", "operator"],
   ["GET", "/v1/nodes/a", "operator"],
   ["GET", "/v1/nodes/a/tasks", "operator"],
+  ["POST", "/v1/nodes/a/sync", "operator"],
   ["PUT", "/v1/nodes/a", "operator", { cordoned: true }],
   ["DELETE", "/v1/nodes/a", "operator"],
   ["DELETE", "/v1/nodes/a/token", "operator"],

@@ -117,10 +117,12 @@ describe("modules and declarations (R3)", () => {
     expect((await mesh.module("kometa")).nodes).toEqual([]);
   });
 
-  it("a node that has seen a higher generation gets one above it, not an older one", async () => {
+  it("a node that has seen a higher generation gets one above it, once it is synced", async () => {
     const { mesh } = await withHost();
     await mesh.applyModule(kometa);
     await mesh.assignModule("kometa", "a");
+    expect((await mesh.poll({ node: "a", generation: 41 })).declaration).toBeUndefined();
+    await mesh.syncNode("a");
     const response = await mesh.poll({ node: "a", generation: 41 });
     expect(response.declaration?.generation).toBe(42);
     expect(response.declaration?.modules).toHaveLength(1);

@@ -183,6 +183,7 @@ function wire(parts: HostParts, end: End) {
     output,
     status: intake.status,
     generation: intake.generation,
+    modules: intake.modules,
     stopping: tasks.stopping,
     deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
     onLease: guard.granted,

@@ -1,4 +1,6 @@
-import type { NodeStatus, PollAnswer } from "@mesh/protocol";
+import { createHash } from "node:crypto";
+import type { NodeStatus, PollAnswer, PollRequest } from "@mesh/protocol";
+import type { Journal } from "../journal/journal.ts";
 import type { Problem, Reconciler } from "../modules/reconciler.ts";
 import type { Services } from "../modules/services.ts";
 import { validateDeclaration } from "../modules/validate.ts";
@@ -16,10 +18,13 @@ export interface Intake {
    * send that one again.
    */
   generation(): number;
+  /** The accepted modules, with which a restored server tells what the node has. */
+  modules(): PollRequest["modules"];
   status(): NodeStatus;
 }
 
 export interface IntakeContext {
+  readonly journal: Journal;
   readonly reconciler: Reconciler;
   readonly services: Services;
   readonly tasks: Tasks;
@@ -47,6 +52,11 @@ export function createIntake(context: IntakeContext): Intake {
       return tasks.take(response);
     },
     generation: () => refused ?? reconciler.progress().generation,
+    modules: () =>
+      (context.journal.declaration()?.modules ?? []).map(({ module, resources }) => {
+        const hashes = resources.map(({ hash }) => hash).join();
+        return { module, hash: createHash("sha256").update(hashes).digest("hex") };
+      }),
     status: () => {
       const { generation, applied, problems } = reconciler.progress();
       const crashLoops = services.crashLoops().map(({ module, container, message }) => ({

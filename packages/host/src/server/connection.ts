@@ -135,7 +135,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
       node: registration.node,
       agentId: registration.agentId,
       generation: generation(),
-      ...(isCurrent ? { isCurrent } : {}),
+      ...(isCurrent ? { isCurrent } : { modules: context.modules() }),
       stopping: stopping().slice(0, MOST_STOPPING),
     },
     { signal },

@@ -4,6 +4,7 @@ import type {
   MeshClient,
   NodeStatus,
   PollAnswer,
+  PollRequest,
   RegisterRequest,
 } from "@mesh/protocol";
 import type { Grant, Journal } from "../journal/journal.ts";
@@ -33,6 +34,8 @@ export interface LinkContext {
   readonly status: () => NodeStatus;
   /** The generation of the declaration that was sent last. */
   readonly generation: () => number;
+  /** The modules of the accepted declaration. */
+  readonly modules: () => PollRequest["modules"];
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
   /** The claims that the server wants deleted, and the results to send back. */

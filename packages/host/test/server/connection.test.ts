@@ -69,6 +69,7 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
     output,
     status: () => STATUS,
     generation: () => 0,
+    modules: () => [],
     stopping: () => [],
     deletions: { take: () => undefined, results: () => undefined },
     onLease: (lease) => leases.push(lease),

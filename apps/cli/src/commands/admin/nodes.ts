@@ -18,7 +18,7 @@ export function addNodeCommands(program: Command, s: Surroundings): void {
 }
 
 function addMembership(program: Command, s: Surroundings): void {
-  const node = program.command("node").description("Add and remove nodes");
+  const node = program.command("node").description("Add, sync and remove nodes");
   node
     .command("token")
     .description("Create a join token and print the command that uses it")
@@ -41,6 +41,18 @@ function addMembership(program: Command, s: Surroundings): void {
       show(context, { node: name }, () => [
         `node/${name} must join again: ${context.lineFor("node token")}`,
       ]);
+    });
+  node
+    .command("sync")
+    .description("Replace the newer modules that a node kept after a restore with the server's")
+    .argument("<node>", "the node's name")
+    .addHelpText("after", "\nThis can remove services, and run older run-once steps again.")
+    .addHelpText("after", examples("mesh node sync web-1"))
+    .action(async (name: string, _: unknown, command: Command) => {
+      const context = contextOf(command, s);
+      const view = await context.client.syncNode(name);
+      const modules = view.modules.join(", ") || "none";
+      show(context, view, () => [`node/${name} gets the server's modules: ${modules}`]);
     });
   node
     .command("remove")

@@ -1,0 +1,51 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { restoreState, startServer } from "@mesh/fleet";
+import { startAgent } from "@mesh/host";
+import { expect, it, onTestFinished } from "vitest";
+import { mesh, temporaryFolder } from "./support/mesh.ts";
+
+const SOON = { timeout: 30_000 };
+
+it("a restore runs no old step, and applying the current module ends the hold", async () => {
+  const { path, remove } = temporaryFolder();
+  onTestFinished(remove);
+  const [dataDir, backup, seen] = [join(path, "server"), join(path, "b.db"), join(path, "seen")];
+  const start = (port: number) => startServer({ dataDir, dev: true, port, log: "silent" });
+  let server = await start(0);
+  onTestFinished(() => server.stop());
+  const agent = await startAgent({
+    node: "web",
+    serverUrl: server.url,
+    dataDir: join(path, "agent"),
+    hostPrefix: join(path, "root"),
+    accounts: "own",
+    engine: { kind: "raw-exec" },
+    log: "silent",
+  });
+  onTestFinished(() => agent.stop());
+  const run = async (line: string, stdin = "") =>
+    (await mesh(line.split(" "), { env: { MESH_SERVER: server.url }, stdin })).out;
+  const deploy = (version: string) => {
+    const command = ["sh", "-c", `echo ${version} >> ${seen}`];
+    const image = `none@sha256:${"0".repeat(64)}`;
+    const resources = [{ type: "container", name: "migrate", image, "run-once": true, command }];
+    return run("apply -f -", JSON.stringify({ module: "shop", version: 1, resources }));
+  };
+  const steps = () => (existsSync(seen) ? readFileSync(seen, "utf8") : "");
+  const untilCurrent = () => expect.poll(() => run("get nodes"), SOON).toMatch(/web +yes +yes/);
+  await untilCurrent();
+  await deploy("v1");
+  await run("assign shop --node web");
+  await untilCurrent();
+  await run(`backup ${backup}`);
+  await deploy("v2");
+  await untilCurrent();
+  await server.stop();
+  await restoreState({ dataDir }, { backup });
+  server = await start(server.port);
+  await expect.poll(() => run("status"), SOON).toContain("another version of shop");
+  await deploy("v2");
+  await untilCurrent();
+  expect(steps()).toBe("v1\nv2\n");
+}, 60_000);
