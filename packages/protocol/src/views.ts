@@ -50,6 +50,8 @@ export interface CronJobView {
   readonly jobTemplate: CronJobManifest["jobTemplate"];
   readonly active: readonly ActiveRun[];
   readonly nextAt?: number;
+  /** The outcome of the latest occurrence that has ended or was missed. */
+  readonly lastOutcome?: "succeeded" | "failed" | "cancelled" | "missed";
   /** Why this schedule creates no runs at present, if it has a problem. */
   readonly problem?: string;
 }

@@ -1,6 +1,6 @@
 import { containerKind, type ModuleManifest } from "@mesh/declaration";
 import type { MeshClient, ModuleView } from "@mesh/protocol";
-import { badInput } from "../errors/command-error.ts";
+import { badInput, cannot } from "../errors/command-error.ts";
 
 type Resource = Extract<ModuleManifest["resources"][number], { type: "container" }>;
 
@@ -48,6 +48,18 @@ export async function findScheduled(
   const all = (await allContainers(client)).filter(({ kind }) => kind === "scheduled");
   const ofModule = all.filter(({ module }) => module === name);
   return ofModule.length > 0 ? ofModule : [findContainer(all, name) ?? []].flat();
+}
+
+/** The scheduled containers of a module. Throws if it does not exist, or has none. */
+export async function scheduledOf(
+  client: MeshClient,
+  module: string,
+): Promise<readonly ModuleContainer[]> {
+  const found = containersOf(await client.module(module)).filter(
+    ({ kind }) => kind === "scheduled",
+  );
+  if (found.length > 0) return found;
+  throw cannot("not-found", `module/${module} has no scheduled container`);
 }
 
 /** The module and the node in the id of a container's run or of a step. */

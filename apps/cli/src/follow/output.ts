@@ -14,6 +14,8 @@ export interface Following {
   readonly print: (lines: string) => void;
   /** Leaves out what was printed before this instant. */
   readonly since?: number | undefined;
+  /** Called when following has printed the existing output, which may end within a line. */
+  readonly onCaughtUp?: ((isInLine: boolean) => void) | undefined;
   /** Ends it at once, with a failure. */
   readonly signal?: AbortSignal | undefined;
   /** Called when the Job has ended, which can be before all its output is printed. */
@@ -68,6 +70,10 @@ export async function printOutput(
     }
     return page;
   };
+  if (over !== undefined && following.onCaughtUp !== undefined) {
+    while ((await printPage(0)).items.length > 0);
+    following.onCaughtUp(lines.isInLine());
+  }
   while (over?.aborted === false) await printPage(WAIT_SECONDS, over);
   let page: Page;
   let hasWaited = false;
@@ -109,6 +115,7 @@ function warnOfPending(
 function linePrinter({ print, since = 0 }: Following): {
   add(piece: OutputPiece): void;
   end(): void;
+  isInLine(): boolean;
 } {
   let rest = "";
   const end = (): void => {
@@ -129,5 +136,5 @@ function linePrinter({ print, since = 0 }: Following): {
     }
     rest += text.slice(linesEnd);
   };
-  return { add, end };
+  return { add, end, isInLine: () => rest !== "" };
 }

@@ -43,6 +43,15 @@ export function filesOf(
   );
 }
 
+/** The files of a command that takes them as arguments, with `-f`, or both. */
+export function filesOrArguments(
+  command: string,
+  { file = [] }: GivenFiles,
+  more: readonly string[],
+): readonly string[] {
+  return filesOf(command, { file: [...file, ...more] }, []);
+}
+
 /** One file with the manifests it holds; `source` is the text that diagnostics point into. */
 interface ManifestFile {
   readonly file: string;

@@ -12,9 +12,12 @@ const spellings = {
   runs: ["run"],
   events: ["event", "ev"],
   namespaces: ["namespace", "ns"],
+  secrets: ["secret"],
 } as const;
 
 export type Resource = keyof typeof spellings;
+
+export const ALL_RESOURCES = Object.keys(spellings) as readonly Resource[];
 
 /** The resource that a word means, among those the command takes. */
 export function resourceOf<R extends Resource>(word: string, allowed: readonly R[]): R | undefined {

@@ -58,6 +58,11 @@ export const cronJobColumns = ({
   },
   { title: "LAST", text: ({ schedule }) => awayText(schedule.lastScheduleAt, now) },
   {
+    title: "OUTCOME",
+    text: ({ lastOutcome }) => lastOutcome && (WITHOUT_RUN[lastOutcome] ?? lastOutcome),
+    colour: ({ lastOutcome = "" }) => statusColour(WITHOUT_RUN[lastOutcome] ?? lastOutcome),
+  },
+  {
     title: "NEXT (UTC)",
     text: ({ nextAt }) => (nextAt === undefined ? undefined : utcText(nextAt)),
   },

@@ -66,7 +66,7 @@ export function contextOf(command: Command, s: Surroundings): Context {
     options.context === undefined ? [inEnvironment, kept] : [kept, inEnvironment];
   const token = checkedToken(options.token ?? first.token ?? second.token);
   const asked = options.namespace ?? first.namespace ?? second.namespace;
-  const given = checkedNamespace(asked);
+  const given = checkedNamespace(asked?.replace(/^namespace\//, ""));
   const namespace = given ?? "default";
   return {
     ...outputOf(command, s),

@@ -136,13 +136,16 @@ async function viewsOf(
   );
   const found = await fleet.scheduler.jobs.load(keys);
   const jobs = new Map(found.map((job) => [keyText(job), job]));
+  const outcomes = await fleet.scheduler.schedules.lastOutcomes(records.map(({ uid }) => uid));
   return records.map((record) => {
     const { namespace, name, template, runs } = record;
     const jobTemplate = templateOf(name, readStored<JobTemplate>(template, { work: "" }));
     const active = (JSON.parse(runs) as readonly string[]).flatMap((id) =>
       activeOf(jobs.get(keyText({ namespace, id }))),
     );
-    return { namespace, jobTemplate, active, ...scheduleOf(fleet, record) };
+    const lastOutcome = outcomes.get(record.uid);
+    const last = lastOutcome && { lastOutcome };
+    return { namespace, jobTemplate, active, ...last, ...scheduleOf(fleet, record) };
   });
 }
 

@@ -59,6 +59,8 @@ export interface ScheduleOperations {
   keys(): Promise<readonly Pick<ScheduleRecord, "uid" | "namespace" | "name">[]>;
   /** Returns schedules by uid, including removed ones that still have a history. */
   load(uids: readonly string[]): Promise<ReadonlyMap<string, ScheduleSummary>>;
+  /** Returns, by uid, the outcome of the latest occurrence that has ended or was missed. */
+  lastOutcomes(uids: readonly string[]): Promise<ReadonlyMap<string, LastOutcome>>;
   /** Lists the names that match. */
   searchNames(search: NameSearch): Promise<readonly string[]>;
   /** Returns those of the namespaces that have a schedule of this name. */
@@ -71,6 +73,8 @@ export interface ScheduleOperations {
     query: { readonly through: Instant; readonly limit: number },
   ): Promise<readonly { readonly at: Instant; readonly entries: readonly string[] }[]>;
 }
+
+type LastOutcome = "succeeded" | "failed" | "cancelled" | "missed";
 
 /** A schedule with the time of its next evaluation, or the reason why it cannot be evaluated. */
 export interface ScheduleSummary
@@ -103,6 +107,14 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
       if (uids.length === 0) return new Map();
       const rows = await sql.query<ScheduleSummary>(sql.schedulesByUid, [valueRows(uids)]);
       return new Map(rows.map((row) => [row.uid, row]));
+    },
+    async lastOutcomes(uids) {
+      if (uids.length === 0) return new Map();
+      const rows = await sql.query<{ uid: string; outcome: string | null }>(sql.lastOutcomes, [
+        valueRows(uids),
+      ]);
+      const known = rows.filter(({ outcome }) => outcome !== null);
+      return new Map(known.map(({ uid, outcome }) => [uid, outcome as LastOutcome]));
     },
     async searchNames({ namespace, match, name, limit }) {
       const rows = await sql.query<{ name: string }>(sql.scheduleNames[match], [

@@ -97,6 +97,20 @@ function scheduleStatements(database: SqlDialect) {
       from ${rows(VALUE)} i
       join ${schedules} s on s.uid = i."value"`,
 
+    /** $1 uids. A run's status is in its Job while that is retained, and then in the ledger. */
+    lastOutcomes: `select s.uid, (
+        select case when l.outcome = 'create' then coalesce(j.status, l.final_status)
+          else 'missed' end
+        from ${table("ledger")} l
+        left join ${table("jobs")} j
+          on j.namespace = s.namespace and j.id = l.job_id and j.schedule_uid = s.uid
+        where l.schedule_uid = s.uid and case when l.outcome = 'create'
+          then coalesce(j.status, l.final_status) in ('succeeded', 'failed', 'cancelled')
+          else l.outcome = 'expire' and l.reason in ('missed', 'deadline') end
+        order by l.last_at desc, l.decided_at desc limit 1) as outcome
+      from ${rows(VALUE)} i
+      join ${schedules} s on s.uid = i."value"`,
+
     /** $1 namespace, $2 name, $3 limit. */
     scheduleNames: {
       from: `select name from ${schedules}

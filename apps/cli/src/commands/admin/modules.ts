@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { nameOf } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
@@ -11,8 +12,10 @@ export function addModuleCommands(program: Command, s: Surroundings): void {
     .argument("<module>", "the module's name")
     .requiredOption("--node <node>", "the node's name")
     .addHelpText("after", examples("mesh assign kometa --node web-1"))
-    .action(async (module: string, { node }: { node: string }, command: Command) => {
+    .action(async (word: string, options: { node: string }, command: Command) => {
       const context = contextOf(command, s);
+      const module = nameOf(context, word, "modules");
+      const node = nameOf(context, options.node, "nodes");
       const view = await context.client.assignModule(module, node);
       show(context, view, () => [`module/${module} assigned to ${node}`]);
     });
@@ -22,8 +25,10 @@ export function addModuleCommands(program: Command, s: Surroundings): void {
     .argument("<module>", "the module's name")
     .requiredOption("--node <node>", "the node's name")
     .addHelpText("after", examples("mesh unassign kometa --node web-1"))
-    .action(async (module: string, { node }: { node: string }, command: Command) => {
+    .action(async (word: string, options: { node: string }, command: Command) => {
       const context = contextOf(command, s);
+      const module = nameOf(context, word, "modules");
+      const node = nameOf(context, options.node, "nodes");
       const view = await context.client.unassignModule(module, node);
       show(context, view, () => [`module/${module} unassigned from ${node}`]);
     });

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { nameOf } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
@@ -14,8 +15,9 @@ export function addNamespaceCommands(program: Command, s: Surroundings): void {
       "after",
       examples("mesh namespace create reports", "mesh get jobs --namespace reports"),
     )
-    .action(async (name: string, _: unknown, command: Command) => {
+    .action(async (word: string, _: unknown, command: Command) => {
       const context = contextOf(command, s);
+      const name = nameOf(context, word, "namespaces");
       await context.client.createNamespace(name);
       show(context, { name }, () => [`namespace/${name} is ready`]);
     });

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { claimsOnNode, pathText } from "../../describe/claim.ts";
 import { cannot } from "../../errors/command-error.ts";
 import { parseSeconds } from "../../input/instants.ts";
+import { nameOf } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { namesText } from "../../output/table.ts";
 import { fromNow } from "../../output/times.ts";
@@ -35,8 +36,9 @@ function addMembership(program: Command, s: Surroundings): void {
     .description("Revoke a node's token; it can rejoin with a new join token")
     .argument("<node>", "the node's name")
     .addHelpText("after", examples("mesh node revoke web-1"))
-    .action(async (name: string, _: unknown, command: Command) => {
+    .action(async (word: string, _: unknown, command: Command) => {
       const context = contextOf(command, s);
+      const name = nameOf(context, word, "nodes");
       await context.client.revokeNode(name);
       show(context, { node: name }, () => [
         `node/${name} must join again: ${context.lineFor("node token")}`,
@@ -48,8 +50,9 @@ function addMembership(program: Command, s: Surroundings): void {
     .argument("<node>", "the node's name")
     .addHelpText("after", "\nThis can remove services, and run older run-once steps again.")
     .addHelpText("after", examples("mesh node sync web-1"))
-    .action(async (name: string, _: unknown, command: Command) => {
+    .action(async (word: string, _: unknown, command: Command) => {
       const context = contextOf(command, s);
+      const name = nameOf(context, word, "nodes");
       const view = await context.client.syncNode(name);
       const modules = view.modules.join(", ") || "none";
       show(context, view, () => [`node/${name} gets the server's modules: ${modules}`]);
@@ -59,8 +62,9 @@ function addMembership(program: Command, s: Surroundings): void {
     .description("Remove a stopped node with its token, modules and volume claims")
     .argument("<node>", "the node's name")
     .addHelpText("after", examples("mesh node remove web-1"))
-    .action(async (name: string, _: unknown, command: Command) => {
+    .action(async (word: string, _: unknown, command: Command) => {
       const context = contextOf(command, s);
+      const name = nameOf(context, word, "nodes");
       const claims = await claimsOnNode(context, name);
       await context.client.removeNode(name);
       show(context, { node: name, ...(claims.length > 0 && { claims }) }, () => [
@@ -92,8 +96,9 @@ function joinLines(
 }
 
 function addCordons(program: Command, s: Surroundings): void {
-  const set = async (name: string, cordoned: boolean, command: Command): Promise<void> => {
+  const set = async (word: string, cordoned: boolean, command: Command): Promise<void> => {
     const context = contextOf(command, s);
+    const name = nameOf(context, word, "nodes");
     const view = await context.client.cordonNode(name, cordoned);
     const text = cordoned ? "cordoned: it gets no new tasks" : "uncordoned";
     show(context, view, () => [`node/${name} ${text}`]);
@@ -121,8 +126,9 @@ function addDrain(program: Command, s: Surroundings): void {
     .argument("<node>", "the node's name")
     .option("--timeout <time>", "give up after this, for example 10m; the node stays cordoned")
     .addHelpText("after", examples("mesh drain web-1 --timeout 10m"))
-    .action(async (name: string, { timeout }: { timeout?: string }, command: Command) => {
+    .action(async (word: string, { timeout }: { timeout?: string }, command: Command) => {
       const context = contextOf(command, s);
+      const name = nameOf(context, word, "nodes");
       const seconds =
         timeout === undefined ? undefined : parseSeconds(timeout, { option: "--timeout" });
       const { modules } = await context.client.cordonNode(name, true);

@@ -1,7 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { basename } from "node:path";
 import type { Command } from "commander";
+import { usersOfSecret } from "../../client/secret-users.ts";
 import { badInput } from "../../errors/command-error.ts";
+import { parseName } from "../../input/names.ts";
 import { several } from "../../input/options.ts";
 import { encodingOf, readGivenFile } from "../../input/text-files.ts";
 import { examples } from "../../output/help.ts";
@@ -31,8 +33,8 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
     .option("--from-literal <key=value>", "the same as KEY=VALUE", several)
     .option("--replace", "remove the keys that are not given", false)
     .addHelpText("after", setHelp)
-    .action(async (name: string, given: string[], options: SetOptions, command: Command) => {
-      const context = contextOf(command, s);
+    .action(async (word: string, given: string[], options: SetOptions, command: Command) => {
+      const { context, name } = parseName(contextOf(command, s), word, ["secrets"]);
       const values = await readValues(given, options, s);
       const keepOthers = !options.replace;
       await context.client.setSecret(context.namespace, name, values, { keepOthers });
@@ -46,17 +48,23 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
     .action((_: unknown, command: Command) => list(command, s));
   secret
     .command("delete")
-    .description("Delete a secret or some of its keys; running Jobs are unaffected")
+    .description("Delete a secret or some of its keys, and name what still needs it")
     .argument("<name>", "secret name")
     .argument("[keys...]", "only these keys")
     .addHelpText("after", examples("mesh secret delete db", "mesh secret delete db old-password"))
-    .action(async (name: string, keys: string[], _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+    .action(async (word: string, keys: string[], _: unknown, command: Command) => {
+      const { context, name } = parseName(contextOf(command, s), word, ["secrets"]);
       const { client, namespace } = context;
+      const neededBy = await usersOfSecret(context, name, keys);
       if (keys.length === 0) await client.deleteSecret(namespace, name);
       for (const key of keys) await client.deleteSecret(namespace, name, key);
       const what = keys.length === 0 ? "" : `: ${keys.join(", ")}`;
-      show(context, { name, ...(what && { keys }) }, () => [`secret/${name} deleted${what}`]);
+      const data = { name, ...(what && { keys }), ...(neededBy.length > 0 && { neededBy }) };
+      show(context, data, () => [`secret/${name} deleted${what}`]);
+      if (neededBy.length === 0 || context.json) return;
+      const set = context.lineFor(`secret set ${name} ${keys.join(" ") || "KEY"}`);
+      s.terminal.err(`warning: still needed by ${neededBy.join(", ")}`);
+      s.terminal.err(`help: they cannot start without it; to set it again: ${set}`);
     });
 }
 

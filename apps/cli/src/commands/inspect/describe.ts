@@ -6,6 +6,7 @@ import { jobLines } from "../../describe/job.ts";
 import { moduleLines } from "../../describe/module.ts";
 import { nodeLines } from "../../describe/node.ts";
 import { recentEvents } from "../../follow/events.ts";
+import { parseName } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
 import type { Context } from "../../runtime/command-context.ts";
@@ -29,13 +30,15 @@ export function addDescribeCommand(program: Command, s: Surroundings): void {
       examples(
         "mesh describe nightly-dump",
         "mesh describe cronjob nightly-dump",
-        "mesh describe node web-1",
+        "mesh describe node/web-1",
       ),
     )
     .action(async (what: string, name: string | undefined, _: unknown, command: Command) => {
       const context = contextOf(command, s);
-      if (name !== undefined) return describe(context, parseResource(what, described), name);
-      await describe(context, await kindOf(context, what), what);
+      const kinds = name === undefined ? described : [parseResource(what, described)];
+      const named = parseName(context, name ?? what, kinds);
+      const kind = name === undefined ? named.resource : kinds[0];
+      await describe(named.context, kind ?? (await kindOf(context, what)), named.name);
     });
 }
 

@@ -5,6 +5,7 @@ import { pauseLines } from "../../describe/pause.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { newestEvent } from "../../follow/events.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
+import { nameOf, parseNameOrContainer, parseTargets } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import {
   cronJobColumns,
@@ -71,13 +72,35 @@ export function addGetCommand(program: Command, s: Surroundings): void {
         "mesh get runs --schedule nightly-report",
       ),
     )
-    .action(async (what: string, names: string[], options: GetOptions, command: Command) => {
-      const context = contextOf(command, s);
-      const resource = parseResource(what, listed);
+    .action(async (what: string, words: string[], options: GetOptions, command: Command) => {
+      const { context, resource, names } = targetsOf(contextOf(command, s), what, words);
       checkFilters(context, resource, options);
       if (names.length > 0) checkNames(context, resource, names, options);
       await listResource(context, resource, { ...options, names });
     });
+}
+
+/** One table shows one type, of one namespace. */
+function targetsOf(outer: Context, what: string, words: readonly string[]) {
+  const [type = ""] = what.split("/");
+  const resource = parseResource(type, listed);
+  // `checkNames` explains what to type instead of a name for runs.
+  if (resource === "runs" && type === what) return { context: outer, resource, names: words };
+  const targets = parseTargets(outer, what, words, [resource]);
+  const context = targets[0]?.context ?? outer;
+  if (targets.some((one) => one.context.namespace !== context.namespace)) {
+    throw badInput("usage.names", "the names are in several namespaces", "list one at a time");
+  }
+  return { context, resource, names: targets.map(({ name }) => name) };
+}
+
+/** Replaces `TYPE/NAME` in `--schedule` and `--module` with the bare name. */
+async function withBareNames(outer: Context, given: GetOptions) {
+  const module = given.module && nameOf(outer, given.module, "modules");
+  const options: GetOptions = { ...given, ...(module && { module }) };
+  if (given.schedule === undefined) return { context: outer, options };
+  const { context, name } = await parseNameOrContainer(outer, given.schedule, ["cronjobs"]);
+  return { context, options: { ...options, schedule: name } };
 }
 
 function checkNames(
@@ -201,7 +224,8 @@ async function listResource(
  * Runs of CronJobs and of modules' scheduled containers alike. The latter belong to no namespace,
  * so one is filtered by only when it was asked for, or when a CronJob is meant.
  */
-async function listRuns(context: Context, options: GetOptions, limit: number): Promise<void> {
+async function listRuns(outer: Context, given: GetOptions, limit: number): Promise<void> {
+  const { context, options } = await withBareNames(outer, given);
   const { failed, missed } = options;
   // The list names a scheduled container as module/container.
   const [, owner, container] = /^([^/]+)\/(.+)$/.exec(options.schedule ?? "") ?? [];

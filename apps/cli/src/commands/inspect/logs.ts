@@ -9,7 +9,9 @@ import { failureOf, isNotFound } from "../../errors/report.ts";
 import { followAttempt, followAttempts } from "../../follow/attempts.ts";
 import { moduleOutput, type Printer } from "../../follow/module-output.ts";
 import { printOutput, warnOfLostNode } from "../../follow/output.ts";
+import { createTail } from "../../follow/tail.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
+import { nameOf, parseName, parseNameOrContainer } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
 import { utcText } from "../../output/times.ts";
@@ -21,6 +23,7 @@ interface Options {
   readonly container?: string;
   readonly node?: string;
   readonly since?: string;
+  readonly tail?: string;
   readonly follow: boolean;
 }
 
@@ -43,31 +46,35 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
     .option("--container <name>", "a module's scheduled container or run-once step")
     .option("--node <name>", "the node of a module's container; any if not given")
     .option("--since <time>", "only output since this time, as 10m, 18:00, yesterday or RFC 3339")
+    .option("--tail <n>", "only the last n lines of the output so far")
     .option("-f, --follow", "stream the logs until the run finishes, across retries", false)
     .addHelpText("after", "\nThe kind can be omitted for a run, or if the name is unique.")
     .addHelpText(
       "after",
       examples(
         "mesh logs hello-1",
-        "mesh logs -f cronjob nightly-report",
+        "mesh logs -f cronjob/nightly-report --tail 20",
         "mesh logs job hello-1 --attempt 1",
         "mesh logs module greeter --since 10m",
         "mesh logs module shop --container migrate",
       ),
     )
-    .action(async (what: string, name: string | undefined, options: Options, command: Command) => {
-      const context = contextOf(command, s);
+    .action(async (what: string, word: string | undefined, given: Options, command: Command) => {
+      const { context, resource, name } = await targetOf(contextOf(command, s), what, word);
+      const node = given.node && nameOf(context, given.node, "nodes");
+      const options = { ...given, ...(node && { node }) };
+      const range = { option: "--tail", least: 0, most: 1_000_000 };
+      const count = options.tail === undefined ? undefined : parseCount(options.tail, range);
       const about = { option: "--since", now: s.now(), reader: context.reader };
       const since = options.since === undefined ? undefined : parsePast(options.since, about);
-      const isModule = name !== undefined && parseResource(what, kinds) === "modules";
-      if (options.node !== undefined && !isModule) {
+      if (options.node !== undefined && resource !== "modules") {
         const help = context.lineFor(`logs module NAME --node ${options.node}`);
         throw badInput("usage.filter", "--node applies only to a module", help);
       }
       const { kind, printLogs } =
-        name === undefined
-          ? await findAny(context, what, options)
-          : await findKind(context, parseResource(what, kinds), name, options);
+        resource === undefined
+          ? await findAny(context, name, options)
+          : await findKind(context, resource, name, options);
       checkOptions(context, kind, options);
       const lines: string[] = [];
       const print = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
@@ -77,12 +84,22 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
         isIncomplete = true;
       };
       const following = { context, client: context.client, ask, print, since, onIncomplete };
-      await printLogs(following, options.follow);
+      const tail = count === undefined ? undefined : createTail(count, print);
+      const tailing = tail && { print: tail.print, onCaughtUp: tail.flush };
+      await printLogs({ ...following, ...tailing }, options.follow);
+      tail?.flush();
       if (context.json) {
         const output = lines.map((line) => `${line}\n`).join("");
         s.terminal.out(JSON.stringify({ output, isIncomplete }, undefined, 2));
       }
     });
+}
+
+/** Reads `TYPE NAME`, `TYPE/NAME` or a name alone. */
+async function targetOf(context: Context, what: string, word: string | undefined) {
+  if (word === undefined) return parseNameOrContainer(context, what, kinds);
+  const resource = parseResource(what, kinds);
+  return { ...parseName(context, word, [resource]), resource };
 }
 
 /** Finds each kind, and rejects if it does not exist or has no output to read. */

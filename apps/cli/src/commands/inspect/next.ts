@@ -8,10 +8,12 @@ import {
   allContainers,
   findScheduled,
   type ModuleContainer,
+  scheduledOf,
 } from "../../client/module-containers.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { parseCount, parseSeconds } from "../../input/instants.ts";
+import { parseNameOrContainer } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { printable } from "../../output/paint.ts";
 import { type Column, tableLines } from "../../output/table.ts";
@@ -101,21 +103,26 @@ export function addNextCommand(program: Command, s: Surroundings): void {
 
 const keyOf = (namespace: string, name: string): string => `${namespace}/${name}`;
 
-async function schedulesOf(context: Context, name: string | undefined): Promise<readonly Known[]> {
-  const { client, namespace, namespaceGiven } = context;
-  if (name === undefined) {
-    if (namespaceGiven) return allSchedules(client, namespace);
+async function schedulesOf(context: Context, word: string | undefined): Promise<readonly Known[]> {
+  const { client, namespaceGiven } = context;
+  if (word === undefined) {
+    if (namespaceGiven) return allSchedules(client, context.namespace);
     const [cronJobs, containers] = await Promise.all([allSchedules(client), allContainers(client)]);
     const assigned = containers.filter(({ nodes }) => nodes.length > 0);
     return [...cronJobs, ...(await containerSchedules(context, assigned))];
   }
+  const named = await parseNameOrContainer(context, word, ["cronjobs", "modules"]);
+  const { resource, name } = named;
+  const { namespace } = named.context;
+  if (resource === "modules") return containerSchedules(context, await scheduledOf(client, name));
   try {
     const { schedule, problem } = await client.cronJob(namespace, name);
     return [
       { namespace, name, spec: schedule.spec, ...(problem === undefined ? {} : { problem }) },
     ];
   } catch (error) {
-    const containers = isNotFound(error) ? await findScheduled(client, name) : [];
+    const containers =
+      resource === undefined && isNotFound(error) ? await findScheduled(client, name) : [];
     if (containers.length === 0) throw error;
     return containerSchedules(context, containers);
   }

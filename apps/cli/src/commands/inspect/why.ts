@@ -1,7 +1,12 @@
 import { scheduleOfRun } from "@mesh/concurrency";
-import type { ContainerRunView, CronJobView, DecisionView } from "@mesh/protocol";
+import type { ContainerRunView, CronJobView, DecisionView, JobView } from "@mesh/protocol";
 import type { Command } from "commander";
-import { findScheduled, type ModuleContainer, parseRunId } from "../../client/module-containers.ts";
+import {
+  findScheduled,
+  type ModuleContainer,
+  parseRunId,
+  scheduledOf,
+} from "../../client/module-containers.ts";
 import { containerRunText, scheduledContainerLines } from "../../describe/container-runs.ts";
 import { decisionLines } from "../../describe/cron-job.ts";
 import { whyText } from "../../describe/job.ts";
@@ -9,6 +14,7 @@ import { pauseLines } from "../../describe/pause.ts";
 import { cannot } from "../../errors/command-error.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { parseCount } from "../../input/instants.ts";
+import { parseNameOrContainer } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { printable, printableLine } from "../../output/paint.ts";
 import { utcText } from "../../output/times.ts";
@@ -31,15 +37,18 @@ export function addWhyCommand(program: Command, s: Surroundings): void {
         "mesh why shop/sweep",
       ),
     )
-    .action(async (name: string, options: { limit: string }, command: Command) => {
-      const context = contextOf(command, s);
+    .action(async (word: string, options: { limit: string }, command: Command) => {
+      const kinds = ["cronjobs", "jobs", "modules"] as const;
+      const named = await parseNameOrContainer(contextOf(command, s), word, kinds);
+      const { context, resource, name } = named;
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 100 });
       const { client, namespace } = context;
+      if (resource === "modules") return showModule(context, name, limit);
       const run = parseRunId(name);
       if (run !== undefined) return showContainerRun(context, { ...run, runId: name });
       const { pause } = await client.about();
       const pauseWarning = () => pauseLines(context, pause);
-      const occurrence = await occurrenceOf(context, name);
+      const occurrence = resource === "cronjobs" ? undefined : await occurrenceOf(context, name);
       if (occurrence !== undefined) {
         const details = await client
           .why(namespace, occurrence.schedule, { at: occurrence.at })
@@ -48,7 +57,9 @@ export function addWhyCommand(program: Command, s: Surroundings): void {
         if (details === undefined) return showOther(context, name, limit);
         return show(context, details, () => [...pauseWarning(), ...factLines(details.why)]);
       }
-      const decisions = await client.decisions(namespace, name, { limit }).catch(noneIfNotFound);
+      if (resource === "jobs") return showJob(context, await client.job(namespace, name));
+      const asked = client.decisions(namespace, name, { limit });
+      const decisions = await (resource === "cronjobs" ? asked : asked.catch(noneIfNotFound));
       if (decisions === undefined) return showOther(context, name, limit);
       if (decisions.length === 0) {
         // A deleted CronJob's decisions stay; one that never was has none.
@@ -77,11 +88,18 @@ const noneIfNotFound = (error: unknown): undefined => {
 async function showOther(context: Context, name: string, limit: number): Promise<void> {
   const { client, namespace } = context;
   const view = await client.job(namespace, name).catch(noneIfNotFound);
-  if (view === undefined) {
-    const containers = await findScheduled(client, name);
-    if (containers.length > 0) return showContainers(context, containers, limit);
-    return void (await client.cronJob(namespace, name));
-  }
+  if (view !== undefined) return showJob(context, view);
+  const containers = await findScheduled(client, name);
+  if (containers.length > 0) return showContainers(context, containers, limit);
+  await client.cronJob(namespace, name);
+}
+
+async function showModule(context: Context, name: string, limit: number): Promise<void> {
+  return showContainers(context, await scheduledOf(context.client, name), limit);
+}
+
+async function showJob(context: Context, view: JobView): Promise<void> {
+  const { client, namespace } = context;
   const { job } = view.state;
   const [last] = await client.tasks(namespace, { job: job.id, limit: 1 });
   const why = whyText(view, last?.message);

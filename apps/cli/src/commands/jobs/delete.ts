@@ -9,6 +9,7 @@ import {
   readGoodManifests,
   recursiveOption,
 } from "../../input/manifest-files.ts";
+import { parseTargets } from "../../input/names.ts";
 import { parseResource, singular } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
 import { printable } from "../../output/paint.ts";
@@ -50,8 +51,8 @@ export function addDeleteCommand(program: Command, s: Surroundings): void {
         command: Command,
       ) => {
         const context = contextOf(command, s);
-        const targets = await deleteTargets(s, { what, names, ...options });
-        const steps = targets.map((target): Step => {
+        const targets = await deleteTargets(context, { what, names, ...options });
+        const steps = targets.map(({ context, ...target }): Step => {
           const name = `${singular(target.resource)}/${target.name}`;
           const run = async () => {
             try {
@@ -75,26 +76,30 @@ interface Target {
 }
 
 async function deleteTargets(
-  s: Surroundings,
+  context: Context,
   asked: GivenFiles & { readonly what: string | undefined; readonly names: readonly string[] },
-): Promise<readonly Target[]> {
+): Promise<readonly (Target & { readonly context: Context })[]> {
   if (asked.file !== undefined) {
     const more = asked.what === undefined ? [] : [asked.what, ...asked.names];
-    const given = await readGoodManifests([...asked.file, ...more], s, asked);
+    const given = await readGoodManifests([...asked.file, ...more], context.s, asked);
     return given.map(({ manifest }) => {
       const [kind = "", name = ""] = manifestName(manifest).split("/");
-      return { resource: parseResource(kind, deleted), name };
+      return { resource: parseResource(kind, deleted), name, context };
     });
   }
-  if (asked.what === undefined || asked.names.length === 0) {
+  const { what, names } = asked;
+  const named =
+    what === undefined || (names.length === 0 && !what.includes("/"))
+      ? []
+      : parseTargets(context, what, names, deleted);
+  if (named.length === 0) {
     throw badInput(
       "usage.delete",
       "no resource specified",
       "mesh delete job NAME, likewise for a cronjob, module or claim, or -f FILE",
     );
   }
-  const resource = parseResource(asked.what, deleted);
-  return asked.names.map((name) => ({ resource, name }));
+  return named;
 }
 
 /** Ended Jobs keep their name, so another may come into sight when the newest one goes (J2). */

@@ -5,6 +5,7 @@ import { badInput, cannot } from "../../errors/command-error.ts";
 import { nameOfJob, runToEnd } from "../../follow/job.ts";
 import { type SignalChoice, signalOption } from "../../follow/signals.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
+import { parseName } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { bothTexts } from "../../output/times.ts";
 import { oneByOne, type Step } from "../../runtime/batch.ts";
@@ -43,8 +44,8 @@ function addTrigger(program: Command, s: Surroundings): void {
       "after",
       examples("mesh trigger nightly-report", "mesh trigger nightly-report --wait && echo done"),
     )
-    .action(async (name: string, options: TriggerOptions, command: Command) => {
-      const context = contextOf(command, s);
+    .action(async (word: string, options: TriggerOptions, command: Command) => {
+      const { context, name } = parseName(contextOf(command, s), word, ["cronjobs"]);
       const { client, namespace } = context;
       const { wait, onSignal } = options;
       // Chosen here where none is given, so that the run can be named.
@@ -116,9 +117,10 @@ function addBackfill(program: Command, s: Surroundings): void {
         "mesh backfill nightly --from 2026-12-17T00:00Z --to 2026-12-17T06:00Z --missed-only",
       ),
     )
-    .action(async (name: string, options: BackfillOptions, command: Command) =>
-      backfill(contextOf(command, s), name, options),
-    );
+    .action(async (word: string, options: BackfillOptions, command: Command) => {
+      const { context, name } = parseName(contextOf(command, s), word, ["cronjobs"]);
+      await backfill(context, name, options);
+    });
 }
 
 interface BackfillOptions {
@@ -189,15 +191,21 @@ function countText({ reader }: Context, name: string, occurrences: readonly stri
 }
 
 /** If the name is a CronJob's and not a run's, the error explains how to list its runs. */
-async function rerun({ client, namespace, lineFor }: Context, run: string) {
+async function rerun(context: Context, word: string) {
+  const named = parseName(context, word, ["jobs", "cronjobs"]);
+  const { name: run } = named;
+  const { client, namespace, lineFor } = named.context;
+  const notARun = () => {
+    const help = `name one of its runs: ${lineFor(`get runs --schedule ${run}`)}`;
+    return cannot("not-found", `${run} is a CronJob; only a run can be rerun`, help);
+  };
+  if (named.resource === "cronjobs") throw notARun();
   try {
     return await client.rerun(namespace, run);
   } catch (error) {
     if (!isApiError(error) || error.status !== 404) throw error;
     const isSchedule = await client.cronJob(namespace, run).catch(() => undefined);
-    if (isSchedule === undefined) throw error;
-    const help = `name one of its runs: ${lineFor(`get runs --schedule ${run}`)}`;
-    throw cannot("not-found", `${run} is a CronJob; only a run can be rerun`, help);
+    throw isSchedule === undefined ? error : notARun();
   }
 }
 
@@ -206,8 +214,8 @@ async function rerunAndFollow(
   runs: readonly string[],
   onSignal: SignalChoice,
 ): Promise<void> {
-  const { client, namespace } = context;
   const [run = "", ...others] = runs;
+  const { client, namespace } = parseName(context, run, ["jobs", "cronjobs"]).context;
   if (others.length > 0) {
     throw badInput("usage.rerun", "--wait follows one run", "specify one run, or omit --wait");
   }

@@ -3,6 +3,7 @@ import { allSchedules } from "../../client/all-schedules.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { parseFuture } from "../../input/instants.ts";
+import { parseName } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { namesText } from "../../output/table.ts";
 import { utcText } from "../../output/times.ts";
@@ -43,9 +44,10 @@ export function addSuspendCommands(program: Command, s: Surroundings): void {
         const help = "add --all, or leave them out: a CronJob is suspended until it is resumed";
         throw badInput("usage.suspend", "--until, --reason and --because require --all", help);
       }
-      const steps = names.map((name): Step => {
+      const steps = names.map((word): Step => {
+        const { name, context: own } = parseName(context, word, ["cronjobs"]);
         const run = async () => {
-          const data = await context.client.suspendCronJob(context.namespace, name);
+          const data = await context.client.suspendCronJob(own.namespace, name);
           return { data, lines: [`cronjob/${name} suspended`] };
         };
         return { name: `cronjob/${name}`, run };
@@ -72,9 +74,10 @@ export function addSuspendCommands(program: Command, s: Surroundings): void {
         const { all, catchUp } = options;
         checkTargets("resume", names, all);
         if (all) return resumeAll(context, catchUp);
-        const steps = names.map((name): Step => {
+        const steps = names.map((word): Step => {
+          const { name, context: own } = parseName(context, word, ["cronjobs"]);
           const run = async () => {
-            const data = await context.client.resumeCronJob(context.namespace, name, { catchUp });
+            const data = await context.client.resumeCronJob(own.namespace, name, { catchUp });
             const next = data.nextAt === undefined ? "" : `; next ${utcText(data.nextAt)}`;
             return { data, lines: [`cronjob/${name} resumed${next}`] };
           };

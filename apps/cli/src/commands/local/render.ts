@@ -5,13 +5,20 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { badInput, badText } from "../../errors/command-error.ts";
 import { frameLines } from "../../errors/report.ts";
-import { errorCount, manifestName, readGoodManifests } from "../../input/manifest-files.ts";
+import {
+  errorCount,
+  fileOption,
+  filesOrArguments,
+  type GivenFiles,
+  manifestName,
+  readGoodManifests,
+} from "../../input/manifest-files.ts";
 import { several } from "../../input/options.ts";
 import { examples } from "../../output/help.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
-interface RenderOptions {
+interface RenderOptions extends GivenFiles {
   readonly accept: readonly string[];
   readonly claim: readonly string[];
   readonly user?: string;
@@ -22,7 +29,8 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
   program
     .command("render")
     .description("Convert manifests to Kubernetes objects and report differences (offline)")
-    .argument("<file...>", "manifest files; - reads standard input")
+    .argument("[file...]", "manifest files; - reads standard input")
+    .option(...fileOption)
     .addOption(
       new Option("--to <system>", "target platform").choices(["kubernetes"]).makeOptionMandatory(),
     )
@@ -30,8 +38,9 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
     .option("--claim <path=claim>", "the volume claim for a module's directory", several, [])
     .option("--user <uid:gid>", "the user that a module's containers run as")
     .addHelpText("after", renderExamples)
-    .action(async (files: string[], options: RenderOptions, command: Command) => {
+    .action(async (more: string[], options: RenderOptions, command: Command) => {
       const context = contextOf(command, s);
+      const files = filesOrArguments("render --to kubernetes", options, more);
       const settings: KubernetesOptions = {
         namespace: context.namespaceGiven ? context.namespace : undefined,
         accept: options.accept,

@@ -5,7 +5,13 @@ import { type Manifest, scheduleFromContainer, scheduleFromManifest } from "@mes
 import type { Command } from "commander";
 import { badInput } from "../../errors/command-error.ts";
 import { parseCount, parseInstant, parseSeconds } from "../../input/instants.ts";
-import { type Looking, readGoodManifests, recursiveOption } from "../../input/manifest-files.ts";
+import {
+  fileOption,
+  filesOrArguments,
+  type GivenFiles,
+  readGoodManifests,
+  recursiveOption,
+} from "../../input/manifest-files.ts";
 import { statusColour } from "../../output/columns.ts";
 import { examples } from "../../output/help.ts";
 import type { Column } from "../../output/table.ts";
@@ -14,7 +20,7 @@ import { localText, utcText } from "../../output/times.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
-interface SimulateOptions extends Looking {
+interface SimulateOptions extends GivenFiles {
   readonly from: string;
   readonly through: string;
   readonly runTime: string;
@@ -31,15 +37,17 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
   program
     .command("simulate")
     .description("Simulate schedules with a given run duration (offline)")
-    .argument("<file...>", "files or folders with CronJobs or modules; - reads standard input")
+    .argument("[file...]", "files or folders with CronJobs or modules; - reads standard input")
+    .option(...fileOption)
     .option(...recursiveOption)
     .option("--from <instant>", "start of the simulation: now, a date or a time", "now")
     .option("--through <length>", "period to simulate: 90s, 5m, 12h, 30d", "1h")
     .option("--run-time <length>", "how long each run takes: 90s, 5m, 12h, 30d", "60s")
     .option("--limit <n>", "at most this many steps of each schedule, 1 to 1000", "50")
     .addHelpText("after", examples("mesh simulate nightly.yaml --through 7d --run-time 20m"))
-    .action(async (files: string[], options: SimulateOptions, command: Command) => {
+    .action(async (more: string[], options: SimulateOptions, command: Command) => {
       const context = contextOf(command, s);
+      const files = filesOrArguments("simulate", options, more);
       const from = parseInstant(options.from, {
         option: "--from",
         now: s.now(),

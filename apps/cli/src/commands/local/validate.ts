@@ -3,8 +3,10 @@ import { badText } from "../../errors/command-error.ts";
 import { frameLines } from "../../errors/report.ts";
 import {
   errorCount,
+  fileOption,
+  filesOrArguments,
   framesOf,
-  type Looking,
+  type GivenFiles,
   manifestName,
   readManifestFiles,
   recursiveOption,
@@ -14,7 +16,7 @@ import { examples } from "../../output/help.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
-interface ValidateOptions extends Looking {
+interface ValidateOptions extends GivenFiles {
   readonly strict: boolean;
 }
 
@@ -23,15 +25,17 @@ export function addValidateCommand(program: Command, s: Surroundings): void {
   program
     .command("validate")
     .description("Validate Module, Job and CronJob manifests (offline)")
-    .argument("<file...>", "manifest files, or folders of them; - reads standard input")
+    .argument("[file...]", "manifest files, or folders of them; - reads standard input")
+    .option(...fileOption)
     .option(...recursiveOption)
     .option("--strict", "count warnings as errors", false)
     .addHelpText(
       "after",
-      examples("mesh validate nightly.yaml", "mesh validate -R schedules --strict"),
+      examples("mesh validate nightly.yaml", "mesh validate -R -f schedules --strict"),
     )
-    .action(async (files: string[], options: ValidateOptions, command: Command) => {
+    .action(async (more: string[], options: ValidateOptions, command: Command) => {
       const context = contextOf(command, s);
+      const files = filesOrArguments("validate", options, more);
       const read = await readManifestFiles(files, s, options);
       const errors = read.flatMap((file) => framesOf(file, "error"));
       const all = read.flatMap(({ manifests }) => manifests);

@@ -1,0 +1,20 @@
+import { cannot } from "../errors/command-error.ts";
+import { type Named, parseNameOrContainer } from "../input/names.ts";
+import type { Context } from "../runtime/command-context.ts";
+
+/** The given names, with each `cronjob/NAME` replaced by its active runs. Throws if it has none. */
+export async function withActiveRuns(
+  outer: Context,
+  words: readonly string[],
+): Promise<readonly Pick<Named<"jobs">, "name" | "context">[]> {
+  const found = words.map(async (word) => {
+    const named = await parseNameOrContainer(outer, word, ["jobs", "cronjobs"]);
+    if (named.resource !== "cronjobs") return [named];
+    const { context, name } = named;
+    const { active } = await context.client.cronJob(context.namespace, name);
+    if (active.length > 0) return active.map(({ id }) => ({ context, name: id }));
+    const help = `${context.lineFor(`suspend ${name}`)} stops its future runs`;
+    throw cannot("not-found", `cronjob/${name} has no active run`, help);
+  });
+  return (await Promise.all(found)).flat();
+}
