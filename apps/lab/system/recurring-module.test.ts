@@ -21,6 +21,9 @@ const syncLine =
   // The agent removes a container that has ended, so it runs until the test has inspected it.
   untilExists("/data/inspected-$MESH_RUN_ID");
 
+/** Hangs with the first token, which the test rotates before it cancels that run. */
+const hungLine = 'echo "$TOKEN" >> /data/tokens; echo "$TOKEN" | grep -q two || exec sleep 600';
+
 /** How long a loaded machine may take to apply the module. */
 const APPLY_MS = 20_000;
 
@@ -55,6 +58,13 @@ resources:
     volumes: ${volume}
     command: ${shell("echo begun >> /data/halves; touch /data/begun; sleep 30")}
   - type: container
+    name: hung
+    image: "${image}"
+    schedule: "* * * * *"
+    secrets: [{ name: tracker, key: token, env: TOKEN }]
+    volumes: ${volume}
+    command: ${shell(hungLine)}
+  - type: container
     name: never-due
     image: "${image}"
     schedule: "0 0 29 2 *"
@@ -77,6 +87,7 @@ onEngine("a real module recurs on a real engine", () => {
     world = await startWorld(services);
     events = await watchEngine(world.docker, { "mesh.module": "kometa" });
     ({ hostPrefix } = await world.addNode("ams"));
+    await world.client.setSecret("default", "tracker", { token: "t0ken-one" });
     await world.apply(kometa(world.image));
     const assigned = await world.mesh("assign", "kometa", "--node", "ams");
     expect(assigned, assigned.stderr).toMatchObject({ code: 0 });
@@ -201,6 +212,18 @@ onEngine("a real module recurs on a real engine", () => {
     expect(ofSlow.filter(({ action }) => action === "kill")).toEqual([]);
   });
 
+  it("a hung run is cancelled, and the next one gets the rotated secret", async () => {
+    const runs = recordsOf("hung").filter(({ outcome }) => outcome !== "skipped");
+    expect(runs.slice(0, 2).map(({ outcome }) => outcome)).toEqual(["cancelled", "succeeded"]);
+    const [service, ...restarted] = containersOf("web");
+    expect(restarted).toEqual([]);
+    const tokens = await readInside(world, service as Container, "/data/tokens");
+    expect(tokens.split("\n").slice(0, 2)).toEqual(["t0ken-one", "t0ken-two"]);
+    const { client } = world;
+    const views = [client.modules(), client.nodes(), client.runs(), client.events({ after: 0 })];
+    expect(JSON.stringify(await Promise.all(views))).not.toContain("t0ken");
+  });
+
   it("an operator sees the runs with mesh", async () => {
     const { code, stdout } = await world.mesh("get", "runs");
     expect(code).toBe(0);
@@ -213,11 +236,12 @@ function isCurrent({ status, generation }: NodeView): boolean {
   return status?.current === true && status.generation === generation;
 }
 
-/** Follows the module until two of its minutes are over, and kills one run on the way. */
+/** Follows the module until two of its minutes are over, and kills one run and cancels one. */
 async function watchTwoOccurrences(world: World, dataFolder: string): Promise<Watched> {
   const statuses: { at: number; node: NodeView }[] = [];
   const containers = new Map<string, Container>();
   let hasKilled = false;
+  let hasCancelled = false;
   const poll = async (): Promise<Watched | undefined> => {
     statuses.push({ at: Date.now(), node: await world.client.node("ams") });
     for (const container of await world.containers({ "mesh.module": "kometa" })) {
@@ -237,7 +261,14 @@ async function watchTwoOccurrences(world: World, dataFolder: string): Promise<Wa
     const over = (name: string, outcome: string, count: number): boolean =>
       runs.filter((run) => run.container === name && run.record.outcome === outcome).length >=
       count;
+    if (!hasCancelled && over("hung", "started", 1)) {
+      hasCancelled = true;
+      await world.client.setSecret("default", "tracker", { token: "t0ken-two" });
+      const cancelled = await world.mesh("cancel", "kometa/hung");
+      expect(cancelled, cancelled.stderr).toMatchObject({ code: 0 });
+    }
     const isDone =
+      over("hung", "succeeded", 1) &&
       over("sync", "succeeded", 2) &&
       over("flaky", "failed", 2) &&
       over("slow", "skipped", 1) &&

@@ -1,4 +1,4 @@
-// An agent of release 2726143 with the current server, and its replacement by the current agent.
+// Agents of earlier releases with the current server, and their replacement by the current agent.
 import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,11 +11,14 @@ import { onEngine, services, untilExists } from "./scenario.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
+/** A script that starts the agent of the release for as long as its file exists. */
+const choose = `if [ -e "$0" ]; then node=$1; shift 2; set -- "$node" "$0" "$@"; fi; exec "$@"`;
+
 /** Builds the agent from the Git history, which a shallow clone lacks. */
-async function buildAgent(folder: string): Promise<string> {
+async function buildAgent(release: string, folder: string): Promise<string> {
   const [archive, outfile] = [join(folder, "release.tar"), join(folder, "apps/agent/dist/main.js")];
   const paths = ["apps/agent", "packages/config", "packages/host", "packages/*/src/*"];
-  execFileSync("git", ["archive", "-o", archive, "2726143", ...paths], { cwd: root });
+  execFileSync("git", ["archive", "-o", archive, release, ...paths], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", folder]);
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   const toSource = ({ path }: { path: string }) => {
@@ -41,12 +44,10 @@ onEngine("an agent of 2726143", () => {
     const folder = await temporaryFolder("released-agent");
     onTestFinished(() => removeFolder(folder));
     chmodSync(folder, 0o755);
-    const released = await buildAgent(folder);
+    const released = await buildAgent("2726143", folder);
     const world = await startWorld(services);
     onTestFinished(world.stop);
     const { client, image } = world;
-    // The agent of the release is started for as long as its file exists.
-    const choose = `if [ -e "$0" ]; then node=$1; shift 2; set -- "$node" "$0" "$@"; fi; exec "$@"`;
     const signals = await temporaryFolder("signals");
     onTestFinished(() => removeFolder(signals));
     chmodSync(signals, 0o755);
@@ -85,5 +86,46 @@ onEngine("an agent of 2726143", () => {
     expect(await reaches("finishes", "succeeded")).toMatchObject({ attempts: 1 });
     expect((await world.mesh("logs", "finishes")).stdout).toBe("before\nafter\n");
     await reaches("cancelled", "cancelled");
+  });
+});
+
+onEngine("an agent of 531be66c", () => {
+  it("applies its other modules, and a step with secrets after its upgrade", async () => {
+    const folder = await temporaryFolder("released-agent");
+    onTestFinished(() => removeFolder(folder));
+    const released = await buildAgent("531be66c", folder);
+    const world = await startWorld(services);
+    onTestFinished(world.stop);
+    const { client, image } = world;
+    const { agent } = await world.addNode("ams", {}, ["sh", "-c", choose, released]);
+    expect(readFileSync(`/proc/${agent.pid()}/cmdline`, "utf8")).toContain(released);
+    await client.setSecret("default", "tracker", { value: "t0ken" });
+    const secrets = [{ name: "tracker", env: "TOKEN" }];
+    const command = ["sh", "-c", 'echo "length $(printf %s "$TOKEN" | wc -c)"'];
+    const seed = { type: "container", name: "seed", image, command, "run-once": true } as const;
+    const poll = { ...seed, name: "poll", "run-once": false, schedule: "* * * * *", secrets };
+    const modules = { gated: [{ ...seed, secrets }], mixed: [poll, seed] };
+    for (const [module, resources] of Object.entries(modules)) {
+      await client.applyModule({ kind: "Module", module, version: 1, resources });
+      await client.assignModule(module, "ams");
+    }
+    const outputOf = (module: string) =>
+      eventually(`the step of ${module}`, async () => {
+        const [step] = await client.moduleSteps(module);
+        return step?.record?.output;
+      });
+
+    expect(await outputOf("mixed")).toBe("length 0\n");
+    const status = await eventually("the applied declaration", async () => {
+      const node = await client.node("ams");
+      return node.status?.generation === node.generation ? node.status : undefined;
+    });
+    expect(status.problems.map(({ code }) => code)).toEqual(["agent.outdated", "agent.outdated"]);
+    expect(await client.moduleSteps("gated")).toEqual([]);
+
+    await agent.kill();
+    rmSync(released);
+    await agent.start();
+    expect(await outputOf("gated")).toBe("length 5\n");
   });
 });

@@ -53,6 +53,10 @@ export const WORDS: Readonly<Record<string, MapWords>> = {
     image,
     command,
     environment,
+    secrets: {
+      description: "Variables from secrets of the namespace default. A service cannot have any.",
+      examples: [[{ name: "tracker", key: "token", env: "TOKEN" }]],
+    },
     volumes: {
       description: "Directories of this module that are mounted in the container.",
       examples: [[{ source: "/var/lib/mesh/kometa", target: "/config" }]],
@@ -72,6 +76,11 @@ export const WORDS: Readonly<Record<string, MapWords>> = {
       ...schedule,
       description: `When the container runs, in UTC. ${schedule.description}`,
     },
+  },
+  "step secret": {
+    name: { description: "The name of the secret.", examples: ["tracker"] },
+    key: { description: "The key in the secret.", examples: ["token"], default: "value" },
+    env: { description: "The environment variable that gets the value.", examples: ["TOKEN"] },
   },
   volume: {
     source: {

@@ -110,7 +110,7 @@ export function containers(
   name: string,
   directories: readonly string[],
 ): Arbitrary<ContainerResource> {
-  const base = parts<ContainerResource, "type" | "name" | "image">(
+  const base = parts<Omit<ContainerResource, "secrets">, "type" | "name" | "image">(
     {
       type: fc.constant("container"),
       name: fc.constant(name),

@@ -67,6 +67,7 @@ describe("JSON Schema", () => {
       "image",
       "command",
       "environment",
+      "secrets",
       "volumes",
       "resources",
       "run-once",

@@ -15,6 +15,7 @@ import {
   applyCronJobQuery,
   applyJobQuery,
   applyQuery,
+  cancelRunBody,
   decisionsQuery,
   eventsQuery,
   jobQuery,
@@ -173,6 +174,11 @@ const MODULES: Operations = {
     does: "Lists a module's run-once steps that have ended or printed",
     query: limited(),
     response: items("StepView"),
+  },
+  "POST /v1/modules/{name}/cancel": {
+    does: "Asks a node to stop the active run of a module's scheduled step",
+    body: requestSchema(cancelRunBody),
+    response: ref("ContainerRunView"),
   },
   "PUT /v1/modules/{name}": {
     does: "Applies a module: creates or updates it",

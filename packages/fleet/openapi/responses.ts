@@ -2,6 +2,7 @@ import type {
   ApplyAnswer,
   AttentionItem,
   ClaimView,
+  ContainerRunView,
   CronJobView,
   DecisionView,
   ErrorAnswer,
@@ -41,6 +42,7 @@ export interface Responses {
   readonly PruneAnswer: PruneAnswer;
   readonly AttentionItem: AttentionItem;
   readonly ClaimView: ClaimView;
+  readonly ContainerRunView: ContainerRunView;
   readonly CronJobView: CronJobView;
   readonly DecisionView: DecisionView;
   readonly ErrorAnswer: ErrorAnswer;

@@ -14,6 +14,7 @@ import { dockerEngine } from "../src/engine/docker/engine.ts";
 import type { RegistryCredentials } from "../src/engine/docker/image-pull.ts";
 import { sqliteJournal } from "../src/journal/sqlite.ts";
 import { moduleFiles } from "../src/modules/files.ts";
+import { secretFile } from "../src/modules/step-secrets.ts";
 import { type Clock, systemClock } from "../src/runtime/clock.ts";
 import { silentLog } from "../src/runtime/log.ts";
 import { secretFiles } from "../src/tasks/secrets.ts";
@@ -128,6 +129,7 @@ async function runEachKind(credentials: RegistryCredentials, guarded: string) {
     clock,
     files: moduleFiles({ roots: ["/var/lib/mesh"], prefix: folder, chown: false }),
     accounts: ownAccount(owner),
+    secretStore: secretFile(join(folder, "step-secrets.json")),
     secrets: secretFiles(join(folder, "secrets")),
     checkFolder: async (_, { path }) => path,
     checkDisks: () => undefined,

@@ -73,7 +73,7 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
     message: "MESH_ATTEMPT and MESH_SCHEDULED_AT are not set in Kubernetes",
     help: "use MESH_RUN_ID, which is the same for every attempt of a run",
   });
-  const { command, environment = {}, resources, placement, secrets = [] } = template;
+  const { command, environment = {}, resources, placement } = template;
   if (template.entrypoint?.length === 0 && command === undefined) {
     reporter.refuse("kubernetes.command", [...path, "entrypoint"], {
       message: "Kubernetes can replace the entrypoint of an image, but cannot remove it",
@@ -108,9 +108,7 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
     command,
     environment: [
       ...Object.entries(environment).map(([key, value]) => variable(key, value)),
-      ...secrets.flatMap(({ name, key = "value", env }) =>
-        env === undefined ? [] : { name: env, valueFrom: { secretKeyRef: { name, key } } },
-      ),
+      ...secretVariables(template),
       fieldVariable("MESH_RUN_ID", "metadata.labels['batch.kubernetes.io/job-name']"),
       fieldVariable("MESH_TASK_ID", "metadata.name"),
       fieldVariable("MESH_NAMESPACE", "metadata.namespace"),
@@ -134,7 +132,15 @@ interface Storage {
   readonly mount: { readonly name: string; readonly mountPath: string; readonly readOnly: boolean };
 }
 
-function checkSecrets(reporter: Reporter, path: Path, { secrets = [] }: JobTemplate): void {
+type WithSecrets = Pick<JobTemplate, "secrets">;
+
+export function secretVariables({ secrets = [] }: WithSecrets): Work["environment"] {
+  return secrets.flatMap(({ name, key = "value", env }) =>
+    env === undefined ? [] : { name: env, valueFrom: { secretKeyRef: { name, key } } },
+  );
+}
+
+export function checkSecrets(reporter: Reporter, path: Path, { secrets = [] }: WithSecrets): void {
   secrets.forEach(({ name, key = "value" }, index) => {
     const place = [...path, "secrets", index];
     checkSubdomain(reporter, [...place, "name"], name, "a Secret");

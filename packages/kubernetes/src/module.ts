@@ -7,6 +7,7 @@ import {
   renderDeclaration,
 } from "@mesh/declaration";
 import { cronText } from "./cron-job.ts";
+import { checkSecrets, secretVariables } from "./job.ts";
 import { mountsOf, type Storage } from "./module-storage.ts";
 import { fieldVariable, LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
@@ -82,6 +83,7 @@ function partOf(
     "app.kubernetes.io/name": resource.name,
     "app.kubernetes.io/part-of": module,
   };
+  checkSecrets(reporter, path, resource);
   const storage = mountsOf(reporter, path, manifest, resource, claims);
   return { module, path, container: rendered, name, labels, storage, user };
 }
@@ -210,6 +212,7 @@ function workOf(part: Part, run: "pod" | "job"): Work {
     command: container.command,
     environment: [
       ...Object.entries(container.environment).map(([key, value]) => variable(key, value)),
+      ...secretVariables(container),
       variable("MESH_MODULE", module),
       variable("MESH_NAME", container.name),
       variable("MESH_ATTEMPT", "1"),

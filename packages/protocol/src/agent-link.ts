@@ -14,7 +14,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  * The version of these messages that this release's agent understands. Agents refuse unknown
  * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 5;
+export const AGENT_PROTOCOL = 6;
 
 /** Since version 5, an agent sends a heartbeat at least this often, however long its lease is. */
 export const HEARTBEAT_MS = 7_500;
@@ -112,6 +112,8 @@ export const pollRequestSchema = v.strictObject({
   isCurrent: v.optional(v.boolean()),
   /** Tasks that the node is already stopping: it need not be asked again. */
   stopping: v.optional(list(name, 1000)),
+  /** The `revision` of the `stepSecrets` that the node got last. Version 6. */
+  secretsRevision: v.optional(name),
 });
 
 const failureReason = v.picklist([
@@ -166,6 +168,16 @@ export const runRecordSchema = v.variant("outcome", [
     exitCode: v.optional(exitCode),
     reason: v.optional(failureReason),
     message: v.optional(text),
+    output: v.optional(text),
+  }),
+  /** An operator has ended the run, which is no failure. Version 6. */
+  v.strictObject({
+    outcome: v.literal("cancelled"),
+    runId: name,
+    occurrenceAt: instant,
+    startedAt: v.optional(instant),
+    finishedAt: instant,
+    exitCode: v.optional(exitCode),
     output: v.optional(text),
   }),
   v.strictObject({
@@ -338,6 +350,8 @@ export const leaseSchema = v.strictObject({
       }),
     ),
   ),
+  /** The ids of open runs that the agent must stop, until it has reported their end. Version 6. */
+  cancelRuns: v.optional(v.array(name)),
 });
 
 /**
@@ -349,6 +363,16 @@ export const leaseSchema = v.strictObject({
 export const pollAnswerSchema = v.strictObject({
   isWhole: v.boolean(),
   declaration: v.optional(v.unknown()),
+  /**
+   * The secrets that the node's declaration names; one without a `value` does not exist. Absent if
+   * it names none, or if the node has this revision. Version 6.
+   */
+  stepSecrets: v.optional(
+    v.strictObject({
+      revision: name,
+      secrets: v.array(v.strictObject({ name, key: name, value: v.optional(v.string()) })),
+    }),
+  ),
   tasks: v.array(taskAssignmentSchema),
 });
 

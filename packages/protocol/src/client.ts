@@ -26,6 +26,7 @@ import type {
   ApplyCronJobOptions,
   ApplyJobOptions,
   ClaimView,
+  ContainerRunView,
   CronJobView,
   DecisionView,
   DryRun,
@@ -171,6 +172,14 @@ export interface MeshClient extends DashboardCalls {
   module(name: string): Promise<ModuleView>;
   /** The run-once steps that have ended or printed, also those of a deleted module. */
   moduleSteps(name: string): Promise<readonly StepView[]>;
+  /**
+   * Asks a node to stop the one active run of the module's scheduled steps that matches. Returns
+   * that run, which stays `started` until the node reports its end.
+   */
+  cancelModuleRun(
+    name: string,
+    run: { container?: string | undefined; node?: string | undefined; runId?: string | undefined },
+  ): Promise<ContainerRunView>;
   deleteModule(name: string): Promise<void>;
   assignModule(name: string, node: string): Promise<ModuleView>;
   unassignModule(name: string, node: string): Promise<ModuleView>;
@@ -258,6 +267,7 @@ export function createClient(options: {
     modules: () => list(at("modules"), ALL),
     module: (name) => call("GET", at("modules", name)),
     moduleSteps: (name) => list(at("modules", name, "steps"), ALL),
+    cancelModuleRun: (name, run) => call("POST", at("modules", name, "cancel"), run),
     deleteModule: (name) => call("DELETE", at("modules", name)),
     assignModule: (name, node) => call("PUT", at("modules", name, "nodes", node)),
     unassignModule: (name, node) => call("DELETE", at("modules", name, "nodes", node)),

@@ -1,7 +1,8 @@
 import { isTerminalJob, type JobSpec } from "@mesh/jobs";
 import type { Context } from "../runtime/command-context.ts";
+import { allContainers } from "./module-containers.ts";
 
-/** Something that refers to secrets, named as `TYPE/NAME`. */
+/** Something that refers to secrets, named as commands accept it. */
 interface SecretUser {
   readonly name: string;
   readonly secrets: JobSpec["secrets"];
@@ -16,7 +17,7 @@ export async function usersOfSecret(
   secret: string,
   keys: readonly string[],
 ): Promise<readonly string[]> {
-  const users = [...(await cronJobs(context)), ...(await unfinishedJobs(context))];
+  const users = [...(await cronJobs(context)), ...(await unfinishedJobs(context)), ...(await steps(context))];
   const needing = users.filter(({ secrets = [] }) =>
     secrets.some(
       ({ name, key = DEFAULT_KEY }) => name === secret && (keys.length === 0 || keys.includes(key)),
@@ -37,4 +38,10 @@ async function unfinishedJobs({ client, namespace }: Context): Promise<readonly 
   return (await client.jobs(namespace))
     .filter(({ state }) => !isTerminalJob(state.job.status))
     .map(({ state: { job } }) => ({ name: `job/${job.spec.name}`, secrets: job.spec.secrets }));
+}
+
+/** Modules' steps use the secrets of the namespace `default`. */
+async function steps({ client, namespace }: Context): Promise<readonly SecretUser[]> {
+  const containers = namespace === "default" ? await allContainers(client) : [];
+  return containers.map(({ path, resource }) => ({ name: path, secrets: resource.secrets }));
 }

@@ -62,6 +62,8 @@ function outcomeText(record: RunRecord): string {
       return `succeeded as ${record.runId}`;
     case "failed":
       return `failed as ${record.runId}: ${explainFailure(record)}`;
+    case "cancelled":
+      return `started as ${record.runId}, and was cancelled`;
     case "skipped": {
       const active = record.activeRunId === undefined ? "" : ` (${record.activeRunId})`;
       return `skipped, because ${record.reason}${active}`;

@@ -90,7 +90,9 @@ async function listRuns(context: Context, filter: ModuleFilter): Promise<readonl
     .sort((a, b) => Number(b.isBlocking) - Number(a.isBlocking) || b.at - a.at);
 }
 
-function endOf(record: StepView["record"]): Pick<ModuleRun, "output" | "failedStart"> {
+function endOf(
+  record: Omit<NonNullable<StepView["record"]>, "outcome"> | undefined,
+): Pick<ModuleRun, "output" | "failedStart"> {
   const hasNotStarted = record?.reason === "neverStarted" || record?.reason === "engineError";
   return { output: record?.output, failedStart: hasNotStarted ? record.message : undefined };
 }

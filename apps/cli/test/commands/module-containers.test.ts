@@ -1,5 +1,6 @@
-import type { RunOnceRecord, RunRecord } from "@mesh/protocol";
+import { AGENT_PROTOCOL, type RunOnceRecord, type RunRecord } from "@mesh/protocol";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { nodeRequest } from "../../../../packages/fleet/test/support/harness.ts";
 import { noon } from "../support/mesh.ts";
 import { registerNode, startTestServer } from "../support/server.ts";
 
@@ -189,4 +190,39 @@ it("a node that is not current and has no problem shows as applying", async () =
   const status = { generation: 2, applied: false, current: false, problems: [] };
   await client.heartbeat({ node: "n1", status });
   expect((await cli("get nodes")).out).toContain("no (applying)");
+});
+
+describe("operating a scheduled step", () => {
+  const runId = "n1.shop.poll-202610131200";
+  const run = { runId, occurrenceAt: noon, startedAt: noon };
+
+  it("cancel takes its name or its run's id, and says if no run is active", async () => {
+    const { cli, client, report } = await shop();
+    await report("poll", [{ outcome: "started", ...run }]);
+    expect((await cli("cancel shop/poll")).err).toContain("upgrade the agent");
+    await client.register({ ...nodeRequest("n1"), protocol: AGENT_PROTOCOL });
+    for (const name of ["shop/poll", "shop/poll --node n1", runId]) {
+      const out = expect.stringContaining(`shop/poll cancelled: node n1 stops ${runId}`);
+      expect(await cli(`cancel ${name}`)).toMatchObject({ exitCode: 0, out });
+    }
+    expect((await cli("cancel poll")).err).toContain("mesh cancel shop/poll");
+    expect((await cli("cancel report --node n1")).exitCode).toBe(2);
+    await report("poll", [{ outcome: "cancelled", ...run, finishedAt: noon }]);
+    const err = expect.stringContaining("shop/poll has no active run");
+    expect(await cli("cancel shop/poll")).toMatchObject({ exitCode: 1, err });
+    for (const line of ["get runs", "why shop/poll"]) {
+      expect((await cli(line)).out).toContain("cancelled");
+    }
+  });
+
+  it("commands for CronJobs say that it is a step", async () => {
+    const { cli } = await shop();
+    const verbs = ["trigger", "suspend", "resume", "rerun", "backfill --from 1h"];
+    const lines = verbs.flatMap((verb) => [`${verb} shop/poll`, `${verb} poll`]);
+    for (const line of [...lines, `rerun ${runId}`]) {
+      const { exitCode, err } = await cli(line);
+      expect(exitCode, line).toBe(1);
+      expect(err, line).toMatch(/shop\/poll is a module's step.*only a CronJob can/s);
+    }
+  });
 });

@@ -18,6 +18,7 @@ import {
   checkSources,
   declaredDirectories,
 } from "../manifest/check-module.ts";
+import { checkStepSecrets } from "../manifest/check-secrets.ts";
 import type {
   HostBound,
   HostContainer,
@@ -239,6 +240,7 @@ function checkHostContainer(
   checkRun(findings, path, container);
   checkCommand(findings, [...path, "command"], container.command);
   checkEnvironment(findings, [...path, "environment"], container.environment);
+  checkStepSecrets(findings, path, container);
   checkResources(findings, [...path, "resources"], container.resources);
   checkTargets(findings, [...path, "volumes"], container.volumes);
   for (const kind of ["cpu", "memory"] as const) {

@@ -68,6 +68,7 @@ function renderContainer(
   place: Path,
 ): HostContainer {
   const { type, name, image, command, environment, volumes, resources, schedule } = container;
+  const secrets = container.secrets?.map(({ name, key = "value", env }) => ({ name, key, env }));
   return withHash({
     type,
     name,
@@ -75,6 +76,7 @@ function renderContainer(
     image: valueAt([...place, "image"], readImageReference(image)).canonical,
     ...(command === undefined ? {} : { command }),
     environment: environment ?? {},
+    ...(secrets?.length ? { secrets } : {}),
     volumes: (volumes ?? []).map(({ source, target, readOnly = false }) => ({
       source,
       target,

@@ -3,10 +3,9 @@ import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
 import { type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
-import { checkEnvironment, checkVariableName } from "../values/environment.ts";
+import { checkEnvironment } from "../values/environment.ts";
 import { readImageReference } from "../values/image-reference.ts";
 import {
-  checkFileName,
   checkJobName,
   checkLabel,
   checkPlacementWord,
@@ -22,8 +21,8 @@ import {
   problemOf,
 } from "./check-container.ts";
 import { notPinned } from "./check-module.ts";
+import { checkSecrets, fileOf, SECRETS_FOLDER } from "./check-secrets.ts";
 
-type Secret = NonNullable<JobTemplate["secrets"]>[number];
 type Rule = NonNullable<JobTemplate["failurePolicy"]>["rules"][number];
 
 /** The errors and warnings in a Job whose shape is valid. */
@@ -73,8 +72,7 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   checkEnvironment(findings, [...path, "environment"], template.environment);
   checkResources(findings, [...path, "resources"], template.resources);
   checkLimits(findings, [...path, "resources", "limits"], template.resources);
-  checkSecrets(findings, [...path, "secrets"], template.secrets);
-  checkSecretVariables(findings, path, template);
+  checkSecrets(findings, path, template);
   template.placement?.forEach(({ key, value: wanted }, index) => {
     findings.add([...path, "placement", index, "key"], checkPlacementWord(key, "key"));
     findings.add([...path, "placement", index, "value"], checkPlacementWord(wanted, "value"));
@@ -185,9 +183,6 @@ function checkLimits(findings: Findings, path: Path, resources: JobTemplate["res
   }
 }
 
-/** The folder in which a Job finds its secrets, as files. */
-const SECRETS_FOLDER = "/run/secrets";
-
 function coversSecrets(target: string): Problem {
   return {
     code: "volume.target",
@@ -195,63 +190,6 @@ function coversSecrets(target: string): Problem {
     found: quote(target),
     help: "use a path such as /data",
   };
-}
-
-function fileOf({ name, file, env }: Secret): string | undefined {
-  return file ?? (env === undefined ? name : undefined);
-}
-
-function checkSecrets(findings: Findings, path: Path, secrets: JobTemplate["secrets"]): void {
-  const seen = new Map<string, number>();
-  secrets?.forEach((secret, index) => {
-    const { name, key } = secret;
-    findings.add([...path, index, "name"], checkFileName(name, "a secret's name"));
-    if (key !== undefined) findings.add([...path, index, "key"], checkFileName(key, "a key"));
-    const file = fileOf(secret);
-    if (file === undefined) return;
-    if (file !== name) findings.add([...path, index, "file"], checkFileName(file, "a file's name"));
-    const first = seen.get(file);
-    if (first === undefined) {
-      seen.set(file, index);
-      return;
-    }
-    findings.all.push({
-      code: "name.duplicate",
-      path: [...path, index, "name"],
-      message: `two secrets become the same file, ${SECRETS_FOLDER}/${file}`,
-      found: quote(name),
-      help: `give one of them another file, such as file: ${name}-${key ?? 2}`,
-      related: [{ message: "first used here", path: [...path, first, "name"] }],
-    });
-  });
-}
-
-/** Checks that each variable from a secret has a valid name, and no other source. */
-function checkSecretVariables(findings: Findings, path: Path, template: JobTemplate): void {
-  const { secrets = [], environment = {} } = template;
-  const sources = new Map<string, Path>(
-    Object.keys(environment).map((name) => [name, [...path, "environment", name]]),
-  );
-  secrets.forEach(({ env }, index) => {
-    const place = [...path, "secrets", index, "env"];
-    if (env === undefined || findings.add(place, checkVariableName(env))) return;
-    const first = sources.get(env);
-    if (first === undefined) {
-      sources.set(env, place);
-      return;
-    }
-    const isPlain = Object.hasOwn(environment, env);
-    findings.all.push({
-      code: "name.duplicate",
-      path: place,
-      message: isPlain
-        ? `the variable ${env} is set by both environment and a secret`
-        : `two secrets become the same variable, ${env}`,
-      found: quote(env),
-      help: isPlain ? `remove ${env} from environment` : "give one of them another env",
-      related: [{ message: "first set here", path: first }],
-    });
-  });
 }
 
 /** Checks that a rule has a condition, and a condition on exit codes either `in` or `notIn`. */

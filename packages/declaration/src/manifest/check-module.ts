@@ -11,6 +11,7 @@ import { readImageReference } from "../values/image-reference.ts";
 import { checkLabel, checkReserved, checkScoped } from "../values/names.ts";
 import { checkMode, checkModulePath, checkPath, isWithin } from "../values/paths.ts";
 import { checkCommand, checkResources, checkSchedule, checkTargets } from "./check-container.ts";
+import { checkStepSecrets } from "./check-secrets.ts";
 
 /** The errors and warnings in a module whose shape is valid. */
 export function checkModule(manifest: ModuleManifest): readonly Finding[] {
@@ -69,6 +70,7 @@ function checkContainer(
   checkRun(findings, path, container);
   checkCommand(findings, [...path, "command"], container.command);
   checkEnvironment(findings, [...path, "environment"], container.environment);
+  checkStepSecrets(findings, path, container);
   checkResources(findings, [...path, "resources"], container.resources);
   checkTargets(findings, [...path, "volumes"], container.volumes);
   checkSources(findings, [...path, "volumes"], container.volumes, (source) =>

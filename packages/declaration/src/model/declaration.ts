@@ -37,6 +37,12 @@ export interface HostContainer {
   readonly image: string;
   readonly command?: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
+  /** Names only, so that a new value changes no hash. Absent if the container has none. */
+  readonly secrets?: readonly {
+    readonly name: string;
+    readonly key: string;
+    readonly env: string;
+  }[];
   readonly volumes: readonly HostVolume[];
   /** If `cpu` or `memory` is absent, the host uses its own limit. */
   readonly resources: { readonly cpu?: string; readonly memory?: string };

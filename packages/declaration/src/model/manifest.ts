@@ -50,6 +50,13 @@ export interface ContainerResource {
   /** The arguments for the container, instead of those in the image. */
   readonly command?: readonly string[] | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
+  /**
+   * Variables from secrets of the namespace `default`; `key` is `value` if absent. A service cannot
+   * have any.
+   */
+  readonly secrets?:
+    | readonly { readonly name: string; readonly key?: string | undefined; readonly env: string }[]
+    | undefined;
   readonly volumes?: readonly Volume[] | undefined;
   readonly resources?: ContainerResources | undefined;
   readonly "run-once"?: boolean | undefined;

@@ -8,6 +8,7 @@ import {
   flag,
   nonEmpty,
   resources,
+  stepSecret,
   text,
   volume,
   whole,
@@ -36,6 +37,9 @@ export function buildDeclarationSchema() {
               ...container,
               account: nonEmpty,
               environment,
+              secrets: v.optional(
+                v.array(closedMap("declared secret", { ...stepSecret, key: nonEmpty })),
+              ),
               volumes: v.array(closedMap("declared volume", { ...volume, readOnly: flag })),
               resources,
               "run-once": flag,

@@ -64,12 +64,15 @@ export const file = {
 
 export const volume = { source: nonEmpty, target: nonEmpty, readOnly: v.optional(flag) };
 
+export const stepSecret = { name: nonEmpty, key: v.optional(nonEmpty), env: nonEmpty };
+
 export const container = {
   type: v.literal("container"),
   name: nonEmpty,
   image: nonEmpty,
   command: v.optional(command),
   environment: v.optional(environment),
+  secrets: v.optional(v.array(closedMap("step secret", stepSecret))),
   volumes: v.optional(v.array(closedMap("volume", volume))),
   resources: v.optional(resources),
   "run-once": v.optional(flag),

@@ -4,26 +4,31 @@ import { KNOWN_KEYS } from "./manifest-schema.ts";
 import { isBoundOption } from "./suggestion.ts";
 
 /** Where a misplaced field may belong, by the title of the map in which it was found. */
-const ELSEWHERE: Readonly<Record<string, { home: string; of: string; help: string }>> = {
+const ELSEWHERE: Readonly<Record<string, { homes: string[]; of: string; help: string }>> = {
   CronJob: {
-    home: "jobTemplate",
+    homes: ["jobTemplate"],
     of: "the Job that the schedule starts",
     help: "move % under jobTemplate",
   },
   jobTemplate: {
-    home: "CronJob",
+    homes: ["CronJob"],
     of: "the CronJob, not to its Jobs",
     help: "move % out of jobTemplate, beside it",
   },
   Job: {
-    home: "CronJob",
+    homes: ["CronJob"],
     of: "a CronJob",
     help: "write a CronJob: name and schedule at the top, and the rest under jobTemplate",
   },
   container: {
-    home: "Job",
-    of: "a Job, not to a container of a module",
-    help: "remove %, or write a Job",
+    homes: ["Job", "CronJob"],
+    of: "a CronJob, not to a module's step or service",
+    help: "remove %, or write a CronJob: of the two kinds of schedule, only a CronJob has %",
+  },
+  "step secret": {
+    homes: ["secret"],
+    of: "a Job's secret: a module's step gets secrets only as variables",
+    help: "remove %, and name a variable with env",
   },
 };
 
@@ -39,10 +44,12 @@ export function checkMisplaced(
   const elsewhere = Object.hasOwn(ELSEWHERE, title) ? ELSEWHERE[title] : undefined;
   if (elsewhere === undefined) return { moved: [], findings: [] };
   const known = KNOWN_KEYS.get(title) ?? [];
-  const names = (KNOWN_KEYS.get(elsewhere.home) ?? []).filter(
-    // The Jobs of a schedule get their names from it.
-    (name) => name !== "name" && !known.includes(name),
-  );
+  const names = elsewhere.homes
+    .flatMap((home) => KNOWN_KEYS.get(home) ?? [])
+    .filter(
+      // The Jobs of a schedule get their names from it.
+      (name) => name !== "name" && !known.includes(name),
+    );
   const moved = keys.filter((key) => {
     if (known.includes(key)) return false;
     // For a module these are outside the host's bound, which has its own error.
@@ -64,7 +71,7 @@ export function checkMisplaced(
     anchor: "key",
     found: quote(first),
     message: `${moved.map(quote).join(", ")} ${many ? "belong" : "belongs"} to ${elsewhere.of}`,
-    help: [elsewhere.help.replace("%", many ? "them" : "it"), ...renamed].join("; "),
+    help: [elsewhere.help.replaceAll("%", many ? "them" : "it"), ...renamed].join("; "),
     related: moved.slice(1).map((key) => ({
       message: "this too",
       path: [...parent, key],

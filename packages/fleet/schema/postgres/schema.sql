@@ -39,6 +39,7 @@ create table container_runs (
   is_ended boolean not null,
   record text not null,
   outcome text,
+  cancel_requested_at bigint,
   primary key (node, module, container, key)
 );
 create index container_runs_active on container_runs (node, module, container) where not is_ended;

@@ -38,6 +38,7 @@ create table mesh_container_runs (
   is_ended boolean not null,
   record text not null,
   outcome text,
+  cancel_requested_at bigint,
   primary key (node, module, container, key)
 );
 create index mesh_container_runs_active on mesh_container_runs (node, module, container)

@@ -2,6 +2,7 @@ import { foldWord, nearestName } from "@mesh/input";
 import type { NameSearch, Run } from "@mesh/scheduler/control-plane";
 import { type Refusal, refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { refusalForStep } from "./declared-containers.ts";
 
 const TABLES = {
   secret: "secrets",
@@ -30,6 +31,8 @@ export async function notFound(
   const { namespace } = where;
   const message = `there is no ${what} ${namespace === undefined ? "" : `${namespace}/`}${name}`;
   const other = await otherNamespace(fleet, kind, name, where);
+  const ofStep = kind === "CronJob" && !other ? await refusalForStep(fleet, name) : undefined;
+  if (ofStep !== undefined) return ofStep;
   const near = other === undefined ? await nearName(fleet, kind, name, where) : undefined;
   if (near !== undefined) return refusal(404, "not-found", message, `did you mean ${near}?`);
   const help = other && `it is in the namespace ${other}: use --namespace ${other}`;

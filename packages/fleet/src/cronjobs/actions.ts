@@ -1,5 +1,6 @@
 import { triggerName } from "@mesh/concurrency";
 import { type DashboardOptions, randomId } from "@mesh/scheduler/control-plane";
+import { refusalForStep } from "../admission/declared-containers.ts";
 import { findJob } from "../jobs/lookup.ts";
 import { cancelJob } from "../jobs/manage.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -32,8 +33,10 @@ export function callsOf(fleet: Fleet): DashboardOptions["calls"] {
     async rerun(nameOrId, options) {
       const namespace = namespaceOf(options);
       // A run whose Job is no longer kept is still found in the ledger.
-      const id = (await findJob(fleet, namespace, nameOrId))?.id ?? nameOrId;
-      const jobId = await calls.rerun(id, options);
+      const job = await findJob(fleet, namespace, nameOrId);
+      const jobId = await calls.rerun(job?.id ?? nameOrId, options).catch(async (error) => {
+        throw (job === undefined && (await refusalForStep(fleet, nameOrId))) || error;
+      });
       const name = nameOf({ id: jobId });
       fleet.feed.emit({
         type: "job.rerun",

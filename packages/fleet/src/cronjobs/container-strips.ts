@@ -98,6 +98,7 @@ function markOf(record: RunRecord): Mark {
     case "skipped":
       return { ...one, kind: "skip", why: record.reason };
     case "succeeded":
+    case "cancelled":
     case "failed": {
       const { outcome: kind, startedAt, finishedAt: endedAt } = record;
       const why = kind === "failed" ? explainFailure(record) : undefined;

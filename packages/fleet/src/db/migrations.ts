@@ -61,6 +61,8 @@ export const MIGRATIONS: readonly Migration[] = [
   alertTables,
   // A node keeps modules that are newer than a restored database.
   ({ of }) => [`alter table ${of("nodes")} add column hold text`],
+  // The run of a scheduled container can be cancelled.
+  ({ of }) => [`alter table ${of("container_runs")} add column cancel_requested_at bigint`],
 ];
 
 /** Brings the fleet's tables up to date. */

@@ -7,6 +7,7 @@ import type { Fleet } from "../model/fleet.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { compareWithAgent } from "../nodes/modules.ts";
 import { declarationOf, requireNode, takesTasks } from "../nodes/registry.ts";
+import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 
 /** The timeout of a long poll. */
@@ -63,25 +64,34 @@ export async function fullResponse(
   const inOrder = [...placed].sort((a, b) => a.createdAt - b.createdAt || (a.id < b.id ? -1 : 1));
   const tasks = await assignmentsOf(fleet, node, inOrder);
   const isNew = needsDeclaration(node, generation);
+  const stepSecrets = await stepSecretsOf(fleet, node);
   return {
     isWhole: true,
+    ...(stepSecrets && { stepSecrets }),
     ...(isNew ? { declaration: declarationOf(node) } : {}),
     tasks: [...tasks],
   };
 }
 
-/** What the node has not received yet: a new declaration, and tasks to stop. */
+/** What the node has not received yet: a new declaration, changed secrets, and tasks to stop. */
 async function changesFor(
   fleet: Fleet,
   node: NodeRecord,
-  { generation, stopping = [] }: PollRequest,
+  { generation, secretsRevision, stopping = [] }: PollRequest,
 ): Promise<PollAnswer | undefined> {
   const placed = await fleet.scheduler.assignments.listStopping(node.name);
   const tasks = await assignmentsOf(fleet, node, placed);
   const toStop = tasks.filter(({ taskId }) => !stopping.includes(taskId));
   const isNew = needsDeclaration(node, generation);
-  if (toStop.length === 0 && !isNew) return undefined;
-  return { isWhole: false, ...(isNew ? { declaration: declarationOf(node) } : {}), tasks: toStop };
+  const stepSecrets = await stepSecretsOf(fleet, node);
+  const sendsSecrets = stepSecrets && (isNew || stepSecrets.revision !== secretsRevision);
+  if (toStop.length === 0 && !isNew && !sendsSecrets) return undefined;
+  return {
+    isWhole: false,
+    ...(sendsSecrets && { stepSecrets }),
+    ...(isNew ? { declaration: declarationOf(node) } : {}),
+    tasks: toStop,
+  };
 }
 
 async function waitForChanges(

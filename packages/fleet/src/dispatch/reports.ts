@@ -199,6 +199,8 @@ function runText(record: RunRecord): string {
       return `succeeded in its run of ${minute(record.occurrenceAt)}`;
     case "failed":
       return `failed in its run of ${minute(record.occurrenceAt)}${failureText(record)}`;
+    case "cancelled":
+      return `was cancelled in its run of ${minute(record.occurrenceAt)}`;
     case "skipped": {
       const active = record.activeRunId === undefined ? "" : ` (${record.activeRunId} still runs)`;
       return `skips ${minute(record.occurrenceAt)}: ${record.reason}${active}`;

@@ -174,6 +174,12 @@ export const joinTokenBody = v.optional(
   }),
   {},
 );
+/** Selects one of a module's active runs. */
+export const cancelRunBody = v.strictObject({
+  container: v.optional(name),
+  node: v.optional(v.pipe(name, v.excludes("\0", "must not contain NUL"))),
+  runId: v.optional(name),
+});
 export const nodeBody = v.strictObject({ cordoned: v.boolean() });
 export const noBody = v.nullish(v.strictObject({}));
 const fileName = v.pipe(

@@ -31,6 +31,9 @@ type Features =
 /** The first protocol version in which a secret can be a variable. */
 export const SECRET_VARIABLES_SINCE = 5;
 
+/** The first protocol version in which a module's step can have secrets and be cancelled. */
+export const STEP_OPERATIONS_SINCE = 6;
+
 /** Whether a Job has a variable whose value is a secret. */
 export function hasSecretVariables({ secrets = [] }: Pick<JobSpec, "secrets">): boolean {
   return secrets.some(({ env }) => env !== undefined);

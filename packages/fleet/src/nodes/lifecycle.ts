@@ -9,8 +9,10 @@ import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
 import { exchangeDeletions } from "../resources/claims.ts";
 import { admitAgent, requireOwnAgent } from "./agents.ts";
-import { declarationFor } from "./modules.ts";
+import { cancelledRuns } from "./cancel-run.ts";
+import { declarationFor, refreshForAgent } from "./modules.ts";
 import { abandonOrphanedRuns, reconcileOpenRuns } from "./open-runs.ts";
+import { supportedPart, withWithheldSteps } from "./outdated-agents.ts";
 import { findNode, nodeEvent, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
@@ -39,7 +41,9 @@ export async function registerNode(
   };
   const known = await findNode(fleet, name);
   if (known === undefined) {
-    const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
+    const declaration = JSON.stringify(
+      supportedPart(await declarationFor(fleet, name, 1), protocol),
+    );
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
     const text = `${insertRows(database, database.table("nodes"), NODE)}
       on conflict do nothing returning name`;
@@ -49,6 +53,7 @@ export async function registerNode(
   } else {
     await admitAgent(fleet, known, request, address);
     await updateNode(fleet, name, described);
+    if (protocol !== known.protocol) await refreshForAgent(fleet, name);
   }
   // A poll of the node's previous agent must not get Jobs for what is no longer offered.
   if (known !== undefined && known.offers !== described.offers) await database.notify("changes");
@@ -62,8 +67,9 @@ export async function registerNode(
 
 /** Renews the lease, stores what the node reports, and names the claims that it must delete. */
 export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): Promise<Lease> {
-  const { node: name, status } = request;
+  const { node: name } = request;
   const known = await requireOwnAgent(fleet, request);
+  const status = await withWithheldSteps(fleet, known, request.status);
   const seenAt = fleet.scheduler.now();
   const { unhealthy } = status;
   await updateNode(fleet, name, {
@@ -79,10 +85,12 @@ export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): 
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
   const deletions = await exchangeDeletions(fleet, request, known.protocol);
   const openRuns = await reconcileOpenRuns(fleet, known, status);
+  const cancelRuns = openRuns && (await cancelledRuns(fleet, known));
   return {
     ...leaseFor(fleet.settings, known.protocol),
     ...deletions,
     ...(openRuns && { openRuns }),
+    ...(cancelRuns && { cancelRuns }),
   };
 }
 

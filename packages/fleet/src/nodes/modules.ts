@@ -22,6 +22,8 @@ import {
   saveHold,
 } from "./hold.ts";
 import { nodeEvent, requireNode } from "./registry.ts";
+import { stepsWithSecrets, supportedPart } from "./outdated-agents.ts";
+import { missingStepSecrets } from "./step-secrets.ts";
 
 interface Module {
   readonly manifest: ModuleManifest;
@@ -53,7 +55,7 @@ function statements({ database }: Fleet) {
     unassign: `delete from ${assignments} where module = $1 and node = $2 returning node`,
     // The update locks the row, because a poll and a command on two servers may both change it.
     declaration: `update ${nodes} set hold = hold where name = $1
-      returning declaration, generation, hold`,
+      returning declaration, generation, hold, protocol`,
     declare: `update ${nodes} set declaration = $2, generation = $3 where name = $1`,
   };
 }
@@ -78,6 +80,7 @@ async function readDeclared(fleet: Fleet, node: string, run: Run) {
     row && {
       declaration: JSON.parse(row.declaration as string) as HostDeclaration,
       generation: row.generation as number,
+      protocol: row.protocol as number,
       hold: holdOf({ hold: (row.hold as string | null) ?? undefined }),
     }
   );
@@ -95,8 +98,9 @@ async function refreshDeclaration(
 ): Promise<boolean> {
   const stored = await readDeclared(fleet, node, run);
   if (stored === undefined) return false;
-  const { declaration, generation, hold } = stored;
-  const fresh = await declarationFor(fleet, node, generation, run);
+  const { declaration, generation, hold, protocol } = stored;
+  const whole = await declarationFor(fleet, node, generation, run);
+  const fresh = supportedPart(whole, protocol, declaration);
   const endsHold = hold !== undefined && (overridesHold || differences(hold, fresh)?.length === 0);
   if (endsHold) await saveHold(fleet, node, undefined, run);
   else if (isSameJson({ ...declaration, generation }, fresh)) return false;
@@ -147,6 +151,12 @@ export async function syncNode(fleet: Fleet, node: string): Promise<void> {
   await database.transact((run) => refreshDeclaration(fleet, node, { run, overridesHold: true }));
   await database.notify("changes");
   feed.emit(nodeEvent(node, "node.synced", "gets the server's modules"));
+}
+
+/** Renders the declaration for an agent of another version, if that changes what the node gets. */
+export async function refreshForAgent(fleet: Fleet, node: string): Promise<void> {
+  if ((await stepsWithSecrets(fleet, node)).length === 0) return;
+  await change(fleet, async () => ({ result: undefined, nodes: [node] }));
 }
 
 /** Changes modules and their nodes' declarations in one transaction. */
@@ -200,7 +210,7 @@ export async function applyModule(
     const where = nodes.length === 0 ? "not assigned to a node" : `sent to ${nodes.join(", ")}`;
     fleet.feed.emit(moduleEvent(name, "module.applied", `is applied: ${where}`));
   }
-  return { ...result, warnings };
+  return { ...result, warnings: [...warnings, ...(await missingStepSecrets(fleet, manifest))] };
 }
 
 /** Removes the module, also from the nodes that have it. */

@@ -91,8 +91,8 @@ export async function stepFailure(
   module: string,
   failure: Partial<FailedRecord>,
 ): Promise<Pick<Notice, "reason" | "output">> {
-  const values = await moduleValues(fleet, host, module);
-  const output = redact(failure.output ?? "", values);
+  const { values, isComplete } = await moduleValues(fleet, { host, module }, failure.startedAt);
+  const output = isComplete ? redact(failure.output ?? "", values) : "";
   const cause = explainFailure({ ...failure, message: redact(failure.message ?? "", values) });
   return {
     reason: [cause, !failure.reason && errorLine(output)].filter(Boolean).join(": ") || undefined,
@@ -127,7 +127,8 @@ async function blockedStreaks({ database, scheduler }: Fleet) {
     where ${SAME_CONTAINER} and r.outcome = 'skipped' and r.at > c.at
       and not c.is_ended and coalesce(c.outcome, 'started') = 'started'
       and not exists (select 1 from ${runs} r
-      where ${SAME_CONTAINER} and r.outcome in ('started', 'succeeded', 'failed') and r.at > c.at)
+        where ${SAME_CONTAINER} and r.at > c.at
+          and r.outcome in ('started', 'succeeded', 'failed', 'cancelled'))
     group by c.node, c.module, c.container having min(r.at) <= $1`;
   const rows = await database.run(text, [scheduler.now() - GRACE_MS]);
   return rows as unknown as readonly (Streak & { key: string })[];

@@ -4,6 +4,7 @@ import type { JobState } from "@mesh/jobs";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { containersOf } from "../nodes/registry.ts";
+import { STEP_NAMESPACE } from "../nodes/step-secrets.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;
@@ -68,28 +69,38 @@ interface Values {
 }
 
 /** The secrets of a Job's last attempt, and what looks like a password in its spec. */
-export async function jobValues({ database }: Fleet, { job, tasks }: JobState): Promise<Values> {
-  const { secrets = [] } = job.spec;
-  const values = [...passwordsOf(job.spec)];
-  const createdAt = tasks.at(-1)?.createdAt ?? job.createdAt;
+export function jobValues(fleet: Fleet, { job, tasks }: JobState): Promise<Values> {
+  const startedAt = tasks.at(-1)?.createdAt ?? job.createdAt;
+  return valuesOf(fleet, job.namespace, [job.spec], startedAt);
+}
+
+/** The same for a module's containers on a node, as of a run's start. */
+export function moduleValues(
+  fleet: Fleet,
+  { host, module }: { readonly host: NodeRecord; readonly module: string },
+  startedAt = Infinity,
+): Promise<Values> {
+  return valuesOf(fleet, STEP_NAMESPACE, containersOf(host, module), startedAt);
+}
+
+type Work = Pick<JobState["job"]["spec"], "environment" | "command" | "secrets">;
+
+async function valuesOf(
+  { database }: Fleet,
+  namespace: string,
+  works: readonly Work[],
+  startedAt: number,
+): Promise<Values> {
+  const values = works.flatMap(passwordsOf);
   const text = `select value, updated_at as "updatedAt" from ${database.table("secrets")}
     where namespace = $1 and name = $2 and key = $3`;
   let isComplete = true;
-  for (const { name, key = "value" } of secrets) {
-    const [row] = await database.run(text, [job.namespace, name, key]);
+  for (const { name, key = "value" } of works.flatMap(({ secrets = [] }) => secrets)) {
+    const [row] = await database.run(text, [namespace, name, key]);
     if (row !== undefined) values.push(row.value as string);
-    if (row === undefined || (row.updatedAt as number) > createdAt) isComplete = false;
+    if (row === undefined || (row.updatedAt as number) > startedAt) isComplete = false;
   }
   return { values, isComplete };
-}
-
-/** The same for a module's containers on a node. */
-export async function moduleValues(
-  _fleet: Fleet,
-  node: NodeRecord,
-  module: string,
-): Promise<readonly string[]> {
-  return containersOf(node, module).flatMap(passwordsOf);
 }
 
 /** A leak into a chat costs more than a wrong guess in an import, so more names count here. */
@@ -102,9 +113,7 @@ const SETTING_NAME = /_(?:file|path|dir|user|username|host|port|name|type|mode|t
 const RANDOM_PART = /(?<![a-z\d])(?=[a-z]*\d)(?=\d*[a-z])[a-z\d]{20,}/gi;
 
 /** What looks like a password in the command and the variables. */
-export function passwordsOf(
-  work: Pick<JobState["job"]["spec"], "environment" | "command">,
-): readonly string[] {
+export function passwordsOf(work: Work): readonly string[] {
   const found: string[] = [];
   const collect = (text: string): void => {
     hideSecrets(text, (value) => {

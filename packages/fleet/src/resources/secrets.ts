@@ -92,6 +92,7 @@ export async function missingSecrets(
   namespace: string,
   references: References = [],
   pointer = "",
+  consumer: "Job" | "step" = "Job",
 ): Promise<readonly Diagnostic[]> {
   if (references.length === 0) return [];
   const names = references.map(({ name }) => ({ namespace, name }));
@@ -104,7 +105,7 @@ export async function missingSecrets(
       severity: "warning",
       message: found.missing,
       pointer: `${pointer}/secrets/${index}`,
-      help: `before the Job starts: ${found.help}`,
+      help: `before the ${consumer} starts: ${found.help}`,
     };
     return [diagnostic];
   });
@@ -138,6 +139,8 @@ export async function writeSecret(
       );
     }
   });
+  // Nodes keep the secrets of their steps, so their polls must return.
+  await database.notify("changes");
   const keys = Object.keys(values).sort().join(", ");
   fleet.feed.emit(secretEvent({ namespace, name }, "secret.set", `is set, with keys: ${keys}`));
 }
@@ -155,6 +158,7 @@ export async function deleteSecret(
     [namespace, name, ...(key === undefined ? [] : [key])],
   );
   if (deleted.length > 0) {
+    await fleet.database.notify("changes");
     const predicate = key === undefined ? "is deleted" : `no longer has the key ${key}`;
     fleet.feed.emit(secretEvent({ namespace, name }, "secret.deleted", predicate));
     return;

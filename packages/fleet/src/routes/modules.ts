@@ -9,6 +9,7 @@ import type { Routes } from "../http/context.ts";
 import { signalOf } from "../http/context.ts";
 import {
   applyQuery,
+  cancelRunBody,
   eventsQuery,
   listQuery,
   noBody,
@@ -19,6 +20,7 @@ import {
   secretQuery,
 } from "../http/schemas.ts";
 import { serverVersion } from "../model/version.ts";
+import { cancelRun } from "../nodes/cancel-run.ts";
 import {
   applyModule,
   assignModule,
@@ -64,6 +66,11 @@ export const moduleRoutes: Routes = (app) => {
 
   app.get<OneName>("/v1/modules/:name/steps", async ({ fleet, params: { name }, query }) => {
     return readSteps(fleet, name, parseInput(listQuery, query));
+  });
+
+  app.post<OneName>("/v1/modules/:name/cancel", async ({ fleet, params, query, body }) => {
+    parseInput(noQuery, query);
+    return cancelRun(fleet, params.name, parseInput(cancelRunBody, body));
   });
 
   app.delete<OneName>("/v1/modules/:name", async ({ fleet, params: { name }, query }, reply) => {

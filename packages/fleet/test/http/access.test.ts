@@ -1,4 +1,4 @@
-import { createClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { createLog } from "../../src/observability/log.ts";
 import { checkConfig } from "../../src/server/config.ts";
@@ -53,7 +53,7 @@ async function startWorld({ isOnDisk = false } = {}) {
   await mesh.join({ node: "spare", joinToken });
   const { token: nodeToken } = await mesh.join({ node: "a", joinToken });
   const host = hostOf({ ...bench, mesh: clientOf(nodeToken) });
-  await clientOf(nodeToken).register(currentAgent("a"));
+  await clientOf(nodeToken).register({ ...currentAgent("a"), protocol: AGENT_PROTOCOL });
   await leaveClaim({ mesh }, host, "data");
   await mesh.setSecret("default", "key", { value: SECRET });
   await mesh.createJob("default", { ...job("once"), secrets: [{ name: "key" }] });
@@ -63,6 +63,9 @@ async function startWorld({ isOnDisk = false } = {}) {
   await bench.settle();
   const taskId = (await host.tasks())[0]?.taskId ?? "";
   await host.report(taskId, { status: "running" });
+  const run = { runId: "a.held.sweep-1", occurrenceAt: NOON, startedAt: NOON };
+  const step = { kind: "run", id: "r", at: NOON, module: "held", container: "sweep" } as const;
+  await host.send({ ...step, record: { outcome: "started", ...run } });
   let after = 0;
   const newEvents = async () => {
     await bench.fleet.feed.settled();
@@ -108,6 +111,7 @@ const INPUTS: Record<string, { names?: Record<string, string>; body?: object }> 
   [`POST ${NS}/prune`]: { body: { owner: "git", keep: [] } },
   [`PUT ${NS}/secrets/{}`]: { body: { values: { other: SECRET } } },
   "PUT /v1/modules/{}": { names: { modules: "new" }, body: moduleOf("new") },
+  "POST /v1/modules/{}/cancel": { body: { container: "sweep" } },
   "PUT /v1/modules/{}/nodes/{}": { names: { modules: "free" } },
   "PUT /v1/nodes/{}": { body: { cordoned: true } },
   "DELETE /v1/nodes/{}": { names: { nodes: "spare" } },

@@ -1,8 +1,8 @@
 import { explainReason } from "@mesh/concurrency";
-import type { RunRecord } from "@mesh/protocol";
+import { AGENT_PROTOCOL, type RunRecord } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { healthWithAlerts } from "../../src/observability/heartbeat.ts";
-import { DAY, HOUR, IMAGE, MINUTE, NOON, SECOND, skipWith, withHost } from "../support/harness.ts";
+import { DAY, HOUR, IMAGE, MINUTE, NOON, nodeRequest, SECOND, skipWith, withHost } from "../support/harness.ts";
 import { openInbox } from "../support/receiver.ts";
 
 /** A server with a program and a chat as receivers. */
@@ -13,6 +13,8 @@ async function startWatched(chatOptions = {}) {
     { url: chat.url, headers: {}, format: "slack" as const, ...chatOptions },
   ];
   const bench = await withHost({ notify, settings: { leaseSeconds: 30 * DAY } });
+  await bench.mesh.register({ ...nodeRequest("a"), protocol: AGENT_PROTOCOL });
+  await bench.mesh.setSecret("default", "api", { value: "first-code" });
   return {
     ...bench,
     program,
@@ -38,11 +40,14 @@ interface Driver {
   /** Waits for the next occurrence, which starts a run or is skipped. */
   next(): Promise<void>;
   end(exitCode: number, output?: string): Promise<void>;
+  /** Reports the end of the active run after a cancellation. */
+  cancel(): Promise<void>;
   /** The next occurrence passes while everything is switched off. */
   miss(): Promise<void>;
 }
 
 const ENVIRONMENT = { PGHOST: "db", PGPORT: "5432", PGPASSWORD: "hunter2" };
+const SECRETS = [{ name: "api", env: "CODE" }];
 const SCHEDULES: Record<number, string> = {
   [MINUTE]: "* * * * *",
   [HOUR]: "0 * * * *",
@@ -59,7 +64,7 @@ async function cronJob(bench: Watched, everyMs: number): Promise<Driver> {
     schedule: SCHEDULES[everyMs] as string,
     concurrencyPolicy: "Skip",
     missed: "None",
-    jobTemplate: { image: IMAGE, environment: ENVIRONMENT },
+    jobTemplate: { image: IMAGE, environment: ENVIRONMENT, secrets: SECRETS },
   });
   const report = async (what: object, output?: string) => {
     for (const { taskId } of await host.tasks()) await host.report(taskId, what as never, output);
@@ -70,6 +75,10 @@ async function cronJob(bench: Watched, everyMs: number): Promise<Driver> {
       await report({ status: "running" });
     },
     end: (exitCode, output) => report({ status: "stopped", exitCode }, output),
+    async cancel() {
+      for (const { jobId } of await host.tasks()) await mesh.cancelJob("default", jobId);
+      await report({ status: "removed" });
+    },
     miss: () => wait(untilNext(bench, everyMs) + 10 * MINUTE),
   };
 }
@@ -77,7 +86,7 @@ async function cronJob(bench: Watched, everyMs: number): Promise<Driver> {
 async function step(bench: Watched, everyMs: number): Promise<Driver> {
   const { host, mesh, clock, wait } = bench;
   const schedule = SCHEDULES[everyMs] as string;
-  const resource = { name: "sync", image: IMAGE, schedule, environment: ENVIRONMENT };
+  const resource = { name: "sync", image: IMAGE, schedule, environment: ENVIRONMENT, secrets: SECRETS };
   const resources = [{ type: "container" as const, ...resource }];
   await mesh.applyModule({ kind: "Module", module: "shop", version: 1, resources });
   await mesh.assignModule("shop", "a");
@@ -103,6 +112,11 @@ async function step(bench: Watched, everyMs: number): Promise<Driver> {
     async end(exitCode, output) {
       const outcome = exitCode === 0 ? "succeeded" : "failed";
       await send({ outcome, ...active, finishedAt: clock.now(), exitCode, output });
+      active = undefined;
+    },
+    async cancel() {
+      await mesh.cancelModuleRun("shop", { container: "sync" });
+      await send({ outcome: "cancelled", ...active, finishedAt: clock.now() });
       active = undefined;
     },
     async miss() {
@@ -190,6 +204,26 @@ describe.each([
     expect(types()).toEqual([hung, "recovered"]);
   });
 
+  it("a hung run that is cancelled has not failed, and the schedule has recovered", async () => {
+    const bench = await start(DAY);
+    await bench.next();
+    await bench.next();
+    await bench.wait(5 * MINUTE);
+    await bench.cancel();
+    await skipWith(bench, bench.host, MINUTE);
+    expect([...bench.types(), ...(await bench.problems())]).toEqual([hung, "recovered"]);
+  });
+
+  it("output is left out if a secret has changed since the run started", async () => {
+    const { next, end, wait, mesh, program } = await start(DAY);
+    await next();
+    await wait(SECOND);
+    await mesh.setSecret("default", "api", { value: "second-code" });
+    await end(1, "error: first-code was refused");
+    expect(program.got).toMatchObject([{ type: failed }]);
+    expect(JSON.stringify([program.got, await mesh.attention()])).not.toContain("first-code");
+  });
+
   it("a chat gets an unchanged failure at growing intervals, and a program each one", async () => {
     const { run, program, chat } = await start(MINUTE);
     for (let i = 0; i < 22; i += 1) await run(1, `12:${i} error: worker ${i * 37} has no disk`);
@@ -216,10 +250,10 @@ describe.each([
     expect(chat.got).toHaveLength(2);
   });
 
-  it("a password is masked, and plain settings are not", async () => {
+  it("a secret and a password are masked, and plain settings are not", async () => {
     const { run, program, mesh } = await start(MINUTE);
-    await run(1, "error: db, port 5432, refused hunter2");
-    const line = "error: db, port 5432, refused [redacted]";
+    await run(1, "error: db, port 5432, refused hunter2 and first-code");
+    const line = "error: db, port 5432, refused [redacted] and [redacted]";
     expect(program.got).toMatchObject([{ output: line, message: expect.stringContaining(line) }]);
     expect(await mesh.attention()).toMatchObject([{ message: expect.stringContaining(line) }]);
   });

@@ -16,6 +16,7 @@ import { createReconciler } from "../modules/reconciler.ts";
 import { createRuns, type Runs } from "../modules/runs.ts";
 import { createSchedules } from "../modules/schedules.ts";
 import { createServices } from "../modules/services.ts";
+import { createStepSecrets, type SecretStore } from "../modules/step-secrets.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
@@ -42,6 +43,7 @@ export interface HostParts {
   readonly files: ModuleFiles;
   readonly accounts: Accounts;
   readonly secrets: Secrets;
+  readonly secretStore: SecretStore;
   readonly checkFolder: FolderCheck;
   readonly checkDisks: DiskCheck;
   readonly client: AgentClient;
@@ -158,13 +160,20 @@ function wire(parts: HostParts, end: End) {
   const { isDiskFull } = health;
   const outputs = createOutputs({ ...parts, signal, onFatal, isDiskFull, onOutput: output.notify });
   const common = { ...parts, specs, outputs, signal, onFatal, onReport: reports.notify };
-  const runs = createRuns(common);
+  const stepSecrets = createStepSecrets(parts);
+  const runs = createRuns({ ...common, stepSecrets });
   const services = createServices({ ...common, signal: accepting, onChange });
   const schedules = createSchedules({ ...common, runs, signal: accepting });
   const appliers = createAppliers({ ...parts, services, schedules, runs });
   const { node } = settings;
-  const converging = { ...parts, appliers, node, signal: accepting, onChange, onFatal };
-  const reconciler = createReconciler(converging);
+  const converging = { ...parts, appliers, node, signal: accepting, onFatal };
+  const reconciler = createReconciler({
+    ...converging,
+    onChange: () => {
+      stepSecrets.save();
+      onChange();
+    },
+  });
   const guard = createLeaseGuard({
     clock,
     journal,
@@ -173,7 +182,8 @@ function wire(parts: HostParts, end: End) {
     onExpiry: (taskIds, graceSeconds) => tasks.stopAll("nodeLost", graceSeconds, taskIds),
   });
   const tasks = createTasks({ ...common, health, holdsLease: guard.holds });
-  const intake = createIntake({ ...parts, reconciler, services, tasks, health, onChange });
+  const receivers = { reconciler, services, tasks, stepSecrets };
+  const intake = createIntake({ ...parts, ...receivers, health, onChange });
   const link = createLink({
     ...parts,
     registration: registrationOf(settings, parts.engine),
@@ -185,9 +195,11 @@ function wire(parts: HostParts, end: End) {
     generation: intake.generation,
     modules: intake.modules,
     stopping: tasks.stopping,
+    secretsRevision: stepSecrets.revision,
     deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
     onLease: guard.granted,
     onOpenRuns: openRunsReporter(common),
+    onCancel: runs.cancel,
     onPoll: intake.take,
     onAcknowledged: tasks.afterAcknowledgement,
   });

@@ -3,6 +3,7 @@ import type { NodeStatus, PollAnswer, PollRequest } from "@mesh/protocol";
 import type { Journal } from "../journal/journal.ts";
 import type { Problem, Reconciler } from "../modules/reconciler.ts";
 import type { Services } from "../modules/services.ts";
+import type { StepSecrets } from "../modules/step-secrets.ts";
 import { validateDeclaration } from "../modules/validate.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostSettings } from "../runtime/settings.ts";
@@ -28,6 +29,7 @@ export interface IntakeContext {
   readonly reconciler: Reconciler;
   readonly services: Services;
   readonly tasks: Tasks;
+  readonly stepSecrets: StepSecrets;
   readonly health: Health;
   readonly settings: HostSettings;
   readonly log: Log;
@@ -39,16 +41,19 @@ const MAX_PROBLEMS = 100;
 const MAX_MESSAGE_LENGTH = 1024;
 
 export function createIntake(context: IntakeContext): Intake {
-  const { reconciler, services, tasks } = context;
+  const { reconciler, services, tasks, stepSecrets } = context;
   let refusal: Problem | undefined;
   let refused: number | undefined;
   return {
     take: (response) => {
+      // Secrets come first, because the declaration can start a run-once step at once.
+      if (response.stepSecrets !== undefined) stepSecrets.take(response.stepSecrets);
       if (response.declaration !== undefined) {
         refusal = takeDeclaration(context, response.declaration);
         refused = refusal === undefined ? undefined : generationOf(response.declaration);
         if (refusal !== undefined) context.onChange();
       }
+      stepSecrets.save();
       return tasks.take(response);
     },
     generation: () => refused ?? reconciler.progress().generation,

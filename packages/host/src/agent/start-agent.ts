@@ -9,6 +9,7 @@ import { messageOf } from "../engine/errors.ts";
 import { rawExecEngine } from "../engine/raw-exec/engine.ts";
 import { sqliteJournal } from "../journal/sqlite.ts";
 import { moduleFiles } from "../modules/files.ts";
+import { secretFile } from "../modules/step-secrets.ts";
 import { type Clock, systemClock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { HostOffers, HostSettings } from "../runtime/settings.ts";
@@ -93,6 +94,7 @@ export async function startAgent(given: AgentConfig): Promise<RunningAgent> {
       ? mappedAccounts(journal, settings.bound.accountRange)
       : ownAccount(owner),
     secrets: secretFiles(settings.secretsFolder),
+    secretStore: secretFile(join(config.dataDir, "step-secrets.json")),
     checkFolder,
     checkDisks: diskCheck([config.dataDir, settings.volumesFolder, ...storage]),
     client: nodeClient({

@@ -31,6 +31,7 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
   deadlineExceeded: "stopped, because it ran longer than this host allows",
   nodeLost: "stopped, because the node could not renew its lease",
   agentStops: "stopped, because the host stops all its containers",
+  cancelled: "stopped, because it was cancelled",
 };
 
 /** An exit time can come from a file's timestamp, which is rounded down. */

@@ -12,7 +12,13 @@ export interface InstalledSchedule {
   readonly decided: readonly Interval[];
 }
 
-export type StopReason = "removed" | "replaced" | "deadlineExceeded" | "nodeLost" | "agentStops";
+export type StopReason =
+  | "removed"
+  | "replaced"
+  | "deadlineExceeded"
+  | "nodeLost"
+  | "agentStops"
+  | "cancelled";
 
 /** A container was sent its stop signal, and is to be killed at `killAt`. */
 export interface StopRecord {

@@ -8,6 +8,8 @@ import type { Clock } from "../runtime/clock.ts";
 export interface EndFacts {
   readonly finishedAt: number;
   readonly output: string | undefined;
+  /** Whether a cancellation has ended the run. */
+  readonly isCancelled?: boolean;
 }
 
 /** Records a run's end and deletes its row. Call it in a transaction. */
@@ -63,6 +65,11 @@ function endReport(run: OpenRun, end: RunEnd, facts: EndFacts, at: number): NewR
     return { kind: "runOnce", ...fields, record };
   }
   const common = { runId, occurrenceAt: occurrenceAt ?? 0 };
+  if (facts.isCancelled) {
+    const code = end.exitCode === undefined ? {} : { exitCode: end.exitCode };
+    const details = { ...common, ...started, finishedAt, ...code, ...output };
+    return { kind: "run", ...fields, record: { outcome: "cancelled", ...details } };
+  }
   const record: RunRecord =
     isSuccess(end) && startedAt !== undefined
       ? { outcome: "succeeded", ...common, startedAt, finishedAt, exitCode: 0, ...output }

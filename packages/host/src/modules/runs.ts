@@ -6,13 +6,16 @@ import {
   type SupervisorContext,
   supervise,
 } from "../containers/lifecycle.ts";
+import type { ContainerSpec } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
 import type { Journal, OpenRun, StopReason } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
+import { withoutSecrets } from "../tasks/secrets.ts";
 import type { ContainerSpecs } from "./container-spec.ts";
 import { recordEnd, startedReport } from "./run-records.ts";
+import type { StepSecrets } from "./step-secrets.ts";
 
 /** A run's id: the same for one step on one node, and for no other. */
 export function runIdOf(node: string, module: string, name: string): string {
@@ -29,6 +32,8 @@ export interface Runs {
   track(run: OpenRun, containerId?: string): Promise<RunEnd>;
   /** Asks a run to end, with grace. Resolves when its end is recorded. */
   stop(runId: string, reason: StopReason): Promise<void>;
+  /** Stops a scheduled run for an operator. A run that is not active is left alone. */
+  cancel(runId: string): void;
   /** Records the end of a run of which no container is left. */
   close(run: OpenRun, end: RunEnd): void;
   /** The active runs on the whole host or for a module or for one container of it. */
@@ -54,6 +59,7 @@ interface Live {
 export interface RunsContext extends SupervisorContext {
   readonly journal: Journal;
   readonly specs: ContainerSpecs;
+  readonly stepSecrets: StepSecrets;
   readonly log: Log;
   /** Called after something new is to be reported. */
   readonly onReport: () => void;
@@ -80,6 +86,13 @@ export function createRuns(context: RunsContext): Runs {
       if (live === undefined) return;
       await live.supervised.stop(reason);
       await live.ended;
+    },
+    cancel: (runId) => {
+      const live = active.get(runId);
+      if (live?.run.kind !== "scheduled") return;
+      live.supervised.stop("cancelled").catch((error: unknown) => {
+        context.log.warn({ runId, reason: messageOf(error) }, "stop failed");
+      });
     },
     close: (run, end) => {
       const facts = { finishedAt: context.clock.now(), output: undefined };
@@ -119,9 +132,14 @@ function begin(
 ): Live {
   const { clock } = context;
   let cancelLimit = (): void => undefined;
+  let secretEnvironment: Readonly<Record<string, string>> = {};
+  const newSpec = (): ContainerSpec => {
+    secretEnvironment = context.stepSecrets.variablesOf(run.resource);
+    return { ...specOf(context, run), ...(run.resource.secrets && { secretEnvironment }) };
+  };
   const supervised = supervise(context, {
     id: run.runId,
-    container: containerId ?? (() => specOf(context, run)),
+    container: containerId ?? newSpec,
     earlierStop: run.stop,
     recordStop: (stop) => {
       live.run = { ...live.run, stop };
@@ -140,7 +158,11 @@ function begin(
   });
   const ended = supervised.end
     .finally(() => cancelLimit())
-    .then((end) => finish(context, live.run, end))
+    .then(({ end, ...result }) => {
+      // An engine can quote the environment of a container that it cannot start.
+      const message = end.message && withoutSecrets(end.message, secretEnvironment);
+      return finish(context, live.run, { ...result, end: message ? { ...end, message } : end });
+    })
     .finally(onEnd);
   const live: Live = { run, supervised, ended };
   return live;
@@ -192,7 +214,9 @@ function limitTime({ settings, clock, log }: RunsContext, { run, supervised }: L
 function finish(context: RunsContext, run: OpenRun, supervised: ContainerResult): RunEnd {
   const { journal, clock, signal, engine, log, settings } = context;
   const end = withStopReason(supervised);
-  journal.transaction(() => recordEnd(context, run, end, supervised));
+  // A run that had ended before the request keeps its own result.
+  const isCancelled = supervised.stopReason === "cancelled" && supervised.wasStopped;
+  journal.transaction(() => recordEnd(context, run, end, { ...supervised, isCancelled }));
   context.onReport();
   // If the create call got no response, remove the container by its name.
   const containerId = supervised.containerId ?? containerName(settings.host, ownerOf(run));

@@ -119,6 +119,7 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
   context.onOpenRuns(response.openRuns ?? []);
+  for (const runId of response.cancelRuns ?? []) context.onCancel(runId);
   const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS);
   await wake.wait(signal, { clock, withinMs });
 }
@@ -128,6 +129,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
   const askedAt = clock.elapsed();
   const { wholeAt } = session;
   const isCurrent = wholeAt !== undefined && askedAt - wholeAt < WHOLE_EVERY_MS;
+  const secretsRevision = context.secretsRevision();
   // Whatever goes wrong from here on, the next poll asks for everything.
   session.wholeAt = undefined;
   const response = await client.poll(
@@ -137,6 +139,7 @@ async function poll(context: LinkContext, session: Session): Promise<void> {
       generation: generation(),
       ...(isCurrent ? { isCurrent } : { modules: context.modules() }),
       stopping: stopping().slice(0, MOST_STOPPING),
+      ...(secretsRevision === undefined ? {} : { secretsRevision }),
     },
     { signal },
   );

@@ -38,6 +38,8 @@ export interface LinkContext {
   readonly modules: () => PollRequest["modules"];
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
+  /** The revision of the steps' secrets that was sent last. */
+  readonly secretsRevision: () => string | undefined;
   /** The claims that the server wants deleted, and the results to send back. */
   readonly deletions: {
     take(deletions: NonNullable<Lease["deleteClaims"]>): void;
@@ -46,6 +48,8 @@ export interface LinkContext {
   readonly onLease: (grant: Grant) => void;
   /** Takes the runs whose end the server does not know. */
   readonly onOpenRuns: (runs: NonNullable<Lease["openRuns"]>) => void;
+  /** Takes the id of a run that an operator has cancelled. */
+  readonly onCancel: (runId: string) => void;
   /** Returns whether the whole response was accepted; if not, the full state is requested again. */
   readonly onPoll: (response: PollAnswer) => boolean;
   readonly onAcknowledged: () => void;

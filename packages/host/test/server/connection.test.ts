@@ -71,9 +71,11 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
     generation: () => 0,
     modules: () => [],
     stopping: () => [],
+    secretsRevision: () => undefined,
     deletions: { take: () => undefined, results: () => undefined },
     onLease: (lease) => leases.push(lease),
     onOpenRuns: () => undefined,
+    onCancel: () => undefined,
     onPoll: () => true,
     onAcknowledged: () => undefined,
   });

@@ -19,6 +19,10 @@ export interface FakeServer {
   setTasks(tasks: readonly TaskAssignment[]): void;
   /** Sets the runs that heartbeats are told to be open. */
   setOpenRuns(runs: Lease["openRuns"]): void;
+  /** Sets the runs that heartbeats are told to stop. */
+  cancel(...runIds: string[]): void;
+  /** Sets the secrets of steps, which are sent with each response. */
+  setSecrets(secrets: NonNullable<PollAnswer["stepSecrets"]>["secrets"]): void;
   /** While cut, every call fails. */
   cut(isCut: boolean): void;
   /** Takes reports without acknowledging them. */
@@ -84,6 +88,12 @@ export function fakeServer(options: {
     setOpenRuns: (openRuns) => {
       state.lease = { ...state.lease, openRuns };
     },
+    cancel: (...cancelRuns) => {
+      state.lease = { ...state.lease, cancelRuns };
+    },
+    setSecrets: (secrets) => {
+      state.secrets = { stepSecrets: { revision: "any", secrets } };
+    },
     cut: (value) => {
       state.isCut = value;
       wakeAll(state);
@@ -108,6 +118,7 @@ export function fakeServer(options: {
 interface ServerState {
   readonly clock: Clock;
   lease: Lease;
+  secrets?: Pick<PollAnswer, "stepSecrets">;
   declaration: unknown;
   /** A declaration is sent once whatever its generation, and again while the node has another. */
   isUnsent: boolean;
@@ -152,7 +163,7 @@ function clientOf(state: ServerState): AgentClient {
       if (isWhole) state.sent.clear();
       else if (changesFor(state, request) === undefined) await changed(state, signal);
       check();
-      const response = { isWhole, tasks: [], ...changesFor(state, request) };
+      const response = { isWhole, tasks: [], ...state.secrets, ...changesFor(state, request) };
       for (const { taskId } of response.tasks) state.sent.add(taskId);
       state.isUnsent = false;
       state.responses.push(response);

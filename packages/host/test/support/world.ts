@@ -11,6 +11,7 @@ import { mappedAccounts } from "../../src/containers/accounts.ts";
 import type { Journal } from "../../src/journal/journal.ts";
 import { sqliteJournal } from "../../src/journal/sqlite.ts";
 import type { ModuleFiles } from "../../src/modules/files.ts";
+import type { SecretStore } from "../../src/modules/step-secrets.ts";
 import { silentLog } from "../../src/runtime/log.ts";
 import type { HostSettings } from "../../src/runtime/settings.ts";
 import type { FolderCheck } from "../../src/tasks/offered-folders.ts";
@@ -74,6 +75,7 @@ export interface WorldOptions {
   readonly disconnectToleranceSeconds?: number;
   readonly files?: ModuleFiles;
   readonly secrets?: Secrets;
+  readonly secretStore?: SecretStore;
   readonly checkFolder?: FolderCheck;
   readonly checkDisks?: DiskCheck;
 }
@@ -83,6 +85,8 @@ const NO_SECRETS: Secrets = {
   remove: () => undefined,
   retain: () => undefined,
 };
+
+const NO_STORE: SecretStore = { read: () => new Map(), write: () => undefined };
 
 const SETTINGS: HostSettings = {
   node: "n1",
@@ -131,9 +135,9 @@ export function createWorld(options: WorldOptions = {}): World {
     start: async ({ killAt } = {}) => {
       life = createLife();
       if (killAt !== undefined) life.killAt(killAt);
-      const { checkDisks = () => undefined } = options;
+      const { checkDisks = () => undefined, secretStore = NO_STORE } = options;
       const parts = { clock, engine, journal, server, settings, files, secrets, checkDisks };
-      host = startLife(life, { ...parts, checkFolder }) ?? host;
+      host = startLife(life, { ...parts, checkFolder, secretStore }) ?? host;
       await clock.settle();
     },
     kill: () => life.kill(),
@@ -166,6 +170,7 @@ function startLife(
   parts: Pick<World, "clock" | "engine" | "journal" | "server" | "settings"> & {
     readonly files: ModuleFiles;
     readonly secrets: Secrets;
+    readonly secretStore: SecretStore;
     readonly checkFolder: FolderCheck;
     readonly checkDisks: DiskCheck;
   },
@@ -181,6 +186,7 @@ function startLife(
       engine: life.killable<SimulatedEngine>(parts.engine),
       accounts: mappedAccounts(journal, settings.bound.accountRange),
       secrets: parts.secrets,
+      secretStore: parts.secretStore,
       checkFolder: parts.checkFolder,
       checkDisks: parts.checkDisks,
       client: life.killable(parts.server.client),

@@ -1,0 +1,55 @@
+import { createHash } from "node:crypto";
+import type { Diagnostic, HostDeclaration, ModuleManifest } from "@mesh/declaration";
+import type { PollAnswer } from "@mesh/protocol";
+import { readStored } from "../db/json.ts";
+import type { NodeRecord } from "../db/tables.ts";
+import { STEP_OPERATIONS_SINCE } from "../model/agent-features.ts";
+import type { Fleet } from "../model/fleet.ts";
+import { missingSecrets, readSecrets } from "../resources/secrets.ts";
+
+// The secrets of modules' steps. A declaration has their names, and the values travel beside it.
+
+/** Modules have no namespace, so their steps use the secrets of this one. */
+export const STEP_NAMESPACE = "default";
+
+type Secret = NonNullable<PollAnswer["stepSecrets"]>["secrets"][number];
+
+/** The secrets that the node's declaration names, if any. A held node keeps the values it has. */
+export async function stepSecretsOf(
+  fleet: Fleet,
+  { declaration, protocol, hold }: NodeRecord,
+): Promise<PollAnswer["stepSecrets"]> {
+  if (protocol < STEP_OPERATIONS_SINCE || hold !== undefined) return undefined;
+  const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
+  const named = modules
+    .flatMap(({ resources = [] }) => resources)
+    .flatMap((one) => (one.type === "container" && one.secrets) || []);
+  if (named.length === 0) return undefined;
+  const secrets = await withValues(fleet, named);
+  return { revision: createHash("sha256").update(JSON.stringify(secrets)).digest("hex"), secrets };
+}
+
+/** A warning for each secret that a step names and that does not exist. */
+export async function missingStepSecrets(
+  fleet: Fleet,
+  { resources }: ModuleManifest,
+): Promise<readonly Diagnostic[]> {
+  const warnings: Diagnostic[] = [];
+  for (const [index, one] of resources.entries()) {
+    if (one.type !== "container") continue;
+    const pointer = `/resources/${index}`;
+    warnings.push(...(await missingSecrets(fleet, STEP_NAMESPACE, one.secrets, pointer, "step")));
+  }
+  return warnings;
+}
+
+/** Each secret once, with its value if it exists. */
+async function withValues(fleet: Fleet, named: readonly Secret[]): Promise<Secret[]> {
+  const unique = [...new Map(named.map((one) => [`${one.name}/${one.key}`, one])).values()];
+  const names = unique.map(({ name }) => ({ namespace: STEP_NAMESPACE, name }));
+  const secretsOf = await readSecrets(fleet, names);
+  return unique.map(({ name, key }) => {
+    const found = secretsOf(STEP_NAMESPACE, [{ name, key }]);
+    return "missing" in found ? { name, key } : { name, key, value: found.files[0]?.value };
+  });
+}
