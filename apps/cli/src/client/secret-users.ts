@@ -17,7 +17,11 @@ export async function usersOfSecret(
   secret: string,
   keys: readonly string[],
 ): Promise<readonly string[]> {
-  const users = [...(await cronJobs(context)), ...(await unfinishedJobs(context)), ...(await steps(context))];
+  const users = [
+    ...(await cronJobs(context)),
+    ...(await unfinishedJobs(context)),
+    ...(await steps(context)),
+  ];
   const needing = users.filter(({ secrets = [] }) =>
     secrets.some(
       ({ name, key = DEFAULT_KEY }) => name === secret && (keys.length === 0 || keys.includes(key)),

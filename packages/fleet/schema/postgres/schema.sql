@@ -50,6 +50,18 @@ create index container_runs_module on container_runs (module, at);
 create index container_runs_outcome on container_runs (node, module, container, outcome, at);
 create index container_runs_trouble on container_runs (at)
   where outcome = any (array['failed', 'missed']);
+create trigger step_added_failed after insert on container_runs for each row
+  when (new.outcome = 'failed' and new.key ~~ 'run:%') execute function step_added_failed();
+create trigger step_added_succeeded after insert on container_runs for each row
+  when (new.outcome = 'succeeded' and new.key ~~ 'run:%') execute function step_added_succeeded();
+create trigger step_failed after update of outcome on container_runs for each row
+  when (new.outcome = 'failed' and new.key ~~ 'run:%' and coalesce(old.outcome, '') <> 'failed')
+  execute function step_failed();
+create trigger step_missed after insert on container_runs for each row when (new.outcome = 'missed')
+  execute function step_missed();
+create trigger step_succeeded after update of outcome on container_runs for each row
+  when (new.outcome = 'succeeded' and new.key ~~ 'run:%'
+    and coalesce(old.outcome, '') <> 'succeeded') execute function step_succeeded();
 
 create table events (
   id bigint not null generated always as identity,
@@ -132,6 +144,10 @@ create table messages (
   tries integer not null,
   count integer not null,
   notice text not null,
+  cause text,
+  sent_cause text,
+  sent_at bigint,
+  repeats integer not null default 0,
   primary key (receiver, schedule_uid)
 );
 create index messages_next on messages (receiver, next_at) where count > 0;
@@ -217,6 +233,8 @@ create table receivers (
   name text not null,
   wants text not null,
   seen_at bigint not null,
+  failing_since bigint,
+  failure text,
   primary key (name)
 );
 

@@ -51,6 +51,61 @@ create index mesh_container_runs_outcome on mesh_container_runs (node, module, c
     at);
 create index mesh_container_runs_trouble on mesh_container_runs (at)
   where outcome in ('failed', 'missed');
+create trigger mesh_step_added_failed after insert on mesh_container_runs
+  when new.outcome = 'failed' and new.key like 'run:%'
+begin
+  insert into mesh_happenings (schedule_uid, kind, job_id)
+    select 'container:' || new.node || '/' || new.module || '/' || new.container, 'failed', new.key
+    where exists (select 1 from mesh_receivers);
+  insert into mesh_alerts
+    select 'container:' || new.node || '/' || new.module || '/' || new.container, 'failed'
+    where exists (select 1 from mesh_receivers)
+    and not exists (select 1 from mesh_alerts
+      where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+      and kind = 'failed') on conflict do nothing;
+end;
+create trigger mesh_step_added_succeeded after insert on mesh_container_runs
+  when new.outcome = 'succeeded' and new.key like 'run:%'
+begin
+  insert into mesh_happenings (schedule_uid, kind, job_id) select schedule_uid, 'succeeded', new.key
+    from mesh_alerts
+    where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+    and kind = 'failed';
+  delete from mesh_alerts
+    where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+    and kind = 'failed';
+end;
+create trigger mesh_step_failed after update of outcome on mesh_container_runs
+  when new.outcome = 'failed' and new.key like 'run:%' and coalesce(old.outcome, '') <> 'failed'
+begin
+  insert into mesh_happenings (schedule_uid, kind, job_id)
+    select 'container:' || new.node || '/' || new.module || '/' || new.container, 'failed', new.key
+    where exists (select 1 from mesh_receivers);
+  insert into mesh_alerts
+    select 'container:' || new.node || '/' || new.module || '/' || new.container, 'failed'
+    where exists (select 1 from mesh_receivers)
+    and not exists (select 1 from mesh_alerts
+      where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+      and kind = 'failed') on conflict do nothing;
+end;
+create trigger mesh_step_missed after insert on mesh_container_runs when new.outcome = 'missed'
+begin
+  insert into mesh_happenings (schedule_uid, kind, job_id)
+    select 'container:' || new.node || '/' || new.module || '/' || new.container, 'expire', new.key
+    where exists (select 1 from mesh_receivers);
+end;
+create trigger mesh_step_succeeded after update of outcome on mesh_container_runs
+  when new.outcome = 'succeeded' and new.key like 'run:%'
+  and coalesce(old.outcome, '') <> 'succeeded'
+begin
+  insert into mesh_happenings (schedule_uid, kind, job_id) select schedule_uid, 'succeeded', new.key
+    from mesh_alerts
+    where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+    and kind = 'failed';
+  delete from mesh_alerts
+    where schedule_uid = 'container:' || new.node || '/' || new.module || '/' || new.container
+    and kind = 'failed';
+end;
 
 create table mesh_events (
   id integer primary key autoincrement,
@@ -183,6 +238,10 @@ create table mesh_messages (
   tries int not null,
   count int not null,
   notice text not null,
+  cause text,
+  sent_cause text,
+  sent_at bigint,
+  repeats int not null default 0,
   primary key (receiver, schedule_uid)
 );
 create index mesh_messages_next on mesh_messages (receiver, next_at) where count > 0;
@@ -261,7 +320,9 @@ create table mesh_probes (
 create table mesh_receivers (
   name text primary key,
   wants text not null,
-  seen_at bigint not null
+  seen_at bigint not null,
+  failing_since bigint,
+  failure text
 );
 
 create index mesh_schedules_held on mesh_schedules (uid) where waits_for_run;

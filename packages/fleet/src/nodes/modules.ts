@@ -21,8 +21,8 @@ import {
   recordChoice,
   saveHold,
 } from "./hold.ts";
-import { nodeEvent, requireNode } from "./registry.ts";
 import { stepsWithSecrets, supportedPart } from "./outdated-agents.ts";
+import { nodeEvent, requireNode } from "./registry.ts";
 import { missingStepSecrets } from "./step-secrets.ts";
 
 interface Module {

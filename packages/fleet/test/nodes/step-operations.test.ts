@@ -2,7 +2,6 @@ import { join } from "node:path";
 import type { ModuleResource } from "@mesh/declaration";
 import { AGENT_PROTOCOL, type RunRecord } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
-import { requireNode } from "../../src/nodes/registry.ts";
 import {
   type Bench,
   HOUR,

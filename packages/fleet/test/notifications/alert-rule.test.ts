@@ -2,7 +2,17 @@ import { explainReason } from "@mesh/concurrency";
 import { AGENT_PROTOCOL, type RunRecord } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { healthWithAlerts } from "../../src/observability/heartbeat.ts";
-import { DAY, HOUR, IMAGE, MINUTE, NOON, nodeRequest, SECOND, skipWith, withHost } from "../support/harness.ts";
+import {
+  DAY,
+  HOUR,
+  IMAGE,
+  MINUTE,
+  NOON,
+  nodeRequest,
+  SECOND,
+  skipWith,
+  withHost,
+} from "../support/harness.ts";
 import { openInbox } from "../support/receiver.ts";
 
 /** A server with a program and a chat as receivers. */
@@ -86,7 +96,13 @@ async function cronJob(bench: Watched, everyMs: number): Promise<Driver> {
 async function step(bench: Watched, everyMs: number): Promise<Driver> {
   const { host, mesh, clock, wait } = bench;
   const schedule = SCHEDULES[everyMs] as string;
-  const resource = { name: "sync", image: IMAGE, schedule, environment: ENVIRONMENT, secrets: SECRETS };
+  const resource = {
+    name: "sync",
+    image: IMAGE,
+    schedule,
+    environment: ENVIRONMENT,
+    secrets: SECRETS,
+  };
   const resources = [{ type: "container" as const, ...resource }];
   await mesh.applyModule({ kind: "Module", module: "shop", version: 1, resources });
   await mesh.assignModule("shop", "a");

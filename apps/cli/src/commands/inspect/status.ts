@@ -198,7 +198,8 @@ async function nextSteps(
       const options = `--container ${container}${node === undefined ? "" : ` --node ${node}`}`;
       if (one.condition === "missed")
         return [["list runs", lineFor(`get runs --module ${module}`)]];
-      const cancel = one.condition === "blocked" ? `cancel ${module}/${container} --node ${node}` : "";
+      const cancel =
+        one.condition === "blocked" ? `cancel ${module}/${container} --node ${node}` : "";
       return [
         ["view logs", module && lineFor(`logs module ${module} ${options}`)],
         ["cancel the run", cancel ? lineFor(cancel) : undefined],
