@@ -370,7 +370,14 @@ export const pollAnswerSchema = v.strictObject({
   stepSecrets: v.optional(
     v.strictObject({
       revision: name,
-      secrets: v.array(v.strictObject({ name, key: name, value: v.optional(v.string()) })),
+      secrets: v.array(
+        v.strictObject({
+          name,
+          key: name,
+          value: v.optional(v.string()),
+          updatedAt: v.optional(instant),
+        }),
+      ),
     }),
   ),
   tasks: v.array(taskAssignmentSchema),

@@ -132,11 +132,14 @@ it("secret delete names what still needs the secret or the key", async () => {
     "apply -f -",
     JSON.stringify({ name: "once", image, secrets: [{ name: "api", key: "old" }] }),
   );
+  const step = { type: "container", name: "ask", image, schedule: "0 0 1 1 *" };
+  const resources = [{ ...step, secrets: [{ name: "api", env: "API" }] }];
+  await run("apply -f -", JSON.stringify({ module: "asker", version: 1, resources }));
   expect((await run("secret delete api spare")).err).toBe("");
   expect((await run("secret delete api old")).err).toMatch(/^warning: still needed by job\/once\n/);
   expect(await run("secret delete secret/api")).toMatchObject({
     exitCode: 0,
     out: "secret/api deleted",
-    err: expect.stringContaining("still needed by cronjob/poll, job/once"),
+    err: expect.stringContaining("still needed by cronjob/poll, job/once, asker/ask"),
   });
 });

@@ -80,6 +80,8 @@ it("an earlier import keeps its name, and its secret until the new one is set", 
   await server.client.setSecret(namespace, WEB, { PGPASSWORD: "new" });
   await run("apply", web);
   expect(await stored()).toEqual([`backup web ${WEB}`, `${DB} db ${DB}`]);
+  await run("delete", web);
+  expect(await stored()).toEqual([`${DB} db ${DB}`]);
 });
 
 it("what would double an earlier import is refused", async () => {

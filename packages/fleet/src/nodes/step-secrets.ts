@@ -1,16 +1,19 @@
 import { createHash } from "node:crypto";
 import type { Diagnostic, HostDeclaration, ModuleManifest } from "@mesh/declaration";
 import type { PollAnswer } from "@mesh/protocol";
+import type { Columns } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import { STEP_OPERATIONS_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { missingSecrets, readSecrets } from "../resources/secrets.ts";
+import { missingSecrets } from "../resources/secrets.ts";
 
 // The secrets of modules' steps. A declaration has their names, and the values travel beside it.
 
 /** Modules have no namespace, so their steps use the secrets of this one. */
 export const STEP_NAMESPACE = "default";
+
+const NAME: Columns = [["name", "name", "text"]];
 
 type Secret = NonNullable<PollAnswer["stepSecrets"]>["secrets"][number];
 
@@ -44,12 +47,13 @@ export async function missingStepSecrets(
 }
 
 /** Each secret once, with its value if it exists. */
-async function withValues(fleet: Fleet, named: readonly Secret[]): Promise<Secret[]> {
-  const unique = [...new Map(named.map((one) => [`${one.name}/${one.key}`, one])).values()];
-  const names = unique.map(({ name }) => ({ namespace: STEP_NAMESPACE, name }));
-  const secretsOf = await readSecrets(fleet, names);
-  return unique.map(({ name, key }) => {
-    const found = secretsOf(STEP_NAMESPACE, [{ name, key }]);
-    return "missing" in found ? { name, key } : { name, key, value: found.files[0]?.value };
-  });
+async function withValues({ database }: Fleet, named: readonly Secret[]): Promise<Secret[]> {
+  const unique = new Map(named.map(({ name, key }) => [`${name}/${key}`, { name, key }]));
+  const text = `select name, key, value, updated_at as "updatedAt" from ${database.table("secrets")}
+    where namespace = '${STEP_NAMESPACE}' and name in (select i."name" from ${database.rows(NAME)} i)`;
+  const items = [...new Set(named.map(({ name }) => name))].map((name) => ({ name }));
+  const rows = (await database.run(text, [{ columns: NAME, items }])) as readonly Secret[];
+  return [...unique.values()].map(
+    (one) => rows.find(({ name, key }) => name === one.name && key === one.key) ?? one,
+  );
 }

@@ -171,7 +171,7 @@ async function takeNotices(fleet: Fleet) {
     const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
     const mine = notices.filter(({ row }) => own.has(row));
     const items = found.flatMap((row) => messagesFor(row, mine, scheduler.now()));
-    // A failure after a recovery is news, also to a receiver that does not want recoveries.
+    // A recovery ends the pause, also for a receiver that does not want recoveries.
     const recovered = mine.filter(({ notice }) => notice.type === "recovered");
     const reset = `update ${table}
       set sent_cause = null,

@@ -183,7 +183,7 @@ async function stepAlert(fleet: Fleet, step: Step, one: Happening): Promise<Aler
   const [run, occurrence] = [record.runId, new Date(record.occurrenceAt).toISOString()];
   if (record.outcome !== "failed")
     return { ...alertOf(step, { kind: "succeeded", run }), occurrence };
-  const { reason, output } = await stepFailure(fleet, host, step.module, record);
+  const { reason, output } = await stepFailure(fleet, host, step, record);
   return { ...alertOf(step, { kind: "failed", run, reason }), occurrence, output };
 }
 

@@ -11,7 +11,7 @@ import { containersOf, findNode } from "../nodes/registry.ts";
 import { alertOf, areSkipsNotified, type Occurrences, type Step, stepUid } from "./alert-rule.ts";
 import { blockingKey } from "./blocked.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
-import { moduleValues, redact } from "./redact.ts";
+import { redact, stepValues } from "./redact.ts";
 
 /** Occurrences of one step that had the same trouble. */
 type Streak = Step & Occurrences;
@@ -36,7 +36,7 @@ export async function containerProblems(
     const host = hostOf(streak);
     if (host === undefined) continue;
     const record = readStored<Partial<FailedRecord>>(streak.record, {});
-    const { reason: message = "" } = await stepFailure(fleet, host, streak.module, record);
+    const { reason: message = "" } = await stepFailure(fleet, host, streak, record);
     problems.push(problemOf(`failed:${stepUid(streak)}`, streak, { message }));
   }
   for (const streak of (await blockedStreaks(fleet)).filter(hostOf)) {
@@ -60,8 +60,9 @@ export async function containerProblems(
 export const blockedStepKey = ({ node, module, container }: Step): string =>
   `container-blocked:${node}/${module}/${container}`;
 
-/** Whether the node's declaration still has the step. */
+/** Whether the node still has the step. One with a hold can have steps that the server lacks. */
 export const schedules = (node: NodeRecord, { module, container }: Step): boolean =>
+  node.hold !== undefined ||
   containersOf(node, module).some((one) => one.name === container && "schedule" in one);
 
 /** The row of `container_runs` with this key, unless the node no longer schedules the step. */
@@ -88,10 +89,13 @@ export const isLost = ({ reason }: MissedRecord): boolean => reason !== explainR
 export async function stepFailure(
   fleet: Fleet,
   host: NodeRecord,
-  module: string,
+  step: Step,
   failure: Partial<FailedRecord>,
 ): Promise<Pick<Notice, "reason" | "output">> {
-  const { values, isComplete } = await moduleValues(fleet, { host, module }, failure.startedAt);
+  const { values, isComplete } = await stepValues(fleet, host, {
+    ...step,
+    startedAt: failure.startedAt,
+  });
   const output = isComplete ? redact(failure.output ?? "", values) : "";
   const cause = explainFailure({ ...failure, message: redact(failure.message ?? "", values) });
   return {

@@ -136,7 +136,7 @@ async function moduleProblems(
     const { name: node, status, seenAt } = record;
     const { problems = [] } = readStored<Partial<NodeStatus>>(status, {});
     for (const { module, message: reported } of problems) {
-      const { values } = await moduleValues(fleet, { host: record, module });
+      const values = await moduleValues(fleet, record, module);
       const message = `Module ${module}: ${redact(reported, values)}`;
       const subject = { kind: "node", namespace: "", work: node, node, module } as const;
       found.push({

@@ -3,8 +3,9 @@ import { overdueSince } from "@mesh/views";
 import { insertRows, selectList } from "../db/rows.ts";
 import { HAPPENING } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
-import { listNodes, scheduledContainersOf } from "../nodes/registry.ts";
-import { stepOf, stepUid } from "./alert-rule.ts";
+import { listNodes } from "../nodes/registry.ts";
+import { stepOf } from "./alert-rule.ts";
+import { schedules } from "./containers.ts";
 import { GRACE_MS, type Problem, since } from "./problem.ts";
 
 const PAGE = 1000;
@@ -75,13 +76,13 @@ export async function clearResolvedAlerts(fleet: Fleet): Promise<void> {
   const { run, table, rows } = database;
   const threshold = { now: scheduler.now(), graceMs: GRACE_MS };
   const alerts = await run(`select ${selectList(ALERT)} from ${table("alerts")}`, []);
-  const schedules = await scheduler.schedules.load(alerts.map((row) => row.scheduleUid as string));
+  const known = await scheduler.schedules.load(alerts.map((row) => row.scheduleUid as string));
   const hasSteps = alerts.some(({ scheduleUid }) => stepOf(scheduleUid as string));
   const nodes = hasSteps ? await listNodes(fleet) : [];
-  const steps = new Set(nodes.flatMap(scheduledContainersOf).map(stepUid));
   const resolved = alerts.filter(({ scheduleUid, kind }) => {
-    if (steps.has(scheduleUid as string)) return false;
-    const schedule = schedules.get(scheduleUid as string);
+    const step = stepOf(scheduleUid as string);
+    if (step) return !nodes.some((node) => node.name === step.node && schedules(node, step));
+    const schedule = known.get(scheduleUid as string);
     if (schedule === undefined) return true;
     if (kind !== "overdue" || schedule.problem !== null) return false;
     return overdueSince({ dueAt: schedule.wakeAt }, threshold) === undefined;

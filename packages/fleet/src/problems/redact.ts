@@ -5,6 +5,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { containersOf } from "../nodes/registry.ts";
 import { STEP_NAMESPACE } from "../nodes/step-secrets.ts";
+import type { Step } from "./alert-rule.ts";
 
 /** Shorter values, such as `1`, are removed only where they are a whole word. */
 const MIN_LENGTH = 4;
@@ -74,13 +75,29 @@ export function jobValues(fleet: Fleet, { job, tasks }: JobState): Promise<Value
   return valuesOf(fleet, job.namespace, [job.spec], startedAt);
 }
 
-/** The same for a module's containers on a node, as of a run's start. */
-export function moduleValues(
+/** The same for all of a module's containers on a node. */
+export async function moduleValues(
   fleet: Fleet,
-  { host, module }: { readonly host: NodeRecord; readonly module: string },
-  startedAt = Infinity,
+  host: NodeRecord,
+  module: string,
+): Promise<readonly string[]> {
+  return (await valuesOf(fleet, STEP_NAMESPACE, containersOf(host, module), Infinity)).values;
+}
+
+/** The same for a step's run. A node with a hold may have another version of the step. */
+export async function stepValues(
+  fleet: Fleet,
+  host: NodeRecord,
+  {
+    module,
+    container,
+    startedAt = Infinity,
+  }: Omit<Step, "node"> & { startedAt?: number | undefined },
 ): Promise<Values> {
-  return valuesOf(fleet, STEP_NAMESPACE, containersOf(host, module), startedAt);
+  const own = containersOf(host, module).filter(({ name }) => name === container);
+  const { isComplete } = await valuesOf(fleet, STEP_NAMESPACE, own, startedAt);
+  const values = await moduleValues(fleet, host, module);
+  return { values, isComplete: isComplete && host.hold === undefined };
 }
 
 type Work = Pick<JobState["job"]["spec"], "environment" | "command" | "secrets">;

@@ -17,3 +17,18 @@ it("the last outcome outlives its Job and an active run, and can be a miss", asy
   await late(bench, HOUR + 10 * MINUTE);
   expect(await outcome()).toBe("missed");
 });
+
+it("occurrences that a later run stands for are not the last outcome", async () => {
+  const bench = await withHost();
+  const { mesh, host } = bench;
+  await mesh.createCronJob("default", {
+    ...minutely,
+    concurrencyPolicy: "Forbid",
+    missed: "Latest",
+  });
+  await advanceWith(bench, host, MINUTE);
+  const taskId = await onlyTask(host);
+  await advanceWith(bench, host, 2 * MINUTE);
+  await host.report(taskId, { status: "stopped", exitCode: 0 });
+  expect(await mesh.cronJobs("default")).toMatchObject([{ lastOutcome: "succeeded" }]);
+});

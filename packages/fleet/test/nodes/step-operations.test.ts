@@ -108,7 +108,9 @@ describe("a step's secret", () => {
     expect((await deploy(bench, "shop", { ...sweep, secrets })).warnings).toEqual([]);
     expect((await mesh.poll({ node: "b" })).stepSecrets).toBeUndefined();
     const { declaration, stepSecrets } = await mesh.poll({ node: "a" });
-    expect(stepSecrets?.secrets).toEqual([{ name: "tracker", key: "value", value: "t0ken-one" }]);
+    expect(stepSecrets?.secrets).toEqual([
+      { name: "tracker", key: "value", value: "t0ken-one", updatedAt: NOON },
+    ]);
 
     const known = { generation: declaration?.generation, secretsRevision: stepSecrets?.revision };
     const waiting = mesh.poll({ node: "a", isCurrent: true, ...known });

@@ -260,7 +260,7 @@ describe.each([
     expect([ofFirstDay, chat.got.length - ofFirstDay]).toEqual([5, 2]);
   }, 60_000);
 
-  it("a failure after a success is news, also to a chat that wants no recoveries", async () => {
+  it("a failure after a success is sent at once, also to a chat that wants no recoveries", async () => {
     const { run, chat } = await start(MINUTE, { on: [failed] });
     for (const exitCode of [1, 0, 1]) await run(exitCode);
     expect(chat.got).toHaveLength(2);

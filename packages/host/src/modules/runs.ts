@@ -161,7 +161,10 @@ function begin(
     .then(({ end, ...result }) => {
       // An engine can quote the environment of a container that it cannot start.
       const message = end.message && withoutSecrets(end.message, secretEnvironment);
-      return finish(context, live.run, { ...result, end: message ? { ...end, message } : end });
+      // Alerts quote the last lines, and the server may no longer know the values that the run had.
+      const output = result.output && withoutSecrets(result.output, secretEnvironment);
+      const masked = { ...result, output, end: message ? { ...end, message } : end };
+      return finish(context, live.run, masked);
     })
     .finally(onEnd);
   const live: Live = { run, supervised, ended };

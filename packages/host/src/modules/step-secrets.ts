@@ -9,7 +9,8 @@ import type { Log } from "../runtime/log.ts";
 export interface StepSecrets {
   /**
    * Takes the server's values, in memory until `save`. A secret that it does not list is kept,
-   * because the host may still run modules that the server no longer declares.
+   * because the host may still run modules that the server no longer declares. So is a value that
+   * is newer than the server's, which a restore has replaced.
    */
   take(sent: NonNullable<PollAnswer["stepSecrets"]>): void;
   /** Stores the values that a declared or installed step names, and forgets all others. */
@@ -21,7 +22,12 @@ export interface StepSecrets {
 }
 
 /** Values by `name/key`. */
-type Values = ReadonlyMap<string, string>;
+type Values = ReadonlyMap<string, Stored>;
+
+interface Stored {
+  readonly value: string;
+  readonly updatedAt: number;
+}
 
 export interface SecretStore {
   read(): Values;
@@ -44,9 +50,12 @@ export function createStepSecrets({ secretStore, journal, log }: StepSecretsCont
   return {
     take: (sent) => {
       revision = sent.revision;
-      for (const secret of sent.secrets) {
-        if (secret.value === undefined) values.delete(idOf(secret));
-        else values.set(idOf(secret), secret.value);
+      for (const { value, updatedAt = 0, ...secret } of sent.secrets) {
+        const id = idOf(secret);
+        if (value === undefined) values.delete(id);
+        else if (updatedAt >= (values.get(id)?.updatedAt ?? 0))
+          values.set(id, { value, updatedAt });
+        else log.warn({ secret: id }, "the server has an older value of a secret: set it again");
       }
     },
     save: () => {
@@ -66,7 +75,7 @@ export function createStepSecrets({ secretStore, journal, log }: StepSecretsCont
     variablesOf: ({ secrets = [] }) =>
       Object.fromEntries(
         secrets.map(({ name, key, env }) => {
-          const value = values.get(idOf({ name, key }));
+          const value = values.get(idOf({ name, key }))?.value;
           if (value !== undefined) return [env, value];
           const missing = `secret ${name} with key ${key} does not exist in namespace default`;
           const help = `set it with mesh secret set ${name} ${key} -n default`;
@@ -93,7 +102,7 @@ export function secretFile(path: string): SecretStore {
     read: () => {
       rmSync(draft, { force: true });
       try {
-        return new Map(JSON.parse(readFileSync(path, "utf8")) as [string, string][]);
+        return new Map(JSON.parse(readFileSync(path, "utf8")) as [string, Stored][]);
       } catch {
         // The first poll replaces a missing or damaged file. The parser's error could quote it.
         return new Map();

@@ -96,6 +96,24 @@ describe("a step's secret", () => {
     expect(readFileSync(file, "utf8")).not.toContain("t0ken-one");
   });
 
+  it("keeps its value if a restored server sends an older one", async () => {
+    const { world, valuesOf } = await withToken();
+    world.server.setSecrets([{ name: "tracker", key: "value", value: "new", updatedAt: 2 }]);
+    await world.declare(poller);
+    world.server.setSecrets([{ name: "tracker", key: "value", value: "old", updatedAt: 1 }]);
+    await world.until("12:11");
+    expect(valuesOf("kometa-sync")).toEqual(["new"]);
+  });
+
+  it("is masked in the last lines that a run's record has", async () => {
+    const { world } = await withToken({
+      behave: () => ({ afterMs: 1000, exitCode: 1, output: "refused t0ken-one" }),
+    });
+    await world.declare(poller);
+    await world.until("12:11");
+    expect(world.records().at(-1)).toMatchObject({ record: { output: "refused $TOKEN" } });
+  });
+
   it("fails the run once it is deleted", async () => {
     const { world, file, valuesOf } = await withToken();
     await world.declare(poller);

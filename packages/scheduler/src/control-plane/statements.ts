@@ -97,7 +97,10 @@ function scheduleStatements(database: SqlDialect) {
       from ${rows(VALUE)} i
       join ${schedules} s on s.uid = i."value"`,
 
-    /** $1 uids. A run's status is in its Job while that is retained, and then in the ledger. */
+    /**
+     * $1 uids. A run's status is in its Job while that is retained, and then in the ledger. Under
+     * `missed: Latest`, a later run stands for the missed occurrences.
+     */
     lastOutcomes: `select s.uid, (
         select case when l.outcome = 'create' then coalesce(j.status, l.final_status)
           else 'missed' end
@@ -106,7 +109,8 @@ function scheduleStatements(database: SqlDialect) {
           on j.namespace = s.namespace and j.id = l.job_id and j.schedule_uid = s.uid
         where l.schedule_uid = s.uid and case when l.outcome = 'create'
           then coalesce(j.status, l.final_status) in ('succeeded', 'failed', 'cancelled')
-          else l.outcome = 'expire' and l.reason in ('missed', 'deadline') end
+          else l.outcome = 'expire' and (l.reason = 'deadline'
+            or l.reason = 'missed' and s.state not like '%"missed":"Latest"%') end
         order by l.last_at desc, l.decided_at desc limit 1) as outcome
       from ${rows(VALUE)} i
       join ${schedules} s on s.uid = i."value"`,

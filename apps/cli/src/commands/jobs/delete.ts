@@ -8,6 +8,7 @@ import {
   manifestName,
   readGoodManifests,
   recursiveOption,
+  resolveNames,
 } from "../../input/manifest-files.ts";
 import { parseTargets } from "../../input/names.ts";
 import { parseResource, singular } from "../../input/resources.ts";
@@ -81,8 +82,8 @@ async function deleteTargets(
 ): Promise<readonly (Target & { readonly context: Context })[]> {
   if (asked.file !== undefined) {
     const more = asked.what === undefined ? [] : [asked.what, ...asked.names];
-    const given = await readGoodManifests([...asked.file, ...more], context.s, asked);
-    return given.map(({ manifest }) => {
+    const read = await readGoodManifests([...asked.file, ...more], context.s, asked);
+    return (await resolveNames(context, read)).map(({ manifest }) => {
       const [kind = "", name = ""] = manifestName(manifest).split("/");
       return { resource: parseResource(kind, deleted), name, context };
     });
