@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import type { HostDeclaration } from "@mesh/declaration";
+import type { Diagnostic, HostDeclaration } from "@mesh/declaration";
 import type { PollRequest } from "@mesh/protocol";
-import type { Run } from "@mesh/scheduler/control-plane";
+import type { Row, Run } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -30,7 +30,7 @@ interface AgentState {
 }
 
 /** What an operator's command decides about a module. */
-export type Choice = "version" | "assignment";
+type Choice = "version" | "assignment";
 
 /** A module that a declaration would replace, remove or add without the operator's decision. */
 export interface Difference {
@@ -102,7 +102,7 @@ export async function holdRestoredNodes(fleet: Fleet): Promise<void> {
 /** Records a decision on a module in the hold of one node, or of all. Returns those nodes. */
 export async function recordChoice(
   fleet: Fleet,
-  { module, choices, node }: { module: string; choices: readonly Choice[]; node?: string },
+  { module, choice, node }: { module: string; choice: Choice; node?: string },
   run: Run,
 ): Promise<readonly string[]> {
   // The update locks the rows against a poll on another server.
@@ -111,8 +111,26 @@ export async function recordChoice(
   const rows = (await run(text, [])).filter(({ name }) => name === (node ?? name));
   for (const row of rows) {
     const hold = { ...(holdOf({ hold: row.hold as string }) ?? newHold(0)) };
-    for (const choice of choices) hold[choice] = [...new Set([...hold[choice], module])];
+    hold[choice] = [...new Set([...hold[choice], module])];
     await saveHold(fleet, row.name as string, hold, run);
   }
   return rows.map(({ name }) => name as string);
+}
+
+/** A warning for each held node that has the module, to which a list of changes does not apply. */
+export async function aheadWarnings(
+  { database }: Fleet,
+  module: string,
+): Promise<readonly Diagnostic[]> {
+  const text = `select name, hold from ${database.table("nodes")}
+    where hold is not null order by name`;
+  const has = ({ hold }: Row): boolean =>
+    holdOf({ hold: hold as string })?.agent?.modules?.some((one) => one.module === module) ?? false;
+  return (await database.run(text, [])).filter(has).map(({ name }) => ({
+    code: "node.ahead",
+    severity: "warning",
+    message: `node ${name} has newer modules than the server`,
+    pointer: "",
+    help: "the listed changes are the server's; what the node already has does not run again",
+  }));
 }

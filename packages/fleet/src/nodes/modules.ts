@@ -13,7 +13,7 @@ import { keyString, type Page, type PageQuery, pager } from "../db/paging.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import {
-  type Choice,
+  aheadWarnings,
   differences,
   type Hold,
   holdOf,
@@ -199,18 +199,24 @@ export async function applyModule(
       return { result: { outcome: "unchanged", nodes }, nodes: [] };
     }
     if (!dryRun) await run(sql.save, [name, JSON.stringify(manifest), fleet.scheduler.now()]);
-    if (!dryRun) await recordChoice(fleet, { module: name, choices: ["version"] }, run);
+    if (!dryRun) await recordChoice(fleet, { module: name, choice: "version" }, run);
     const own = before === undefined ? {} : { before };
     const outcome = before === undefined ? "created" : "updated";
     return { result: { outcome, nodes, ...own }, nodes };
   };
+  // The change can end a hold.
+  const ahead = await aheadWarnings(fleet, name);
   const result = dryRun ? (await work(fleet.database.run)).result : await change(fleet, work);
   const { outcome, nodes } = result;
   if (outcome !== "unchanged" && !dryRun) {
     const where = nodes.length === 0 ? "not assigned to a node" : `sent to ${nodes.join(", ")}`;
     fleet.feed.emit(moduleEvent(name, "module.applied", `is applied: ${where}`));
   }
-  return { ...result, warnings: [...warnings, ...(await missingStepSecrets(fleet, manifest))] };
+  const missing = await missingStepSecrets(fleet, manifest);
+  return {
+    ...result,
+    warnings: [...warnings, ...missing, ...(outcome === "unchanged" ? [] : ahead)],
+  };
 }
 
 /** Removes the module, also from the nodes that have it. */
@@ -221,7 +227,7 @@ export async function deleteModule(fleet: Fleet, name: string): Promise<void> {
     const nodes = await nodesOf(fleet, name, run);
     await run(sql.unassignAll, [name]);
     await run(sql.delete, [name]);
-    const held = await recordChoice(fleet, { module: name, choices: ["assignment"] }, run);
+    const held = await recordChoice(fleet, { module: name, choice: "assignment" }, run);
     return { result: nodes, nodes: [...nodes, ...held] };
   });
   const where = nodes.length === 0 ? "" : `, also from ${nodes.join(", ")}`;
@@ -239,10 +245,7 @@ export async function assignModule(
   const isChanged = await change(fleet, async (run) => {
     await requireModule(fleet, name, run);
     const changed = await run(isWanted ? sql.assign : sql.unassign, [name, node]);
-    // Assigning a module again is how an operator asks a held node for the server's version.
-    const isRepeated = isWanted && changed.length === 0;
-    const choices: Choice[] = isRepeated ? ["assignment", "version"] : ["assignment"];
-    await recordChoice(fleet, { module: name, choices, node }, run);
+    await recordChoice(fleet, { module: name, choice: "assignment", node }, run);
     return { result: changed.length > 0, nodes: [node] };
   });
   if (isChanged) {

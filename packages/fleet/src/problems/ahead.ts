@@ -14,7 +14,7 @@ export function nodeAhead(record: NodeRecord): readonly Problem[] {
     steps === undefined
       ? "Its agent is too old to report them: apply and assign the current modules, " +
         `then upgrade the agent or run ${sync}.`
-      : `${steps.join(" ")} To replace them with the server's instead, run ${sync}.`;
+      : `${steps.join(" ")} To go back to the server's, which can rerun old steps, run ${sync}.`;
   const message = `It keeps its modules unchanged, and still runs Jobs. ${advice}`;
   const subject = { kind: "node", namespace: "", work: node, node } as const;
   return [

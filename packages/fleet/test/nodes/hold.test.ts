@@ -58,7 +58,13 @@ describe.each(["before", "after"])("the operator acts %s the agent reconnects", 
   it.each([
     ["shop@2 blog@1", ["apply shop@1"], "version of shop", "apply shop@2", "shop@2 blog@1"],
     ["shop@2 blog@1", ["assign blog"], "version of shop", "apply shop@3", "shop@3 blog@1"],
-    ["shop@2 blog@1", ["apply blog@2"], "version of shop", "assign shop", "shop@1 blog@2"],
+    [
+      "shop@2 blog@1",
+      ["apply blog@2", "assign shop"],
+      "version of shop",
+      "apply shop@2",
+      "shop@2 blog@2",
+    ],
     ["shop@2 blog@2", ["apply shop@2"], "version of blog", "delete blog", "shop@2"],
     ["shop@1", ["apply blog@2"], "mesh unassign blog --node a", "unassign blog", "shop@1"],
     [
