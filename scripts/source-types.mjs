@@ -12,7 +12,12 @@ const projects = {
   "packages/config/tsconfig.pure.json": undefined,
   "packages/dashboard/tsconfig.json": ["packages/dashboard/src"],
   "tsconfig.json": ["packages", "apps", "docs/examples"].map((top) => `${top}/*/src/**/*.ts`),
-  "scripts/tsconfig.json": ["scripts/*.ts", "scripts/release*/**/*", "scripts/checks/*.ts"],
+  "scripts/tsconfig.json": [
+    "scripts/*.ts",
+    "scripts/release*/**/*",
+    "scripts/checks/*.ts",
+    "scripts/newest/*.ts",
+  ],
 };
 
 const tsgo = toolEntry("@typescript/native-preview", "tsgo");

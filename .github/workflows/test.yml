@@ -38,7 +38,7 @@ jobs:
         run: chown -R root:root .
       - if: env.IS_NIGHTLY == 'false'
         run: bash .ci/run
-      - name: Run the previous release's tests, and rehearse this one
+      - name: Run the previous release's tests and those beside the newest libraries, and rehearse
         if: env.IS_NIGHTLY == 'false' && (github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
         shell: bash
         run: |
@@ -46,6 +46,7 @@ jobs:
           provide_node_24
           provide_bun_and_deno
           npm run test:released
+          npm run test:newest
           npm run release:rehearse
       - if: env.IS_NIGHTLY == 'true'
         run: npm run test:all

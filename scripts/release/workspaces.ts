@@ -11,6 +11,7 @@ export interface Manifest {
   readonly repository?: string | { readonly url: string };
   readonly workspaces?: readonly string[];
   readonly files?: readonly string[];
+  readonly exports?: Readonly<Record<string, unknown>>;
   readonly bin?: Readonly<Record<string, string>>;
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly devDependencies?: Readonly<Record<string, string>>;

@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../..", import.meta.url));
-const pinned = fileURLToPath(new URL("stacks", import.meta.url));
+/** `npm run test:newest` names a folder in which the newest releases are locked. */
+const pinned = process.env.MESH_TEST_STACKS ?? fileURLToPath(new URL("stacks", import.meta.url));
 const PACKAGES = ["cron", "jobs", "concurrency", "scheduler"];
 
 /** A project outside the repository that depends on `@mesh/scheduler` as a user's does. */
