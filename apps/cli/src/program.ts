@@ -59,13 +59,25 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
   };
 
 /**
+ * The commands that stop when the reader of their output has gone: those that only read, and those
+ * that run something in the foreground. Every other command finishes its work.
+ */
+const stopsWithReader: ReadonlySet<string> = new Set([
+  ...["cron", "validate", "simulate", "render", "completion", "complete", "version", "diff"],
+  ...["status", "next", "get", "describe", "why", "explain", "logs", "watch"],
+  ...["run", "dev", "dashboard"],
+]);
+
+/**
  * Runs one `mesh` command line (without the program's name) and resolves with its exit code: 0 for
  * success, 2 for invalid input (nothing was stored), 1 for any other error.
  */
 export function runMesh(argv: readonly string[], s: Surroundings): Promise<number> {
-  return runCommandLine(argv, s, (program) =>
-    addCommands(program, s, program.parseOptions([...argv]).operands[0]),
-  );
+  return runCommandLine(argv, s, (program) => {
+    const [name = ""] = program.parseOptions([...argv]).operands;
+    if (stopsWithReader.has(name)) s.stopWithReader?.();
+    return addCommands(program, s, name);
+  });
 }
 
 /** The program with all its commands, for help, completion and tests. */

@@ -14,6 +14,7 @@ export async function runInProcess(
   // date-fns-tz is right for every instant only in a process that runs in UTC.
   process.env.TZ = "UTC";
 
+  let stopsWithReader = false;
   const surroundings: Surroundings = {
     env: process.env,
     nodeVersion: process.version,
@@ -31,16 +32,25 @@ export async function runInProcess(
     newId: () => crypto.randomUUID(),
     readStdin,
     stopAsked,
+    stopWithReader: () => {
+      stopsWithReader = true;
+    },
     // A getter, because opening standard input is slow and few commands prompt.
     get ask() {
       return process.stdin.isTTY && process.stderr.isTTY ? ask : undefined;
     },
   };
 
-  // A reader that has gone (`mesh get jobs | head -1`) is no failure.
+  let hasWriteFailed = false;
   process.stdout.on("error", (error: { code?: string }) => {
-    if (error.code !== "EPIPE") process.exit(1);
+    // A reader that has gone (`mesh get jobs | head -1`) is no failure, but a full disk is.
+    hasWriteFailed ||= error.code !== "EPIPE" && error.code !== "ECONNRESET";
+    if (!stopsWithReader) return;
+    if (hasWriteFailed) process.exit(1);
     readerGone();
+  });
+  process.once("exit", () => {
+    if (hasWriteFailed) process.exitCode ||= 1;
   });
   // After `2>&1 | head -1`, a message that cannot be written must not prevent a cancellation.
   process.stderr.on("error", () => undefined);
@@ -99,9 +109,9 @@ export function stopAsked(): Promise<string> {
 let isReaderGone = false;
 
 /**
- * Handles a closed standard output, as after `| head -1`. A command that follows a Job receives it
- * as a signal, so that the Job does not run on unnoticed. Any other command exits with 0, or with
- * its own code if it has already ended.
+ * Stops a command whose standard output is closed, as after `| head -1`. One that awaits a signal
+ * receives it as a signal, so that its Job does not run on unnoticed. Any other exits with 0, or
+ * with its own code if it has already ended.
  */
 export function readerGone(): void {
   if (isReaderGone) return;

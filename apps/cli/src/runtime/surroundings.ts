@@ -24,6 +24,11 @@ export interface Surroundings {
    */
   readonly stopAsked: () => Promise<string>;
   /**
+   * Makes a closed standard output stop the command. Without this call, the command finishes its
+   * work and its further output is discarded.
+   */
+  readonly stopWithReader?: (() => void) | undefined;
+  /**
    * Prompts on the terminal, and resolves with the typed line, or with `undefined` if the user
    * gives up or `signal` aborts. Absent without a terminal.
    */

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { mesh, refusingFetch } from "../support/mesh.ts";
 
 const SOURCE = new URL("../../src/runtime/process.ts", import.meta.url).href;
 const LENGTH = 2_000_000;
@@ -53,5 +54,48 @@ describe("a command whose reader is slow", { timeout: 60_000 }, () => {
     const { child, exitCode } = await startUnread("out", { awaitsSignal: true });
     child.kill("SIGTERM");
     expect(await exitCode).toBe(3);
+  });
+});
+
+describe("a command whose reader has gone", { timeout: 60_000 }, () => {
+  it.each([
+    ["finishes its work, and exits with its own code", "", 3],
+    ["is not interrupted while it awaits signals", "s.stopAsked().then(() => (code = 4))", 3],
+    ["stops with 0 if it asks to", "s.stopWithReader()", 0],
+    ["gets a signal if it asks to", "s.stopWithReader(); s.stopAsked().then(() => (code = 4))", 4],
+  ])("%s", async (_, setup, expected) => {
+    const program = `
+      import { runInProcess } from ${JSON.stringify(SOURCE)};
+      runInProcess(async (_, s) => {
+        let code = 3;
+        ${setup};
+        await s.readStdin();
+        for (let step = 0; step < 5; step++) {
+          s.terminal.out("done");
+          s.terminal.err("note");
+          await new Promise(setImmediate);
+        }
+        return code;
+      });`;
+    const child = spawn(process.execPath, ["--import=tsx", "--input-type=module", "-e", program]);
+    child.stdout.destroy();
+    child.stderr.destroy();
+    child.stdin.end();
+    expect((await once(child, "exit"))[0]).toBe(expected);
+  });
+
+  it.each([
+    ["apply -f - --prune --owner git", 0],
+    ["-n logs delete job a", 0],
+    ["drain n1", 0],
+    ["trigger nightly --wait", 0],
+    ["import crontab -", 0],
+    ["run busybox", 1],
+    ["-n web logs -f a", 1],
+    ["get jobs", 1],
+  ])("mesh %s asks to stop %i times", async (line, expected) => {
+    let calls = 0;
+    await mesh(line.split(" "), { fetch: refusingFetch, stopWithReader: () => void calls++ });
+    expect(calls).toBe(expected);
   });
 });
