@@ -4,6 +4,7 @@ import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
 import { jobExitText } from "../output/exit-text.ts";
 import { printable } from "../output/paint.ts";
+import type { Terminal } from "../runtime/surroundings.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
@@ -46,15 +47,19 @@ export function jobLines(
       paint,
     ),
     ...section("Attempts", tableLines(attempts, attemptColumns(reader), paint), paint),
-    ...section("Output of the last attempt", outputLines(details.output), paint),
+    ...section("Output of the last attempt", outputLines(details.output, context.s.terminal, "out"), paint),
     ...section("Events", eventLines(context, details.events), paint),
   ];
 }
 
-/** A Job's output as lines that are safe to show on a terminal. */
-export function outputLines(output: string | undefined): readonly string[] {
+/** A Job's output as lines for a report on `stream`, made safe if that is a terminal. */
+export function outputLines(
+  output: string | undefined,
+  { verbatim }: Terminal,
+  stream: "out" | "err",
+): readonly string[] {
   if (output === undefined || output === "") return [];
-  return printable(output).replace(/\n$/, "").split("\n");
+  return (verbatim?.[stream] ? output : printable(output)).replace(/\n$/, "").split("\n");
 }
 
 /** The reason for a Job's status. `message` is the server's, about its last attempt. */

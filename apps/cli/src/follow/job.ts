@@ -7,6 +7,7 @@ import { failureOf } from "../errors/report.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { endText, followAttempts } from "./attempts.ts";
 import { recentEvents } from "./events.ts";
+import { destinationOf } from "./output.ts";
 import { handleSignals, type SignalChoice } from "./signals.ts";
 
 /** The exit code if the Job has none, for example because it was cancelled or never started. */
@@ -82,8 +83,8 @@ async function followToEnd(
   const leaving = new AbortController();
   const ask = createRetry(context, RETRY_TIMEOUT_MS);
   const { left, ...hooks } = handleSignals(context, view, { ...signals, leaving, ask });
-  const print = json ? s.terminal.err : s.terminal.out;
-  const following = { context, client, ask, print, ...hooks, signal: leaving.signal };
+  const destination = destinationOf(s.terminal, json ? "err" : "out");
+  const following = { context, client, ask, ...destination, ...hooks, signal: leaving.signal };
   try {
     const last = await Promise.race([followAttempts(following, view, 1), left]);
     if (last === undefined) return await toldEnd(context, view);

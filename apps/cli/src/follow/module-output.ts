@@ -1,6 +1,5 @@
 import type { ModuleView, StepView } from "@mesh/protocol";
 import { containersOf, type ModuleContainer } from "../client/module-containers.ts";
-import { outputLines } from "../describe/job.ts";
 import { type CommandError, cannot } from "../errors/command-error.ts";
 import { failureOf, isNotFound } from "../errors/report.ts";
 import { printable } from "../output/paint.ts";
@@ -60,7 +59,7 @@ export async function moduleOutput(context: Context, filter: ModuleFilter): Prom
     }
     const printing = printOutput(following, runId, isFollowed ? over.signal : undefined);
     const [hasPrinted] = await Promise.all([printing, isFollowed ? untilOver() : undefined]);
-    for (const line of outputLines(hasPrinted ? undefined : run.output)) following.print(line);
+    if (!hasPrinted && run.output) following.print(run.output);
   };
 }
 

@@ -4,6 +4,7 @@ import type { Colour, Paint } from "../output/paint.ts";
 import { printableLine } from "../output/paint.ts";
 import type { Clockface } from "../output/times.ts";
 import { clockText, fromNow, localText, utcText } from "../output/times.ts";
+import type { Terminal } from "../runtime/surroundings.ts";
 
 interface Narrator {
   /** Marks a Job as announced, so that its creation event is not printed. */
@@ -16,6 +17,7 @@ interface Narrator {
 interface NarratorParts {
   readonly client: MeshClient;
   readonly print: (line: string) => void;
+  readonly terminal: Terminal;
   readonly paint: Paint;
   readonly reader: Clockface;
   readonly now: () => number;
@@ -34,7 +36,7 @@ export function createNarrator(parts: NarratorParts): Narrator {
       if (isEcho(event, announced)) return;
       parts.print(eventLine(event, parts));
       const output = await outputOf(event, parts.client);
-      for (const line of outputLines(output)) {
+      for (const line of outputLines(output, parts.terminal, "out")) {
         parts.print(`${" ".repeat(16)}${parts.paint("│", "dim")} ${line}`);
       }
       if (event.type.startsWith("run.")) await printNext(event, parts);

@@ -4,14 +4,21 @@ import type { Ask } from "../client/retry.ts";
 import { outputLines } from "../describe/job.ts";
 import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
+import type { Terminal } from "../runtime/surroundings.ts";
+
+/** Where a run's output goes. */
+export interface Destination {
+  /** Takes one or more lines with their line breaks. A run's last line may have none. */
+  readonly print: (text: string) => void;
+  /** Whether it must get nothing but the run's own text, as a file or JSON must. */
+  readonly isVerbatim: boolean;
+}
 
 /** How a run is followed: where its output goes, and what interrupts it. */
-export interface Following {
+export interface Following extends Destination {
   readonly context: Context;
   readonly client: MeshClient;
   readonly ask: Ask;
-  /** Takes one or more lines of output, without the last line break. */
-  readonly print: (lines: string) => void;
   /** Leaves out what was printed before this instant. */
   readonly since?: number | undefined;
   /** Called when following has printed the existing output, which may end within a line. */
@@ -39,6 +46,14 @@ const INCOMPLETE =
   "warning: the output is incomplete, and mesh logs will show the rest if its node delivers it";
 
 type Page = Awaited<ReturnType<MeshClient["outputPage"]>>;
+
+/** A standard stream as a destination: verbatim for a file or pipe, made safe for a terminal. */
+export function destinationOf(terminal: Terminal, stream: "out" | "err"): Destination {
+  const write = terminal.verbatim?.[stream];
+  if (write !== undefined) return { print: write, isVerbatim: true };
+  const print = (text: string): void => terminal[stream](printable(text).replace(/\n$/, ""));
+  return { print, isVerbatim: false };
+}
 
 /**
  * Prints a run's output in whole lines; with `over`, also new output until that aborts. An
@@ -107,31 +122,33 @@ function warnOfPending(
 ): void {
   onIncomplete?.();
   s.terminal.err(INCOMPLETE);
-  const lines = outputLines(tail).slice(-TAIL_LINES);
+  const lines = outputLines(tail, s.terminal, "err").slice(-TAIL_LINES);
   if (lines.length > 0) s.terminal.err("the output ends with:");
   for (const line of lines) s.terminal.err(`  ${line}`);
 }
 
-function linePrinter({ print, since = 0 }: Following): {
+function linePrinter({ context, print, isVerbatim, onIncomplete, since = 0 }: Following): {
   add(piece: OutputPiece): void;
   end(): void;
   isInLine(): boolean;
 } {
   let rest = "";
   const end = (): void => {
-    if (rest !== "") print(printable(rest));
+    if (rest !== "") print(rest);
     rest = "";
   };
   const add = ({ at, text, cut = 0 }: OutputPiece): void => {
     if (at < since) return;
     if (cut > 0) {
       end();
-      print(`… ${cut} characters truncated …`);
+      onIncomplete?.();
+      if (isVerbatim) context.s.terminal.err(`warning: ${cut} characters of output were truncated`);
+      else print(`… ${cut} characters truncated …\n`);
     }
     const linesEnd = text.lastIndexOf("\n") + 1;
     if (linesEnd > 0) {
       // A write for each line would take many seconds in a flood, and delay signals.
-      print(printable(rest + text.slice(0, linesEnd)).slice(0, -1));
+      print(rest + text.slice(0, linesEnd));
       rest = "";
     }
     rest += text.slice(linesEnd);

@@ -38,5 +38,11 @@ export function printableLine(text: string): string {
   return printable(text).replace(/\s*\n\s*/g, " ");
 }
 
+/** JSON that is exact and safe on a terminal: `JSON.stringify` escapes only some controls. */
+export function jsonText(data: unknown, indent?: number): string {
+  const escaped = (c: string): string => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return JSON.stringify(data, undefined, indent).replace(unsafe, escaped);
+}
+
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is about
 const unsafe = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;

@@ -3,7 +3,7 @@ import { createClient } from "@mesh/protocol";
 import type { Command } from "commander";
 import { badInput } from "../errors/command-error.ts";
 import type { Paint } from "../output/paint.ts";
-import { paintFor } from "../output/paint.ts";
+import { jsonText, paintFor } from "../output/paint.ts";
 import type { Clockface } from "../output/times.ts";
 import { type NamedServer, namedContext, readContexts } from "./contexts-file.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -106,7 +106,7 @@ function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name
 /** Prints a result: `data` with `-o json`, otherwise the lines. */
 export function show(context: Output, data: unknown, lines: () => readonly string[]): void {
   const { out } = context.s.terminal;
-  if (context.json) out(JSON.stringify(data, undefined, 2));
+  if (context.json) out(jsonText(data ?? null, 2));
   else for (const line of lines()) out(line);
 }
 

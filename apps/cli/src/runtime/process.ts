@@ -1,8 +1,8 @@
 // The process that `mesh` runs in: its environment, standard streams and signals.
 import { systemZones } from "@mesh/zones";
-import { wantsColour } from "../output/paint.ts";
 import { localZoneOf } from "./local-zone.ts";
 import type { AskOptions, Surroundings } from "./surroundings.ts";
+import { terminalOf } from "./terminal.ts";
 
 /** Runs this process's command line, and sets its exit code. */
 export async function runInProcess(
@@ -22,11 +22,7 @@ export async function runInProcess(
     workingDirectory: process.cwd(),
     localZone,
     zones,
-    terminal: {
-      colour: wantsColour(process.stdout, process.env),
-      out: (line) => process.stdout.write(`${line}\n`),
-      err: (line) => process.stderr.write(`${line}\n`),
-    },
+    terminal: terminalOf(process.stdout, process.stderr, process.env),
     fetch,
     now: () => Date.now(),
     newId: () => crypto.randomUUID(),

@@ -46,4 +46,11 @@ export interface Terminal {
   readonly colour: boolean;
   readonly out: (lines: string) => void;
   readonly err: (lines: string) => void;
+  /**
+   * Writers that add no line break, for the streams that are files or pipes. A stream without one
+   * counts as a terminal, and is protected from the control characters in a Job's output.
+   */
+  readonly verbatim?:
+    | { readonly [stream in "out" | "err"]?: ((text: string) => void) | undefined }
+    | undefined;
 }

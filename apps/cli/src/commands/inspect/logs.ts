@@ -8,12 +8,13 @@ import { badInput, cannot } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
 import { followAttempt, followAttempts } from "../../follow/attempts.ts";
 import { moduleOutput, type Printer } from "../../follow/module-output.ts";
-import { printOutput, warnOfLostNode } from "../../follow/output.ts";
+import { destinationOf, printOutput, warnOfLostNode } from "../../follow/output.ts";
 import { createTail } from "../../follow/tail.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
 import { nameOf, parseName, parseNameOrContainer } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
+import { jsonText } from "../../output/paint.ts";
 import { utcText } from "../../output/times.ts";
 import { type Context, contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
@@ -76,22 +77,22 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
           ? await findAny(context, name, options)
           : await findKind(context, resource, name, options);
       checkOptions(context, kind, options);
-      const lines: string[] = [];
-      const print = context.json ? (line: string) => void lines.push(line) : s.terminal.out;
+      const texts: string[] = [];
+      const { print, isVerbatim } = context.json
+        ? { print: (text: string) => void texts.push(text), isVerbatim: true }
+        : destinationOf(s.terminal, "out");
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
       let isIncomplete: true | undefined;
       const onIncomplete = (): void => {
         isIncomplete = true;
       };
-      const following = { context, client: context.client, ask, print, since, onIncomplete };
+      const { client } = context;
+      const following = { context, client, ask, print, isVerbatim, since, onIncomplete };
       const tail = count === undefined ? undefined : createTail(count, print);
       const tailing = tail && { print: tail.print, onCaughtUp: tail.flush };
       await printLogs({ ...following, ...tailing }, options.follow);
       tail?.flush();
-      if (context.json) {
-        const output = lines.map((line) => `${line}\n`).join("");
-        s.terminal.out(JSON.stringify({ output, isIncomplete }, undefined, 2));
-      }
+      if (context.json) s.terminal.out(jsonText({ output: texts.join(""), isIncomplete }, 2));
     });
 }
 

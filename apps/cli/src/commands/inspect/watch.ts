@@ -3,6 +3,7 @@ import { createRetry } from "../../client/retry.ts";
 import { followEvents, newestEvent } from "../../follow/events.ts";
 import { createNarrator } from "../../follow/narrator.ts";
 import { examples } from "../../output/help.ts";
+import { jsonText } from "../../output/paint.ts";
 import { contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
@@ -19,12 +20,12 @@ export function addWatchCommand(program: Command, s: Surroundings): void {
       const leaving = new AbortController();
       const asked = s.stopAsked().then(() => leaving.abort());
       const after = await newestEvent(client);
-      const narrator = createNarrator({ client, print, paint, reader, now: s.now });
+      const narrator = createNarrator({ client, print, terminal: s.terminal, paint, reader, now: s.now });
       const following = followEvents(client, {
         after,
         signal: leaving.signal,
         onEvent: async (event) => {
-          if (context.json) print(JSON.stringify(event));
+          if (context.json) print(jsonText(event));
           else await narrator.onEvent(event);
         },
         // A restart of the server loses nothing: its events are read on from the last one seen.
