@@ -94,3 +94,17 @@ it.skipIf(!hasTerminal)("Ctrl-C at a terminal asks; twice leaves the work runnin
   expect(left.output.out).toContain("follow it again with mesh logs -f job left");
   expect(await statusOf("left")).toBe("running");
 });
+
+it.skipIf(!hasTerminal).each([
+  ["bracketed", "\x1b[200~one\rtwo\x1b[201~\r", "code=0 left=.\r\none\r\ntwo"],
+  ["unmarked", "one\rtwo\r", "code=2 left=."],
+])("a %s paste of a secret never reaches the shell", async (name, keys, expected) => {
+  const rest = 'echo "code=$? left=$(stty -icanon min 0; cat)."';
+  const read = `mesh run x --secret ${name}/key -- sh -c 'cat $MESH_SECRETS/*' 2>/dev/null`;
+  const line = `mesh secret set ${name} key; ${rest}; [ ${name} = unmarked ] || ${read}`;
+  const prompt = shell(line, (all) => ["script", "-qec", all, "/dev/null"]);
+  await prompt.printed("value of key: ");
+  prompt.type(keys);
+  await prompt.code;
+  expect(prompt.output.out).toContain(expected);
+});

@@ -116,22 +116,21 @@ export function readerGone(): void {
   for (const notify of waiting.splice(0)) notify("SIGPIPE");
 }
 
-/** Prompts for one line on the terminal. */
+/** Prompts on the terminal. */
 export async function ask(
   question: string,
   { isHidden = false, signal }: AskOptions = {},
 ): Promise<string | undefined> {
+  if (isHidden) {
+    const { askHidden } = await import("./hidden-prompt.ts");
+    const write = (text: string): void => void process.stderr.write(text);
+    const usesBracketedPaste = process.env.TERM !== "dumb";
+    return askHidden(question, { input: process.stdin, write, usesBracketedPaste }, signal);
+  }
   const { createInterface } = await import("node:readline/promises");
-  const { Writable } = await import("node:stream");
   process.stderr.write(question);
-  // In terminal mode, keys are not echoed and Ctrl-C raises no signal. Readline's own echo is
-  // discarded.
-  const output = new Writable({ write: (_chunk, _encoding, done) => done() });
-  const lines = createInterface({ input: process.stdin, output, terminal: isHidden });
+  const lines = createInterface({ input: process.stdin, terminal: false });
   const closed = new Promise<undefined>((resolve) => lines.once("close", () => resolve(undefined)));
   const typed = lines.question("", signal === undefined ? {} : { signal }).catch(() => undefined);
-  return Promise.race([typed, closed]).finally(() => {
-    lines.close();
-    if (isHidden) process.stderr.write("\n");
-  });
+  return Promise.race([typed, closed]).finally(() => lines.close());
 }

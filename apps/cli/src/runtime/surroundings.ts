@@ -36,7 +36,10 @@ export interface Surroundings {
 }
 
 export interface AskOptions {
-  /** Does not echo the input. Ctrl-C then ends the prompt and raises no signal. */
+  /**
+   * Does not echo the input. Ctrl-C then ends the prompt and raises no signal, and a paste of
+   * several lines is returned whole or rejected.
+   */
   readonly isHidden?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
