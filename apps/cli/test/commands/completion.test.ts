@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { mesh } from "../support/mesh.ts";
 
 const responses: Readonly<Record<string, unknown>> = {
@@ -76,6 +76,52 @@ describe("mesh completion", () => {
 
   it("offers nothing where no server responds", async () => {
     expect(await offered("-n", "none", "logs", "job", "")).toEqual([]);
+  });
+
+  it("gives up on a server that never answers", async () => {
+    const timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(AbortSignal.abort());
+    onTestFinished(() => timeout.mockRestore());
+    const fetch: typeof globalThis.fetch = (_, init) =>
+      new Promise(() => init?.signal?.throwIfAborted());
+    expect(await mesh(["complete", "--", "why", ""], { fetch })).toMatchObject({ out: "" });
+  });
+
+  it("completes the value of --flag=value", async () => {
+    expect(await offered("get", "--output=j")).toEqual(["--output=json"]);
+    expect(await offered("unassign", "a", "--node=w")).toEqual(["--node=web-1"]);
+    expect(await offered("apply", "--file=a")).toEqual([""]);
+    expect(await offered("apply", "--dry-run=")).toEqual([]);
+    expect(await offered("--namespace=web", "why", "")).toEqual(["sweep"]);
+  });
+
+  it.each([
+    ["--server http://h:1 why n", "--server|http|:|//h|:|1|why|n", "--server,http://h:1,why,n,"],
+    ['--server "http://h" why ', '--server|"http://h"|why|', "--server,http://h,why,,"],
+    ["get --output=j", "get|--output|=|j", "json"],
+    ["get --output=", "get|--output|=", "json"],
+    ["apply --file=my\\ j", "apply|--file|=|my\\ j", "my jobs"],
+    ["apply -f 'my jobs/a", "apply|-f|'my jobs/a", "my jobs/a:b.yaml"],
+    ["apply -f ~/my\\ jobs/a:", "apply|-f|~/my\\ jobs/a|:", "b.yaml"],
+  ])("in bash, restores the words of: mesh %s", async (line, words, expected) => {
+    const HOME = mkdtempSync(join(tmpdir(), "mesh-completion-"));
+    onTestFinished(() => rmSync(HOME, { recursive: true }));
+    mkdirSync(join(HOME, "my jobs"));
+    writeFileSync(join(HOME, "my jobs/a:b.yaml"), "");
+    const script = `${(await mesh(["completion", "bash"])).out}
+mesh() {
+  case $3 in
+    apply) printf '\\ta file' ;;
+    get) printf %s --output=json ;;
+    *) printf %s, "\${@:3}" ;;
+  esac
+  echo
+}
+COMP_LINE=$0 COMP_POINT=\${#0} COMP_WORDS=(mesh "$@") COMP_CWORD=$#
+_mesh
+printf %s "\${COMPREPLY[@]}"`;
+    const argv = ["--norc", "-c", script, `mesh ${line}`, ...words.split("|")];
+    const options = { cwd: HOME, env: { PATH: process.env.PATH, HOME } };
+    expect(execFileSync("bash", argv, options).toString()).toBe(expected);
   });
 
   it("has a script for bash that puts them in place", async () => {

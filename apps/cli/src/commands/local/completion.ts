@@ -7,18 +7,37 @@ import type { Surroundings } from "../../runtime/surroundings.ts";
 
 const scripts = {
   bash: `_mesh() {
-  local line
+  local i line word path words=() rest=\${COMP_LINE:0:COMP_POINT}
   COMPREPLY=()
+  # Bash splits words at = and :, so join those that have no space between them.
+  for ((i = 0; i <= COMP_CWORD; i++)); do
+    word=\${COMP_WORDS[i]}
+    [[ $i -gt 0 && $rest == [![:space:]]* ]] || words+=("")
+    [[ $i -eq $COMP_CWORD && $rest ]] && word=\${rest#"\${rest%%[![:space:]]*}"}
+    rest=\${rest#*"$word"}
+    case $word in
+      \\"*) word=\${word#?}; word=\${word%\\"} ;;
+      \\'*) word=\${word#?}; word=\${word%\\'} ;;
+      *) IFS= read word <<<"$word" ;;
+    esac
+    words[\${#words[@]}-1]+=$word
+  done
+  # Bash replaces only the part after the last = or :.
+  [[ $word == *[!=:]* ]] || word=
+  local whole=\${words[\${#words[@]}-1]}
+  local kept=\${whole%"$word"}
   while IFS= read -r line; do
     if [[ $line == $'\\t'* ]]; then
       compopt -o filenames 2>/dev/null
-      while IFS= read -r line; do
-        COMPREPLY+=("$line")
-      done < <(compgen -f -- "\${COMP_WORDS[COMP_CWORD]}")
+      kept=\${kept##*=}
+      while IFS= read -r path; do
+        COMPREPLY+=("\${path#"$kept"}")
+      done < <(compgen -f -- "$kept$word")
       return
     fi
-    COMPREPLY+=("\${line%%$'\\t'*}")
-  done < <(mesh complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+    line=\${line%%$'\\t'*}
+    COMPREPLY+=("\${line#"$kept"}")
+  done < <(mesh complete -- "\${words[@]:1}" 2>/dev/null)
 }
 complete -F _mesh mesh`,
   zsh: `#compdef mesh
@@ -32,15 +51,12 @@ _mesh() {
   if (( \${#found} )); then _describe mesh found; fi
 }
 compdef _mesh mesh`,
-  fish: `function _mesh
-  set -l found (mesh complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)
-  if string match -q -- \\t'*' $found
-    __fish_complete_path (commandline -ct)
-  else if test (count $found) -gt 0
-    printf '%s\\n' $found
-  end
+  fish: `# Fails where a file is expected, which leaves the word to fish's own completion.
+function _mesh
+  set -g _mesh_found (mesh complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)
+  not string match -q -- \\t'*' $_mesh_found
 end
-complete -c mesh -f -a '(_mesh)'`,
+complete -c mesh -n _mesh -f -a '$_mesh_found'`,
 } as const;
 
 type Shell = keyof typeof scripts;
@@ -74,7 +90,7 @@ export function addCompletionCommands(
     .argument("[word...]", "the command line up to the cursor, without mesh")
     .action(async (words: string[]) => {
       const asked = await wholeProgram();
-      const found = await candidates(asked, words, (wanted) => namesOf(asked, words, s, wanted));
+      const found = await candidates(asked, words, s);
       for (const { word, about } of found) {
         if (PLAIN_WORD.test(word)) s.terminal.out(`${word}\t${about}`);
       }
@@ -96,10 +112,19 @@ interface Candidate {
 async function candidates(
   program: Command,
   words: readonly string[],
-  names: (wanted: string) => Promise<readonly string[]>,
+  s: Surroundings,
 ): Promise<readonly Candidate[]> {
   const begun = words.at(-1) ?? "";
-  const { command, operands, awaited } = whereIn(program, words.slice(0, -1));
+  const before = words.slice(0, -1);
+  const { command, operands, awaited } = whereIn(program, before);
+  const [, flag, value = ""] = /^(--[^=]+)=(.*)$/.exec(begun) ?? [];
+  if (flag !== undefined && awaited === undefined) {
+    if (whereIn(program, [...before, flag]).awaited === undefined) return [];
+    const values = await candidates(program, [...before, flag, value], s);
+    return values === file ? file : values.map((one) => ({ ...one, word: `${flag}=${one.word}` }));
+  }
+  const finished = awaited === undefined ? before : before.slice(0, -1);
+  const names = (wanted: string) => namesOf(program, finished, s, wanted);
   const help = command.createHelp();
   const fitting = (all: readonly Candidate[]) => all.filter(({ word }) => word.startsWith(begun));
   const plain = (all: readonly string[]) => fitting(all.map((word) => ({ word, about: "" })));
@@ -166,6 +191,9 @@ const resourceOf: Readonly<Record<string, Resource>> = { schedule: "cronjobs" };
 /** How many runs that failed lately are offered. */
 const OFFERED = 50;
 
+/** How long a request may take, because the shell is blocked meanwhile. */
+const TIMEOUT_MS = 2_000;
+
 /** Names from the server or the contexts file; none if the server is unreachable. */
 async function namesOf(
   program: Command,
@@ -176,7 +204,9 @@ async function namesOf(
   if (wanted === "context") return Object.keys(readContexts(s).contexts);
   try {
     program.parseOptions([...words]);
-    const { client, namespace } = contextOf(program, s);
+    const fetch: Surroundings["fetch"] = (url, init) =>
+      s.fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const { client, namespace } = contextOf(program, { ...s, fetch });
     if (wanted === "run") {
       const failed = await client.jobs(namespace, { only: "failed", limit: OFFERED });
       return [...new Set(failed.map(({ state }) => state.job.spec.name))];
