@@ -63,9 +63,25 @@ const commandFiles: Readonly<Record<string, Readonly<Record<string, () => Promis
  * that run something in the foreground. Every other command finishes its work.
  */
 const stopsWithReader: ReadonlySet<string> = new Set([
-  ...["cron", "validate", "simulate", "render", "completion", "complete", "version", "diff"],
-  ...["status", "next", "get", "describe", "why", "explain", "logs", "watch"],
-  ...["run", "dev", "dashboard"],
+  "cron",
+  "validate",
+  "simulate",
+  "render",
+  "completion",
+  "complete",
+  "version",
+  "diff",
+  "status",
+  "next",
+  "get",
+  "describe",
+  "why",
+  "explain",
+  "logs",
+  "watch",
+  "run",
+  "dev",
+  "dashboard",
 ]);
 
 /**

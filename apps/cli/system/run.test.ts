@@ -98,7 +98,7 @@ it.skipIf(!hasTerminal)("Ctrl-C at a terminal asks; twice leaves the work runnin
 it.skipIf(!hasTerminal).each([
   ["bracketed", "\x1b[200~one\rtwo\x1b[201~\r", "code=0 left=.\r\none\r\ntwo"],
   ["unmarked", "one\rtwo\r", "code=2 left=."],
-])("a %s paste of a secret never reaches the shell", async (name, keys, expected) => {
+])("a pasted secret never reaches the shell: %s", async (name, keys, expected) => {
   const rest = 'echo "code=$? left=$(stty -icanon min 0; cat)."';
   const read = `mesh run x --secret ${name}/key -- sh -c 'cat $MESH_SECRETS/*' 2>/dev/null`;
   const line = `mesh secret set ${name} key; ${rest}; [ ${name} = unmarked ] || ${read}`;

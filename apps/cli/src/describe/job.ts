@@ -4,10 +4,10 @@ import { formatDuration } from "@mesh/views";
 import { attemptColumns, attemptsText } from "../output/columns.ts";
 import { jobExitText } from "../output/exit-text.ts";
 import { printable } from "../output/paint.ts";
-import type { Terminal } from "../runtime/surroundings.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
 import { bothTexts, utcText } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
+import type { Terminal } from "../runtime/surroundings.ts";
 import { containerFields } from "./container.ts";
 import { eventLines } from "./event.ts";
 import { section } from "./section.ts";
@@ -47,7 +47,11 @@ export function jobLines(
       paint,
     ),
     ...section("Attempts", tableLines(attempts, attemptColumns(reader), paint), paint),
-    ...section("Output of the last attempt", outputLines(details.output, context.s.terminal, "out"), paint),
+    ...section(
+      "Output of the last attempt",
+      outputLines(details.output, context.s.terminal, "out"),
+      paint,
+    ),
     ...section("Events", eventLines(context, details.events), paint),
   ];
 }

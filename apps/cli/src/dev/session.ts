@@ -88,7 +88,14 @@ async function runUntilAsked(
   const after = await newestEvent(client);
   const job = await createExampleJob(context, client, options.image);
   print("");
-  const narrator = createNarrator({ client, print, terminal: s.terminal, paint, reader, now: s.now });
+  const narrator = createNarrator({
+    client,
+    print,
+    terminal: s.terminal,
+    paint,
+    reader,
+    now: s.now,
+  });
   narrator.announce(job);
   const hints = hintsFor(context, client, { url, job });
   const following = followEvents(client, {

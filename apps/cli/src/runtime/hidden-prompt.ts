@@ -56,7 +56,10 @@ function readEntry(input: NodeJS.ReadableStream, signal: AbortSignal | undefined
     const cancel = (): void => finish({ state: "cancelled", text: "" });
     const onData = (chunk: string): void => {
       clearTimeout(timer);
-      if (chunk === CTRL_C) return cancel();
+      if (chunk === CTRL_C) {
+        cancel();
+        return;
+      }
       received += chunk;
       // Parsing all of the input again handles an escape sequence that is split between chunks.
       const entry = parseEntry(received);

@@ -20,7 +20,14 @@ export function addWatchCommand(program: Command, s: Surroundings): void {
       const leaving = new AbortController();
       const asked = s.stopAsked().then(() => leaving.abort());
       const after = await newestEvent(client);
-      const narrator = createNarrator({ client, print, terminal: s.terminal, paint, reader, now: s.now });
+      const narrator = createNarrator({
+        client,
+        print,
+        terminal: s.terminal,
+        paint,
+        reader,
+        now: s.now,
+      });
       const following = followEvents(client, {
         after,
         signal: leaving.signal,
