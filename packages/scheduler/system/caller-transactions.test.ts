@@ -77,7 +77,7 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     const released = await pool.connect();
     released.release();
     await expect(enqueue("released", released)).rejects.toMatchObject(ENDED);
-    const ended = await drizzle(client).transaction(async (tx) => tx);
+    const ended = await drizzle({ client }).transaction(async (tx) => tx);
     await expect(enqueue("ended", ended)).rejects.toMatchObject(ENDED);
     expect(await ids()).toEqual([]);
   });

@@ -19,6 +19,7 @@ const LIBRARIES = [
   "kysely",
   "pg",
   "pg-8.11",
+  "pg-promise",
   "postgres",
   "prisma",
   "sequelize",

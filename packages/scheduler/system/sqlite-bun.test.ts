@@ -57,8 +57,8 @@ describe.runIf(BUN)("bun:sqlite", () => {
       it.each([
         `own.exec("begin"); try { body(own); own.exec("commit") } catch { own.exec("rollback") }`,
         "own.transaction(body).immediate(own)",
-        "drizzle(own).transaction(body)",
-        "drizzle(own).transaction((tx) => { try { tx.transaction(body) } catch {} })",
+        "drizzle({ client: own }).transaction(body)",
+        "drizzle({ client: own }).transaction((tx) => { try { tx.transaction(body) } catch {} })",
       ])("commits and rolls back in %s", async (transact) => {
         const file = newFile();
         const body = `const { drizzle } = await import("drizzle-orm/bun-sqlite");
@@ -109,7 +109,7 @@ describe.runIf(BUN)("bun:sqlite", () => {
   it("refuses Drizzle's tx after an await, and a closed connection", async () => {
     const body = `const { drizzle } = await import("drizzle-orm/bun-sqlite");
       const own = new Database(file);
-      const late = await codeOf(drizzle(own).transaction(async (tx) => enqueue(await "a", tx)));
+      const late = await codeOf(drizzle({ client: own }).transaction(async (tx) => enqueue(await "a", tx)));
       own.close();
       return [late, await codeOf(enqueue("b", own))];`;
     expect(await inBun(newFile(), body)).toEqual(["invalidTransaction", "invalidTransaction"]);

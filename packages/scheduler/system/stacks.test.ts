@@ -62,7 +62,7 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
   }
 
   it("commits and rolls back Jobs, from an empty database on", async () => {
-    const { scheduler, transact, rollBack, roots, pool } = await setUp();
+    const { scheduler, transact, rollBack, roots, borrow, pool } = await setUp();
     const input = { snake_case: "'$1' ? \\ ж" };
     const enqueue = (id: string) => (transaction: unknown) =>
       scheduler.enqueue({ work: "mail", id, input }, { transaction });
@@ -87,6 +87,10 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
     const stored = await pool.query("select id, spec from mesh.jobs order by id");
     const spec = expect.stringContaining(JSON.stringify(input));
     expect(stored.rows).toEqual(["kept", "later"].map((id) => ({ id, spec })));
+    await borrow?.(async (connection) => {
+      await enqueue("at-once")(connection);
+      expect(await scheduler.job("at-once")).toBeDefined();
+    });
   });
 
   it("commits and rolls back schedules, from an empty database on", async () => {

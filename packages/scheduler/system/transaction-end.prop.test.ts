@@ -79,8 +79,10 @@ async function nested(transaction: unknown, work: (transaction: unknown) => Prom
   await work(tx).finally(() => send(tx, "rollback to nested"));
 }
 
-/** The others differ only in how they return rows. */
-const tested = Object.entries(libraries).filter(([title]) => !/camel|pascal|Runner/.test(title));
+/** The others differ only in how they return rows, or reach the connection as a wrapper does. */
+const tested = Object.entries(libraries).filter(
+  ([title]) => !/camel|pascal|Runner|Repository|pg-promise/.test(title),
+);
 
 describe.runIf(serverUrl).each(tested)("a transaction of %s", (title, connect) => {
   /** These end a transaction only after its last statement has returned. */

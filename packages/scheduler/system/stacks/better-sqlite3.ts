@@ -10,7 +10,7 @@ type Transact = (enqueue: Enqueue, end: () => void) => unknown;
 const load = createRequire(import.meta.url);
 const FILE = "service.db";
 const database = new (load("better-sqlite3"))(FILE);
-const drizzle = load("drizzle-orm/better-sqlite3").drizzle(database);
+const drizzle = load("drizzle-orm/better-sqlite3").drizzle({ client: database });
 const { Kysely, SqliteDialect } = load("kysely");
 const kysely = new Kysely({ dialect: new SqliteDialect({ database }) });
 const connection = { filename: FILE };

@@ -3,6 +3,8 @@ export interface Library {
   /** Its pools and root clients, on which no transaction runs. */
   readonly roots: readonly unknown[];
   transact<T>(work: (transaction: unknown) => Promise<T>): Promise<T>;
+  /** Lends a single connection on which no transaction has begun. */
+  borrow?<T>(work: (connection: unknown) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }
 
@@ -44,14 +46,12 @@ const prisma8: Connect = async (load, url) => {
 };
 
 const mikroOrm: Connect = async (load, clientUrl) => {
-  const { MikroORM } = load("@mikro-orm/postgresql");
-  const orm = await MikroORM.init({
-    clientUrl,
-    entities: [],
-    discovery: { warnWhenNoEntities: false },
-  });
+  const { EntitySchema, MikroORM } = load("@mikro-orm/postgresql");
+  const properties = { id: { type: "string", primary: true } };
+  const Order = new EntitySchema({ name: "Order", properties });
+  const orm = await MikroORM.init({ clientUrl, entities: [Order] });
   return {
-    roots: [orm, orm.em, orm.em.fork()],
+    roots: [orm, orm.em, orm.em.fork(), orm.em.fork().getRepository(Order), orm.em.getConnection()],
     transact: (work) => orm.em.transactional(work),
     close: () => orm.close(),
   };
@@ -59,7 +59,11 @@ const mikroOrm: Connect = async (load, clientUrl) => {
 
 const sequelize: Connect = async (load, url) => {
   const db = new (load("sequelize").Sequelize)(url, { logging: false });
-  return { roots: [db], transact: (work) => db.transaction(work), close: () => db.close() };
+  return {
+    roots: [db, db.define("Order", {}), db.getQueryInterface()],
+    transact: (work) => db.transaction(work),
+    close: () => db.close(),
+  };
 };
 
 const prisma: Connect = async (load, connectionString) => {
@@ -67,7 +71,7 @@ const prisma: Connect = async (load, connectionString) => {
   const { PrismaClient } = load("./generated/client.js");
   const client = new PrismaClient({ adapter: new PrismaPg({ connectionString }) });
   return {
-    roots: [client, client.$extends({})],
+    roots: [client, client.$extends({}), client.orders],
     transact: (work) => client.$transaction(work, { maxWait: 60_000, timeout: 60_000 }),
     close: () => client.$disconnect(),
   };
@@ -83,21 +87,51 @@ const postgresJs =
     return { roots: [sql], transact: (work) => sql.begin(work), close: () => sql.end() };
   };
 
-const typeOrm: Connect = async (load, url) => {
-  const { DataSource } = load("typeorm");
-  const source = await new DataSource({ type: "postgres", url }).initialize();
+interface EntityManager {
+  getRepository(entity: string): unknown;
+  withRepository(repository: unknown): unknown;
+}
+
+/** `pick` chooses what is passed, from a manager and a custom repository of the pool. */
+const typeOrm =
+  (pick = (manager: EntityManager, _custom: unknown): unknown => manager): Connect =>
+  async (load, url) => {
+    const { BaseEntity, DataSource, EntitySchema, Repository } = load("typeorm");
+    class Order extends BaseEntity {}
+    class Orders extends Repository {}
+    const columns = { id: { type: "text", primary: true } };
+    const entities = [new EntitySchema({ name: "Order", target: Order, columns })];
+    const source = await new DataSource({ type: "postgres", url, entities }).initialize();
+    const orders = source.getRepository(Order);
+    const custom = orders.extend({});
+    const subclass = Reflect.construct(Orders, [Order, source.createEntityManager()]);
+    const tree = source.getTreeRepository(Order);
+    return {
+      roots: [source, source.manager, orders, custom, subclass, tree, Order],
+      transact: (work) => source.transaction((tx: EntityManager) => work(pick(tx, custom))),
+      borrow(work) {
+        const runner = source.createQueryRunner();
+        return work(pick(runner.manager, custom)).finally(() => runner.release());
+      },
+      close: () => source.destroy(),
+    };
+  };
+
+const pgPromise: Connect = async (load, url) => {
+  const db = load("pg-promise")()(url);
   return {
-    roots: [source, source.manager],
-    transact: (work) => source.transaction(work),
-    close: () => source.destroy(),
+    roots: [db, db.$pool],
+    transact: (work) => db.tx(work),
+    borrow: (work) => db.task(work),
+    close: () => db.$pool.end(),
   };
 };
 
 const drizzle =
   (driver: "node-postgres" | "postgres-js"): Connect =>
   async (load, url) => {
-    const client = driver === "postgres-js" ? postgresOf(load)(url) : url;
-    const db = load(`drizzle-orm/${driver}`).drizzle(client);
+    const config = driver === "postgres-js" ? { client: postgresOf(load)(url) } : url;
+    const db = load(`drizzle-orm/${driver}`).drizzle(config);
     return { roots: [db], transact: (work) => db.transaction(work), close: () => db.$client.end() };
   };
 
@@ -107,7 +141,7 @@ const kysely: Connect = async (load, connectionString) => {
   const plugins = [new CamelCasePlugin(), new ParseJSONResultsPlugin()];
   const db = new Kysely({ dialect, plugins });
   return {
-    roots: [db],
+    roots: [db, db.withSchema("public")],
     transact: (work) => db.transaction().execute(work),
     close: () => db.destroy(),
   };
@@ -118,7 +152,7 @@ const knex: Connect = async (load, connection) => {
   const ended = await db.transaction();
   await ended.commit();
   return {
-    roots: [db, ended],
+    roots: [db, db.withUserParams({}), ended],
     transact: (work) => db.transaction(work),
     close: () => db.destroy(),
   };
@@ -156,6 +190,9 @@ export const libraries: Readonly<Record<string, Connect>> = {
   Knex: knex,
   MikroORM: mikroOrm,
   Sequelize: sequelize,
-  TypeORM: typeOrm,
-  "TypeORM's QueryRunner": adapted(typeOrm, (tx) => tx.queryRunner),
+  TypeORM: typeOrm(),
+  "TypeORM's QueryRunner": adapted(typeOrm(), (tx) => tx.queryRunner),
+  "TypeORM's Repository": typeOrm((tx) => tx.getRepository("Order")),
+  "TypeORM's custom Repository": typeOrm((tx, custom) => tx.withRepository(custom)),
+  "pg-promise": pgPromise,
 };

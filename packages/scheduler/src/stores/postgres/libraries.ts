@@ -27,6 +27,7 @@ interface Client {
   readonly getTransactionStatus?: () => string | null;
   /** TypeORM. */
   readonly queryRunner?: Client;
+  readonly manager?: Client;
   /** postgres.js. */
   readonly unsafe?: Query;
   /** Prisma 7. */
@@ -107,6 +108,10 @@ function describePool(client: Client): string | undefined {
   if (has(client, "getRepository", "createQueryBuilder") && client.queryRunner === undefined) {
     return use("a TypeORM pool", "dataSource.transaction");
   }
+  if (isTypeOrmRepository(client) && client.manager?.queryRunner === undefined) {
+    return use("a TypeORM Repository on the pool", "dataSource.transaction");
+  }
+  if (has(client, "tx") && "$pool" in client) return use("the pg-promise database", "db.tx");
   // A caller may have added a `query` method to one of the following.
   if (has(client, "query")) return undefined;
   if (has(client, "withoutPlugins") && !client.isTransaction) {
@@ -135,6 +140,10 @@ const isPrisma8 = (client: Client): boolean =>
 
 const isSequelize = (client: Client): boolean =>
   has(client, "afterCommit") && client.sequelize !== undefined;
+
+/** A repository sends its queries through its `manager`, whatever its own `queryRunner` is. */
+const isTypeOrmRepository = (client: Client): boolean =>
+  has(client, "createQueryBuilder") && has(Object(client.manager), "getRepository");
 
 /** A client of pg, a transaction of TypeORM, or a wrapper. */
 function queryable(client: Client, query: Query): Connection {
