@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type CronExpression, parseCron } from "./index.ts";
 
 /** A valid cron string and the values of its fields, which the generator knows without a parser. */

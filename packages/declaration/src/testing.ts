@@ -1,5 +1,5 @@
 import type { Arbitrary } from "fast-check";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { contentHash } from "./host/content-hash.ts";
 import { renderDeclaration } from "./host/render.ts";
 import type { AppliedState, HostDeclaration } from "./model/declaration.ts";

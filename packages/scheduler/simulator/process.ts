@@ -171,8 +171,7 @@ function timersOf(after: Process["after"]) {
     clearInterval: clear,
   };
   const promises = {
-    setImmediate: () => new Promise((resolve) => timers.setImmediate(resolve)),
-    setTimeout: (delayMs: number) => new Promise((resolve) => timers.setTimeout(resolve, delayMs)),
+    scheduler: { yield: () => new Promise((resolve) => timers.setImmediate(resolve)) },
   };
   return { timers, promises };
 }

@@ -1,4 +1,3 @@
-import { setTimeout } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import type { Refusals } from "@mesh/jobs/deadlines";
@@ -6,6 +5,7 @@ import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
 import { isBlocked, isFinished, isLeased } from "../model/phase.ts";
+import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
@@ -250,7 +250,7 @@ export async function loadUnreserved(
   let records = await store.loadJobs(keys, transaction);
   for (const delayMs of RESERVATION_POLLS_MS) {
     if (records.every(({ reservedUntil = -Infinity }) => reservedUntil <= store.now())) break;
-    await setTimeout(delayMs);
+    await sleep(delayMs);
     records = await store.loadJobs(keys, transaction);
   }
   return records;

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { unblockDuringPause } from "../jobs/blocked-runs.ts";
 import { applyHistoryLimits } from "../jobs/history-limits.ts";
 import { isSameJob } from "../jobs/transitions.ts";
 import { jobEvents } from "../model/events.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
+import { realTimers } from "../model/real-timers.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { type Advance, advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -55,7 +55,7 @@ export function createCanceller(): Canceller {
   const poll = async (runtime: Runtime): Promise<void> => {
     polled = runtime;
     for (let ms = MIN_POLL_MS; pending.size > 0; ms = Math.min(2 * ms, MAX_POLL_MS)) {
-      await sleep(ms, undefined, { ref: false });
+      await new Promise((resolve) => realTimers.setTimeout(resolve, ms).unref());
       // During an outage the cancellations stay pending.
       checking = check(runtime).catch(() => undefined);
       await checking;

@@ -1,5 +1,4 @@
-// Fake timers of a test replace the global one, and `stop()` would wait forever.
-import { setImmediate } from "node:timers/promises";
+import { nextTurn } from "../model/real-timers.ts";
 
 /** Node.js fires a timer with a longer delay at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -25,7 +24,7 @@ export const systemClock: Clock = {
     const timer = setTimeout(run, Math.min(delayMs, MAX_TIMER_MS));
     return () => clearTimeout(timer);
   },
-  yield: () => setImmediate(),
+  yield: nextTurn,
   random: () => Math.random(),
 };
 

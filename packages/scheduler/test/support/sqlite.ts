@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { onTestFinished, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { realTimers } from "../../src/stores/sqlite/commits.ts";
+import { realTimers } from "../../src/model/real-timers.ts";
 import type { Store } from "../../src/stores/store.ts";
 
 export function newFile(): string {

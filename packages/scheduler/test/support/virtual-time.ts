@@ -4,7 +4,7 @@ import timers from "node:timers";
 import timerPromises, { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, vi } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { realTimers } from "../../src/stores/sqlite/commits.ts";
+import { realTimers } from "../../src/model/real-timers.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { isBun } from "./runtime.ts";
 
@@ -69,9 +69,10 @@ function installFakeTimers(): () => void {
     now: START,
     toFake: ["Date", "setTimeout", "clearTimeout", "setInterval", "clearInterval"],
   });
+  const now = () => Date.now() + offset;
   const restores = [
-    replace(performance, { now: () => Date.now() + offset }),
-    replace(realTimers, { setTimeout, clearTimeout }),
+    replace(performance, { now }),
+    replace(realTimers, { setTimeout, clearTimeout, now }),
     replace(timers, { setTimeout, clearTimeout }),
     replace(timerPromises, { setTimeout: fakeSleep }),
   ];

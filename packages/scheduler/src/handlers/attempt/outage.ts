@@ -1,10 +1,10 @@
 // An outage is not the Job's fault, so the calls of a handler's context wait for its end. If the
 // lease ends first, they reject, and the attempt is released without counting as a failure.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Instant } from "@mesh/input";
 import { isStoreError, StoreError } from "../../model/errors.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
+import { sleep } from "../../model/real-timers.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
 const RETRY_MS = 500;

@@ -2,10 +2,9 @@
 // stored ones in their order, then new ones by the times of their conditions. When only conditions
 // are left, it suspends the handler. See docs/internals/waits.md.
 
-import { performance } from "node:perf_hooks";
-import { clearTimeout, setTimeout } from "node:timers";
 import type { Instant } from "@mesh/input";
 import { inNeutralContext } from "../../model/neutral-context.ts";
+import { realTimers } from "../../model/real-timers.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
@@ -48,7 +47,7 @@ export const newLoop = (isFirstRun: boolean): Loop => ({
 export function changed(run: CallState): void {
   const { loop } = run;
   loop.changes += 1;
-  loop.changedAt = performance.now();
+  loop.changedAt = realTimers.now();
   loop.wake?.();
   if (loop.isPumping) return;
   loop.isPumping = true;
@@ -73,9 +72,9 @@ async function pump(run: CallState): Promise<void> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
       loop.wake = resolve;
-      timer = setTimeout(resolve, delayMs);
+      timer = realTimers.setTimeout(resolve, delayMs);
     });
-    clearTimeout(timer);
+    realTimers.clearTimeout(timer);
   }
   loop.isPumping = false;
 }
@@ -117,7 +116,7 @@ async function advance(run: CallState): Promise<boolean> {
   return true;
 }
 
-const quietMs = ({ loop }: CallState): number => performance.now() - loop.changedAt;
+const quietMs = ({ loop }: CallState): number => realTimers.now() - loop.changedAt;
 
 const mayLackBranch = ({ watcher, loop }: CallState): boolean =>
   !watcher.graph.isComplete && !loop.hasWaitedInFull;
@@ -207,7 +206,7 @@ async function startEarliest(run: CallState): Promise<void> {
   const isFresh =
     lastPoll?.changes === changes &&
     lastPoll.count === waiting.length &&
-    performance.now() - lastPoll.at < POLL_MS;
+    realTimers.now() - lastPoll.at < POLL_MS;
   if (isFresh && !waiting.some(isDue)) return;
   const poll = { now: await currentTime(handle).catch(() => handle.runtime.store.now()) };
   const met: (Met & { readonly item: PendingCall })[] = [];
@@ -234,7 +233,7 @@ async function startEarliest(run: CallState): Promise<void> {
     .filter(({ at, item }) => Math.min(at, poll.now) <= horizon && useOf(item.node) !== "dropped")
     .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
-  loop.lastPoll = { changes, count: waiting.length, at: performance.now() };
+  loop.lastPoll = { changes, count: waiting.length, at: realTimers.now() };
   if (first) startMet(run, first.item, first, poll.now);
 }
 
@@ -287,7 +286,7 @@ async function persistWaits(run: CallState): Promise<void> {
 
 function suspendIfIdle(run: CallState): void {
   // A step that has long awaited an unknown promise may await a function that waits.
-  const isLong = (since: number): boolean => performance.now() - since > PLAIN_MS.awaited;
+  const isLong = (since: number): boolean => realTimers.now() - since > PLAIN_MS.awaited;
   const isStuck = ({ node, scope }: PendingCall): boolean =>
     (quietMs(run) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
     (scope !== undefined &&

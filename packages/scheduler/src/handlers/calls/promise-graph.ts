@@ -2,7 +2,7 @@
 // run. `with-hooks.ts` or `without-hooks.ts` builds it, and `awaits.ts` reads it. A *plain* promise
 // is one that no call settles, such as a timer or a query. See docs/internals/waits.md.
 
-import { performance } from "node:perf_hooks";
+import { realTimers } from "../../model/real-timers.ts";
 import type { Call } from "./call.ts";
 
 export type Combinator = "race" | "any" | "all" | "allSettled";
@@ -86,7 +86,7 @@ export function link(reaction: Node, source: Node): void {
   source.users.add(reaction);
   const isPlain = source.kind === "plain" && source.isCertain && !source.wraps;
   if (scope?.isStep && source.scope !== scope && !isPlain)
-    scope.blockers.set(reaction, performance.now());
+    scope.blockers.set(reaction, realTimers.now());
 }
 
 export function unlink(reaction: Node): void {

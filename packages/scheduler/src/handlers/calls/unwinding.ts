@@ -1,11 +1,9 @@
 // A suspension rejects each function that awaits a wait. The handler may not await such a function
 // yet, and Node.js ends the process for an unhandled rejection, so its promise gets a handler here.
 
-import { nextTick } from "node:process";
-import { clearTimeout, setTimeout } from "node:timers";
-import { setImmediate } from "node:timers/promises";
 import * as v8 from "node:v8";
 import { running, unseen } from "../../model/neutral-context.ts";
+import { realTimers, nextTurn as realTurn } from "../../model/real-timers.ts";
 import type { Graph } from "./promise-graph.ts";
 
 /** How long the `catch` and `finally` blocks of a suspended handler are given. */
@@ -37,7 +35,7 @@ export const isUnwinding = (): boolean => older !== undefined;
 
 /** Resolves in the next turn of the event loop. What follows it is no part of an unwinding. */
 export function nextTurn(): Promise<void> {
-  const turn = unseen(() => setImmediate());
+  const turn = unseen(realTurn);
   turns.add(turn);
   return turn;
 }
@@ -60,8 +58,8 @@ export function followUnwinding({ isComplete }: Graph): void {
       if (!newer.has(promise)) older?.push(promise);
     },
   }) as () => void;
-  clearTimeout(timer);
-  timer = setTimeout(stop, MAX_UNWINDING_MS).unref();
+  realTimers.clearTimeout(timer);
+  timer = realTimers.setTimeout(stop, MAX_UNWINDING_MS).unref();
   collect();
 }
 
@@ -74,11 +72,11 @@ function collect(): void {
     older = undefined;
     if (followed.size === 0) stop();
   };
-  unseen(() => Promise.resolve().then(() => nextTick(end)));
+  unseen(() => Promise.resolve().then(() => realTimers.nextTick(end)));
 }
 
 function stop(): void {
-  clearTimeout(timer);
+  realTimers.clearTimeout(timer);
   followed.clear();
   stopHooks?.();
   stopHooks = undefined;

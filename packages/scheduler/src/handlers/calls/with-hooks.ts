@@ -1,10 +1,10 @@
 // Builds the promise graph from V8's promise hooks. V8 reports each new promise with the one that
 // it follows, and the stack says whether an `await`, a `then` or a combinator has made it.
 
-import { nextTick } from "node:process";
 import * as v8 from "node:v8";
 import { framesBelow } from "../../model/handler-frame.ts";
 import { inScope, running, unseen } from "../../model/neutral-context.ts";
+import { realTimers } from "../../model/real-timers.ts";
 import { isBranch, isRace, useOf } from "./awaits.ts";
 import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
 import { link, newNode, newScope, unlink } from "./promise-graph.ts";
@@ -278,7 +278,7 @@ function settled(promise: Tagged): void {
   if (graph.calls.delete(node)) {
     graph.endedCalls += 1;
     Object.assign(graph, { isAfterPlain: false, isHandingOver: true });
-    nextTick(() => Object.assign(graph, { isHandingOver: false }));
+    realTimers.nextTick(() => Object.assign(graph, { isHandingOver: false }));
   }
   if (!members?.some(({ source }) => source)) return;
   graph.decided.push(node);

@@ -1,10 +1,9 @@
-import timers from "node:timers";
+import { realTimers } from "../../model/real-timers.ts";
 
-// Captured at load: the database runs on real time, also while a test fakes the timers.
-export const { setTimeout: setTimer, clearTimeout: clearTimer } = timers;
-const { nextTick: onNextTick } = process;
+// The database runs on real time, also while a test fakes the timers.
+export const { setTimeout: setTimer, clearTimeout: clearTimer } = realTimers;
 
-export const nextTick = (): Promise<void> => new Promise((resolve) => onNextTick(resolve));
+export const nextTick = (): Promise<void> => new Promise((resolve) => realTimers.nextTick(resolve));
 
 export const sleep = (ms: number): Promise<void> =>
   new Promise((resolve) => setTimer(() => resolve(), ms));

@@ -3,12 +3,12 @@
 
 import { watch } from "node:fs";
 import { FOREVER } from "@mesh/views";
+import { realTimers } from "../../model/real-timers.ts";
 import type { WaitingWork } from "../../model/records.ts";
 import type { Run } from "../database.ts";
 import { type NewsListener, pauseNotice } from "../notifications.ts";
 import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
-import { realTimers } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 
 const POLL_MS = { afterWrite: 10, awake: 50, asleep: 1_000 };

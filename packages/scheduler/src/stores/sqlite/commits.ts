@@ -3,15 +3,12 @@
 // so, and one that writes without a pause then lets it in. Reads need no lock, and do not wait.
 
 import { performance } from "node:perf_hooks";
-import timers from "node:timers";
 import { StoreError } from "../../model/errors.ts";
+import { nextTurn, sleep } from "../../model/real-timers.ts";
 import type { Row, Run } from "../database.ts";
 import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
 import { quietPeriods } from "./quiet-periods.ts";
-
-/** Copied on load: fake timers replace the globals, and some also patch `node:timers`. */
-export const realTimers = { ...timers };
 
 /** When a call gives up. A transaction of this process may be waiting for that very call. */
 const TIMEOUT_MS = { thisProcess: 5_000, otherProcess: 30_000 };
@@ -208,9 +205,6 @@ const deletedDuringWrite = (): StoreError =>
     "the SQLite file or its write-ahead log was deleted during a write, which may not be stored",
     "repeat the call; give a Job an id, so that it is stored only once",
   );
-
-const nextTurn = () => new Promise((resolve) => realTimers.setImmediate(resolve));
-const sleep = (ms: number) => new Promise((resolve) => realTimers.setTimeout(resolve, ms));
 
 function rollBack(connection: Connection): void {
   try {

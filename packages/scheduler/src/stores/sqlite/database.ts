@@ -2,13 +2,14 @@ import { existsSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
+import { nextTurn, realTimers } from "../../model/real-timers.ts";
 import type { Database, Row, Run } from "../database.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
 import { watchChanges } from "./changes.ts";
-import { realTimers, untilFree } from "./commits.ts";
+import { untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 import {
   checkedDriver,
@@ -206,7 +207,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
       const closing = file;
       await closing?.commits.settled();
       // A call that is under way may queue one more statement.
-      await new Promise((resolve) => realTimers.setImmediate(resolve));
+      await nextTurn();
       file = undefined;
       await closing?.commits.settled();
       closing?.leave(user);

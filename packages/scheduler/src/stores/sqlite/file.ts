@@ -1,7 +1,8 @@
 import { StoreError } from "../../model/errors.ts";
+import { realTimers } from "../../model/real-timers.ts";
 import type { NewsListener, StoreWarning } from "../notifications.ts";
 import type { Commits, Contended } from "./commits.ts";
-import { groupCommits, hasTimedOut, realTimers, untilFree } from "./commits.ts";
+import { groupCommits, hasTimedOut, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
 import type { SqliteDriver } from "./driver.ts";
 import { IN_MEMORY, type Lock, type LockMode, takeLock } from "./lock.ts";

@@ -3,8 +3,8 @@
 import { existsSync, statSync, utimesSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { realTimers } from "../../../src/model/real-timers.ts";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import { realTimers } from "../../../src/stores/sqlite/commits.ts";
 import { quietPeriods } from "../../../src/stores/sqlite/quiet-periods.ts";
 import { serviceOn } from "../../support/dashboard.ts";
 import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
