@@ -122,8 +122,9 @@ export async function follow(): Promise<never> {
     const gone = new AbortController();
     endStream = () => gone.abort();
     let late = setTimeout(() => gone.abort(), SILENT_MS);
+    let hasExpired = false;
     try {
-      const { body } = await request("live", { signal: gone.signal });
+      const { body, headers } = await request("live", { signal: gone.signal });
       const reader = (body as ReadableStream<Uint8Array>).getReader();
       for (;;) {
         const { done } = await reader.read();
@@ -133,11 +134,13 @@ export async function follow(): Promise<never> {
         late = setTimeout(() => gone.abort(), SILENT_MS);
         change({ state: "live", version: link.version + 1 });
       }
+      // A healthy server ends each stream after a few seconds. A proxy's login page is no stream.
+      hasExpired = tries === 0 && /^text\/event-stream/.test(headers.get("content-type") ?? "");
     } catch {
       // What is wrong is the link's state.
     }
     clearTimeout(late);
-    if (link.state !== "signedOut") change({ state: "away" });
+    if (!hasExpired && link.state !== "signedOut") change({ state: "away" });
     await pause(Math.min(10_000, 500 * 2 ** tries));
   }
 }

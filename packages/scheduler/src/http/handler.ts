@@ -10,8 +10,10 @@ import { handleApi, pathsIn, ROUTES, refusalOf, refuse } from "./routes.ts";
 /** Serves the dashboard and its API under any path. */
 export interface PageHandler {
   (request: Request): Promise<Response>;
-  /** Ends the event streams of open dashboards, so that a server can close. */
+  /** Ends the event streams of open dashboards and refuses new ones, so that a server can close. */
   close(): void;
+  /** Serves event streams again after `close`. */
+  reopen(): void;
 }
 
 /** Allows no external or inline content. */
@@ -54,7 +56,7 @@ export function pageHandler(
   authorize?: Authorize,
   writer: ApiParts = parts,
 ): PageHandler {
-  const live = liveStreams(parts.ready);
+  const live = liveStreams(parts.ready, STREAM_LIFETIME_MS);
   const respond = async (request: Request, method: string): Promise<Response> => {
     const type = request.headers.get("content-type") ?? "";
     // A page of another site can send the user's cookies, but not this type.
@@ -98,7 +100,7 @@ export function pageHandler(
     await body?.cancel();
     return new Response(null, { status, headers });
   };
-  return Object.assign(handler, { close: live.close });
+  return Object.assign(handler, { close: live.close, reopen: live.reopen });
 }
 
 /**
@@ -155,12 +157,32 @@ async function permissionOf(request: Request, authorize: Authorize): Promise<Per
 const SOONEST_MS = 1_000;
 const LATEST_MS = 5_000;
 
-/** Event streams that notify open dashboards of a possible change. */
-export function liveStreams(ready: () => Promise<Runtime>) {
+/**
+ * A closing server waits for its responses, and a request does not show that its server is closing.
+ * So a stream in the user's server ends by itself, and the dashboard opens the next. It lasts
+ * longer than `LATEST_MS`, and less than the 10 seconds that Docker gives a stopping process.
+ */
+const STREAM_LIFETIME_MS = 8_000;
+
+/** A dashboard could reconnect over a connection that is kept alive, even to a closing server. */
+function endingConnection(response: Response): Response {
+  response.headers.set("connection", "close");
+  return response;
+}
+
+const refuseStopped = (): Response =>
+  endingConnection(refuse(503, "the scheduler has stopped: start it for live updates", "stopped"));
+
+/** Event streams that notify open dashboards of a possible change, each for `lifetimeMs`. */
+export function liveStreams(ready: () => Promise<Runtime>, lifetimeMs?: number) {
   const open = new Set<() => void>();
+  let isClosed = false;
   return {
     async open(): Promise<Response> {
+      if (isClosed) return refuseStopped();
       const { store, watchers } = await ready();
+      // `close` may have been called while the store opened.
+      if (isClosed) return refuseStopped();
       let end = (): void => undefined;
       const body = new ReadableStream<Uint8Array>({
         start(controller) {
@@ -177,11 +199,14 @@ export function liveStreams(ready: () => Promise<Runtime>) {
           const unsubscribe = store.onNews(sendSoon);
           watchers.add(sendSoon);
           const always = setInterval(send, LATEST_MS);
+          const expiry =
+            lifetimeMs === undefined ? undefined : setTimeout(() => close(), lifetimeMs);
           end = () => {
             unsubscribe();
             watchers.delete(sendSoon);
             clearInterval(always);
             clearTimeout(soon);
+            clearTimeout(expiry);
             open.delete(close);
           };
           const close = (): void => {
@@ -199,10 +224,14 @@ export function liveStreams(ready: () => Promise<Runtime>) {
         "cache-control": "no-store, no-transform",
         "x-accel-buffering": "no",
       };
-      return new Response(body, { headers });
+      return endingConnection(new Response(body, { headers }));
     },
     close(): void {
+      isClosed = true;
       for (const close of [...open]) close();
+    },
+    reopen(): void {
+      isClosed = false;
     },
   };
 }
@@ -230,7 +259,10 @@ export function toExpress(
       // If the client has disconnected meanwhile, nothing else would end a stream.
       const { destroyed, stream } = outgoing as Partial<Http2ServerResponse>;
       if (destroyed || stream?.destroyed) return void (await response.body?.cancel());
-      outgoing.writeHead(response.status, Object.fromEntries(response.headers));
+      const headers = Object.fromEntries(response.headers);
+      // HTTP/2 forbids this header.
+      if (incoming.httpVersionMajor === 2) delete headers.connection;
+      outgoing.writeHead(response.status, headers);
       if (response.body === null) return void outgoing.end();
       const body = Readable.fromWeb(response.body as Parameters<typeof Readable.fromWeb>[0]);
       outgoing.on("close", () => body.destroy());

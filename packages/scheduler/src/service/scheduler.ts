@@ -122,6 +122,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
       checkStart(settings);
       const { concurrency = 10, prefetch } = settings;
       await inTurn(async () => {
+        handler.reopen();
         running?.worker.configure(settings);
         const before = stops;
         const ready = await open();
@@ -140,7 +141,9 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
     },
     async runDue(settings = {}) {
       checkRunDue(settings);
-      return stopsInProgress > 0 ? runner.decline() : runner.run(settings);
+      if (stopsInProgress > 0) return runner.decline();
+      handler.reopen();
+      return runner.run(settings);
     },
     async stop(settings: StopOptions = {}) {
       const drainMs = drainMsOf(settings);
@@ -162,8 +165,6 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
           // Before the store closes, because a listener may use the scheduler.
           await runtime.listener?.drain((options.graceSeconds ?? GRACE_SECONDS) * 1000 - usedMs);
           drainEndsAt = Infinity;
-          // A dashboard may have reconnected during the drain.
-          handler.close();
           waiter.close();
           await withinGrace(close(), options.graceSeconds);
         },
