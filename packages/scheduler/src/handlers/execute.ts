@@ -4,6 +4,7 @@ import { isPermanentError, PermanentError } from "../model/errors.ts";
 import type { Handler, JobContext, Middleware, WorkDefinition } from "../model/handler.ts";
 import type { AnyHandler } from "../model/handler-context.ts";
 import { asMeshHandler } from "../model/handler-frame.ts";
+import { isObservable } from "../model/lost-values.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { exitCodeOf, messageOf } from "../model/thrown.ts";
 import { parseValue } from "../validation/schema.ts";
@@ -11,7 +12,7 @@ import { SNOOZE } from "./attempt/attempt.ts";
 import { encodeResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
-import { encodeOrWarn } from "./attempt/warnings.ts";
+import { encodeOrWarn, refuseObservable } from "./attempt/warnings.ts";
 import { nextTurn, watchOf } from "./calls/calls.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 
@@ -60,6 +61,8 @@ export function runHandler(
   source.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => {
+      // Subscribing would repeat the work of a handler that has subscribed itself.
+      if (isObservable(value)) return end({ ...SUCCESS, result: refuseObservable(source) });
       const checked = isOfDefinition ? encodeResult(source, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
       return end(isOfDefinition ? successOf(source, value) : SUCCESS);

@@ -20,6 +20,7 @@ export function lossOf(value: object): Omit<Loss, "path"> | undefined {
   const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
   if (KEPT.includes(type)) return undefined;
   if (ArrayBuffer.isView(value) || type === "Response" || type === "Request") return { type };
+  if (isObservable(value)) return { type: "Observable", isUsable: true };
   const keys = Object.keys(value);
   if (type === "Error" || value instanceof Error)
     return keys.includes("message") ? undefined : { type: "Error", isUsable: true };
@@ -31,8 +32,19 @@ export function lossOf(value: object): Omit<Loss, "path"> | undefined {
   return hasMembers ? { type: "instance with only private fields", isUsable: true } : undefined;
 }
 
+/** Recognises RxJS by its operators, and other libraries by the key that they interoperate with. */
+export function isObservable(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || !("subscribe" in value)) return false;
+  const has = (key: PropertyKey): boolean => typeof Reflect.get(value, key) === "function";
+  const interop: PropertyKey = Reflect.get(Symbol, "observable") ?? "@@observable";
+  return has("subscribe") && (has("pipe") || has(interop));
+}
+
 export function describeLoss({ path, type }: Loss): string {
   const where = path.length === 0 ? "" : ` at ${path.join(".")}`;
+  if (type === "Observable") {
+    return `Mesh does not subscribe to the Observable${where}: await lastValueFrom(observable)`;
+  }
   return `JSON cannot hold the ${type}${where}: use plain data, with bytes as Base64`;
 }
 

@@ -1,0 +1,54 @@
+import { expect, it } from "vitest";
+import type { HandlerContext, JobHandlers } from "../../src/index.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+
+class Observable {
+  readonly source = "request";
+  subscribe(): never {
+    throw new Error("subscribed");
+  }
+  "@@observable"() {
+    return this;
+  }
+}
+
+const handler = () => new Observable();
+const result = { "~standard": { validate: () => ({ value: "parsed" }) } };
+
+async function run(work: JobHandlers[string]) {
+  const test = createTestScheduler({ now: "2027-03-01T12:00Z", work: { work } });
+  const { id } = await test.enqueue({ work: "work" });
+  await test.runUntil("2027-03-01T12:01Z");
+  const warnings = test.events.filter(({ type }) => type === "worker.warning");
+  return { job: await test.job(id), warnings: warnings.map(({ message }) => message) };
+}
+
+const advice = expect.stringContaining("lastValueFrom");
+
+it.each<[string, JobHandlers[string]]>([
+  ["a function", handler],
+  ["a definition", { handler }],
+  ["an async handler", { handler: async () => handler() }],
+  ["a handler with a result schema", { handler, result }],
+])("an Observable that %s returns gives resultError and a warning", async (_, work) => {
+  const { job, warnings } = await run(work);
+  expect(job).toMatchObject({ status: "succeeded", resultError: advice });
+  expect(warnings).toEqual([advice]);
+});
+
+it.each<[string, (context: HandlerContext) => unknown]>([
+  ["a step", async ({ step }) => void (await step("post", handler))],
+  ["a part of the result", () => ({ responses: [handler()] })],
+])("an Observable in %s gives the warning", async (_, handler) => {
+  const { job, warnings } = await run({ handler });
+  expect([job?.status, job?.resultError, warnings]).toEqual(["succeeded", undefined, [advice]]);
+});
+
+it("an entity with a method named subscribe is stored", async () => {
+  class Customer {
+    readonly name = "Ada";
+    subscribe() {}
+  }
+  const { job, warnings } = await run({ handler: () => new Customer() });
+  expect([job?.result, warnings]).toEqual([{ name: "Ada" }, []]);
+});
