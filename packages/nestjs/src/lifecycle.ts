@@ -11,9 +11,15 @@ import { checkOptions, type MeshModuleOptions } from "./options.ts";
 
 export const LIFECYCLE: symbol = Symbol.for("@mesh/nestjs/lifecycle");
 
+export const HOOKS: symbol = Symbol("MeshModuleHooks");
+
+type Hooks = OnApplicationBootstrap & OnModuleDestroy & OnApplicationShutdown;
+
 /** The scheduler, and the hooks that start and stop it with the application. */
-export interface Lifecycle extends OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
-  readonly scheduler: Scheduler<JobHandlers>;
+export interface Lifecycle {
+  /** The factory of `SCHEDULER`. Nest does not call it if a test overrides that provider. */
+  provideScheduler(): Scheduler<JobHandlers>;
+  readonly hooks: Hooks;
 }
 
 export function createLifecycle(
@@ -37,12 +43,12 @@ export function createLifecycle(
     throw new TypeError('MeshModule: schedules need an owner: add the option owner: "my-service"');
   }
   const scheduler = createScheduler({ ...settings, work });
-  return {
-    scheduler,
+  let isProvided = false;
+  const hooks: Hooks = {
     async onApplicationBootstrap() {
       try {
         checkFactories(providers);
-        if (enqueueOnly) return;
+        if (enqueueOnly || !isProvided) return;
         if (owner !== undefined) {
           const { warnings } = await scheduler.sync(schedules, { owner, namespace });
           for (const { pointer = "", message } of warnings) {
@@ -61,16 +67,24 @@ export function createLifecycle(
     // Nest serves requests until just before this hook, and an enqueue reopens the store.
     onApplicationShutdown: () => scheduler.stop(),
   };
+  return {
+    hooks,
+    provideScheduler() {
+      isProvided = true;
+      return scheduler;
+    },
+  };
 }
 
 /**
- * Nest destroys modules in order of their distance from the root, and global ones last. Handlers
- * may use any provider, so this module must come even before the root.
+ * Nest destroys modules in order of their distance from the root, and starts them in reverse.
+ * Handlers may use any provider, so the hooks' module must come even before the root. Nest has no
+ * public way to say so, and this is the only use of its internal `distance`.
  */
 function startLastAndStopFirst(providers: readonly Provider[]): void {
-  const [own, second] = providers.filter(({ token }) => token === LIFECYCLE);
-  if (second !== undefined) {
+  if (providers.filter(({ token }) => token === LIFECYCLE).length > 1) {
     throw new TypeError("MeshModule is imported twice: it is global, so keep only one import");
   }
-  if (own?.host !== undefined) own.host.distance = -1;
+  const host = providers.find(({ token }) => token === HOOKS)?.host;
+  if (host !== undefined) host.distance = -1;
 }

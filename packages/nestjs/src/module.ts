@@ -1,11 +1,20 @@
 import type { DynamicModule, FactoryProvider, ModuleMetadata, OnModuleInit } from "@nestjs/common";
 import { DiscoveryModule, DiscoveryService } from "@nestjs/core";
 import { SCHEDULER } from "./decorators.ts";
-import { createLifecycle, LIFECYCLE, type Lifecycle } from "./lifecycle.ts";
+import { createLifecycle, HOOKS, LIFECYCLE, type Lifecycle } from "./lifecycle.ts";
 import type { MeshModuleOptions } from "./options.ts";
 
 const OPTIONS = Symbol("MeshModuleOptions");
 const SCOPE_CHECK = Symbol("MeshModuleScopeCheck");
+
+/**
+ * Holds the lifecycle hooks. NestJS 12.8 starts global modules and all that they inject first,
+ * whatever their distance, so this module is not global and exports nothing.
+ */
+const hooksModule: DynamicModule = {
+  module: class MeshHooksModule {},
+  providers: [{ provide: HOOKS, inject: [LIFECYCLE], useFactory: ({ hooks }: Lifecycle) => hooks }],
+};
 
 /** A factory for the options, the providers that it receives, and the modules that export them. */
 export type MeshModuleAsyncOptions = Pick<ModuleMetadata, "imports"> &
@@ -29,18 +38,18 @@ export class MeshModule {
     return {
       module: MeshModule,
       global: true,
-      imports: [DiscoveryModule, ...imports],
+      imports: [DiscoveryModule, hooksModule, ...imports],
       providers: [
         { provide: OPTIONS, inject, useFactory },
         { provide: LIFECYCLE, inject: [OPTIONS, DiscoveryService], useFactory: createLifecycle },
         {
           provide: SCHEDULER,
           inject: [LIFECYCLE],
-          useFactory: ({ scheduler }: Lifecycle) => scheduler,
+          useFactory: (lifecycle: Lifecycle) => lifecycle.provideScheduler(),
         },
         { provide: SCOPE_CHECK, inject: [DiscoveryService], useFactory: scopeCheck },
       ],
-      exports: [SCHEDULER],
+      exports: [SCHEDULER, LIFECYCLE],
     };
   }
 }

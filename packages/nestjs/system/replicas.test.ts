@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import pg from "pg";
 import ts from "typescript";
 import { expect, it, onTestFinished } from "vitest";
@@ -79,10 +81,55 @@ it.skipIf(!url)("an ESM and a CommonJS replica run each occurrence once, and dra
   expect(jobs.rows).toEqual(Array(2).fill({ status: "succeeded", attempts: 1 }));
 });
 
+const [example = "", guarded = "", tested = ""] = Array.from(
+  read("../../../docs/library/nestjs.md").matchAll(/```ts\n(.*?)```/gs),
+  ([, source]) => source,
+);
+
+it("the manual's guard admits only admins, and an open dashboard lets SIGTERM end it", async () => {
+  mkdirSync(output, { recursive: true });
+  const users =
+    'exports.userOf = async (cookie) => cookie && { isAdmin: cookie === "user=admin" };';
+  writeFileSync(join(output, "users.cjs"), users);
+  const main = `
+    import { NestFactory } from "@nestjs/core";
+    const app = await NestFactory.create(AppModule, { logger: ["error"] });
+    await app.enableShutdownHooks().listen(0, "127.0.0.1");
+    process.send(await app.getUrl());`;
+  const { child, exited } = launch(guarded.replace("users.js", "users.cjs") + main, "guard.mjs");
+  const [address] = await Promise.race([once(child, "message"), exited]);
+  const send = (cookie: string, path: string, method = "GET") => {
+    const headers = { cookie, accept: "text/html", "content-type": "application/json" };
+    return fetch(`${address}/jobs${path}`, {
+      method,
+      headers,
+      body: method === "GET" ? null : "{}",
+    });
+  };
+  const statuses = (cookie: string) =>
+    Promise.all([
+      ...["", "/", "/page.js", "/api/jobs"].map((path) => send(cookie, path)),
+      send(cookie, "/api/resume-all", "POST"),
+    ]).then((responses) => responses.map(({ status }) => status));
+  expect(await statuses("")).toEqual(Array(5).fill(403));
+  expect(await statuses("user=guest")).toEqual(Array(5).fill(403));
+  expect(await statuses("user=admin")).toEqual(Array(5).fill(200));
+
+  const live = await send("user=admin", "/api/live");
+  child.kill("SIGTERM");
+  expect(await live.text()).toContain("data: ");
+  expect(await exited).toEqual([null, "SIGTERM"]);
+});
+
+it("the manual's test passes", async () => {
+  const { child, exited } = launch(tested, "test.mjs");
+  expect(await text(child.stdout as Readable)).toMatch(/pass 1\b/);
+  expect(await exited).toEqual([0, null]);
+});
+
 it("the example in the manual runs its Job", async () => {
-  const [, source = ""] = /```ts\n(.*?)```/s.exec(read("../../../docs/library/nestjs.md")) ?? [];
   let printed = "";
-  launch(source, "example.mjs").child.stdout?.on("data", (chunk) => {
+  launch(example, "example.mjs").child.stdout?.on("data", (chunk) => {
     printed += chunk;
   });
   await expect.poll(() => printed, wait).toContain("Welcome, Ada");

@@ -5,22 +5,21 @@ import { expect, it, onTestFinished } from "vitest";
 import { freshDatabase } from "./fresh-database.ts";
 import { installPacked } from "./packed.ts";
 
-// The workspace has NestJS 11. This runs the tests of `@mesh/nestjs` on version 12.
+// The workspace has NestJS 11. This runs the tests of `@mesh/nestjs` on the version in `stacks/`.
 
 const root = join(import.meta.dirname, "../../..");
-const NEST = ["@nestjs/common", "@nestjs/core", "@nestjs/platform-express"];
+const NEST = ["@nestjs/common", "@nestjs/core", "@nestjs/platform-express", "@nestjs/testing"];
 const OTHERS = ["@photostructure/sqlite", "pg", "reflect-metadata", "rxjs"];
 const COPIED = ["packages/nestjs/test", "packages/nestjs/system", "docs/library/nestjs.md"];
 
 it.runIf(process.env.MESH_TEST_POSTGRES_URL)(
-  "@mesh/nestjs installs beside NestJS 12, and passes its tests",
+  "@mesh/nestjs installs beside a later NestJS, and passes its tests",
   async () => {
     const consumer = await installPacked([...NEST, ...OTHERS], ["nestjs"]);
     onTestFinished(consumer.remove);
     const at = (path: string) => join(consumer.folder, path);
     // It exits with an error if a version is outside a peer range.
-    const tree = execFileSync("npm", ["ls", ...NEST], { cwd: consumer.folder, encoding: "utf8" });
-    expect(tree).toContain("@nestjs/core@12.");
+    execFileSync("npm", ["ls", ...NEST], { cwd: consumer.folder });
 
     for (const path of COPIED) cpSync(join(root, path), at(path), { recursive: true });
     for (const tool of ["node_modules/typescript", "node_modules/vitest"]) {
