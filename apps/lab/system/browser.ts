@@ -6,10 +6,16 @@ import { services } from "./scenario.ts";
 /** Tests in Chromium; skipped without it, which the runner reports. */
 export const inChromium = describe.skipIf(services.MESH_TEST_CHROMIUM === undefined);
 
-export const startBrowser = (): Promise<Browser> =>
+export const startBrowser = (flags: readonly string[] = []): Promise<Browser> =>
   chromium.launch({
     executablePath: services.MESH_TEST_CHROMIUM ?? "chromium",
-    args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--no-first-run"],
+    args: [
+      "--disable-gpu",
+      "--disable-quic",
+      "--disable-background-networking",
+      "--no-first-run",
+      ...flags,
+    ],
   });
 
 export interface Look {

@@ -42,10 +42,13 @@ export function signIn(token: string): void {
   wake();
 }
 
+/** Behind a proxy without TLS, a fleet's server knows its own page only by the second header. */
+const POST_HEADERS = { "content-type": "application/json", "x-mesh-dashboard": "1" };
+
 async function request(path: string, init: RequestInit = {}): Promise<Response> {
   const token = sessionStorage.getItem(TOKEN);
   const headers = {
-    ...(init.method === "POST" ? { "content-type": "application/json" } : {}),
+    ...(init.method === "POST" ? POST_HEADERS : {}),
     ...(token === null ? {} : { authorization: `Bearer ${token}` }),
   };
   const response = await fetch(`api/${path}`, { ...init, headers }).catch(() => {

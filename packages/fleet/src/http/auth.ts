@@ -21,6 +21,7 @@ export interface AuthOptions {
   readonly tokens?: Readonly<Record<string, string>> | undefined;
   readonly readOnlyTokens?: Readonly<Record<string, string>> | undefined;
   readonly nodeTokens: Readonly<Record<string, string>>;
+  readonly publicUrl?: string | undefined;
 }
 
 declare module "fastify" {
@@ -62,7 +63,7 @@ export function authenticate(
   const isOpen = options.devMode && operators.length === 0;
   app.decorateRequest("caller");
   app.addHook("onRequest", async (request) => {
-    refuseForeignPages(request, options.devMode);
+    refuseForeignPages(request, options);
     const { authorization } = request.headers;
     if (authorization === undefined) {
       if (request.routeOptions.config.isOpen) return;
@@ -140,20 +141,33 @@ function unauthorized(message: string) {
 const LOOPBACK = /^(localhost|127(\.[0-9]{1,3}){3}|\[::1\])(:[0-9]{1,5})?$/i;
 
 /** Guards against DNS rebinding and cross-site requests. */
-function refuseForeignPages(request: FastifyRequest, devMode: boolean): void {
-  const { host = "", origin, "sec-fetch-site": site } = request.headers;
-  if (devMode && !LOOPBACK.test(host)) {
+function refuseForeignPages(request: FastifyRequest, options: AuthOptions): void {
+  const { host = "", "sec-fetch-site": site } = request.headers;
+  if (options.devMode && !LOOPBACK.test(host)) {
     const message = "in dev mode only loopback addresses are served";
     throw refusal(403, "auth.host", message, "use 127.0.0.1 or localhost");
   }
   // Allow links to the dashboard: its HTML holds no data, and cannot be framed.
   const isLink = request.method === "GET" && request.headers["sec-fetch-mode"] === "navigate";
   if (isLink && request.routeOptions.config.isOpen) return;
-  const isForeign = origin !== undefined && origin.replace(/^https?:\/\//, "") !== host;
-  if (isForeign || site === "cross-site" || site === "same-site") {
+  if (site === "cross-site" || site === "same-site" || !hasOwnOrigin(request, options)) {
     const message = "cross-origin requests are not allowed";
     throw refusal(403, "auth.origin", message, "use the dashboard or a non-browser client");
   }
+}
+
+/** A proxy may replace `Host`, so an `Origin` that differs from it can still be the server's. */
+function hasOwnOrigin({ headers }: FastifyRequest, { devMode, publicUrl }: AuthOptions): boolean {
+  const { host, origin } = headers;
+  if (origin === undefined) return true;
+  const pageHost = origin.replace(/^https?:\/\//, "");
+  if (pageHost === host) return true;
+  if (publicUrl !== undefined && origin === new URL(publicUrl).origin) return true;
+  // After DNS rebinding, a foreign page is same-origin too, and in dev mode it needs no token.
+  if (devMode && !LOOPBACK.test(pageHost)) return false;
+  // Browsers omit `sec-fetch-site` over plain HTTP, so the dashboard marks its requests. A foreign
+  // page cannot: a custom header needs a preflight request, which the server refuses.
+  return headers["sec-fetch-site"] === "same-origin" || "x-mesh-dashboard" in headers;
 }
 
 /** The operator's routes. */

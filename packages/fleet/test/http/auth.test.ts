@@ -207,6 +207,40 @@ describe("every route and every kind of caller (S5)", async () => {
   });
 });
 
+describe("behind a proxy that sends the server's own address as Host (S5)", () => {
+  const [own, evil] = ["https://mesh.example.org", "http://evil.example"];
+  const from = (origin: string, site: string) => ({ origin, "sec-fetch-site": site });
+  const marked = { "x-mesh-dashboard": "1" };
+  const publicUrl = `${own}:443/mesh`;
+
+  it.each([
+    ["the dashboard over TLS", {}, from(own, "same-origin"), 200],
+    ["the dashboard over plain HTTP", {}, { origin: "http://mesh.lan", ...marked }, 200],
+    ["a page at the public URL", { publicUrl }, { origin: own }, 200],
+    ["that name without TLS", { publicUrl }, { origin: "http://mesh.example.org" }, 403],
+    ["another site", {}, from(evil, "cross-site"), 403],
+    ["another site over plain HTTP", { publicUrl }, { origin: evil }, 403],
+    ["another site with the mark", {}, { ...from(evil, "cross-site"), ...marked }, 403],
+    ["a sibling subdomain", { publicUrl }, from("https://wiki.example.org", "same-site"), 403],
+    ["dev mode on loopback", { devMode: true }, from("http://localhost:81", "same-origin"), 200],
+    ["dev mode at the public URL", { devMode: true, publicUrl }, from(own, "same-origin"), 200],
+    ["dev mode under a rebound name", { devMode: true }, from(evil, "same-origin"), 403],
+    ["the same over plain HTTP", { devMode: true }, { origin: evil, ...marked }, 403],
+  ])("%s", async (_, settings, headers, wanted) => {
+    const bench = await startBench({ auth: { ...auth, ...settings } });
+    const resume = ["POST", "/v1/resume-all", "operator"] as const;
+    const token = bearer(auth.operatorToken);
+    expect(await send(bench, resume, { ...headers, ...token })).toBe(wanted);
+  });
+
+  it("no other site is allowed to send the dashboard's mark", async () => {
+    const { app } = await startBench({ auth });
+    const headers = { origin: evil, "access-control-request-headers": "x-mesh-dashboard" };
+    const preflight = await app.inject({ method: "OPTIONS", url: "/api/resume", headers });
+    expect(preflight.statusCode).toBe(403);
+  });
+});
+
 describe("dev mode (S5)", () => {
   it("serves on loopback without a token, agents included", async () => {
     const bench = await startBench();
