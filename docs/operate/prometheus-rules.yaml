@@ -97,8 +97,8 @@ groups:
         annotations:
           summary: "The server {{ $labels.instance }} is down"
       - alert: MeshNotificationsWaiting
-        expr: max(mesh_notifications_waiting) > 0
+        expr: max(mesh_notifications_waiting) > 0 or max(mesh_problems{kind="undelivered"}) > 0
         for: 15m
         annotations:
-          summary: "{{ $value }} notifications could not be delivered"
-          description: "The server's log has the receivers' responses."
+          summary: "Notifications could not be delivered"
+          description: "mesh status shows the receiver's response, and mesh notify test tries it again."

@@ -178,7 +178,8 @@ async function readWork(fleet: Fleet, gauges: Gauges): Promise<readonly string[]
   await readLastSuccesses(fleet, gauges);
   const wakeAt = (await scheduler.monitoring.earliestWakeAt()) ?? now;
   gauges.overdue.set(Math.max(0, now - wakeAt) / 1000);
-  const failing = await failingReceivers(fleet);
+  // An alerting rule has its own grace period.
+  const failing = await failingReceivers(fleet, 0);
   gauges.unsent.set(failing.reduce((sum, { queued }) => sum + queued, 0));
   return listNamespaces(fleet, 1000);
 }

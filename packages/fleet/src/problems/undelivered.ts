@@ -10,8 +10,11 @@ export interface FailingReceiver {
   readonly queued: number;
 }
 
-/** Those of this server's receivers that have been failing for a while. */
-export async function failingReceivers(fleet: Fleet): Promise<readonly FailingReceiver[]> {
+/** Those of this server's receivers that have been failing for at least `graceMs`. */
+export async function failingReceivers(
+  fleet: Fleet,
+  graceMs: number = GRACE_MS,
+): Promise<readonly FailingReceiver[]> {
   const { database, scheduler, receivers } = fleet;
   if (receivers.length === 0) return [];
   const rows = await database.run(
@@ -19,7 +22,7 @@ export async function failingReceivers(fleet: Fleet): Promise<readonly FailingRe
         (select count(*) from ${database.table("messages")}
           where receiver = r.name and count > 0) as queued
       from ${database.table("receivers")} r where failing_since <= $1`,
-    [scheduler.now() - GRACE_MS],
+    [scheduler.now() - graceMs],
   );
   return receivers.flatMap(({ name, label }) => {
     const row = rows.find((one) => one.name === name);

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { describe, expect, it } from "vitest";
 import { createNotifier } from "../../src/notifications/notifier.ts";
@@ -5,6 +6,7 @@ import type { Receiver } from "../../src/webhooks/receivers.ts";
 import { signatureHeaders } from "../../src/webhooks/signature.ts";
 import {
   advanceWith,
+  type Bench,
   hostOf,
   IMAGE,
   MINUTE,
@@ -39,6 +41,43 @@ async function setUp() {
     },
   };
 }
+
+describe("the sample alert MeshNotificationsWaiting", () => {
+  const file = new URL("../../../../docs/operate/prometheus-rules.yaml", import.meta.url);
+  const [, rule = ""] =
+    /MeshNotificationsWaiting\n +expr: (.+)/.exec(readFileSync(file, "utf8")) ?? [];
+
+  /** The metrics whose term `max(…) > 0` in the rule is true. */
+  async function firing({ app }: Bench): Promise<readonly string[]> {
+    const lines = (await app.inject("/metrics")).body.split("\n");
+    return Array.from(rule.matchAll(/max\((\w+)([^)}]*)\}?\) > 0/g))
+      .filter(([, name, labels]) =>
+        lines.some((line) => line.startsWith(`${name}${labels}`) && !line.endsWith(" 0")),
+      )
+      .map(([, name = ""]) => name);
+  }
+
+  it("ignores a message behind the rate limit, and sees one that was refused", async () => {
+    const { bench, inbox, fail } = await setUp();
+    await fail("a");
+    await fail("a", "2");
+    expect([inbox.got.length, await firing(bench)]).toEqual([1, []]);
+    inbox.status = 503;
+    await fail("b");
+    expect(await firing(bench)).toEqual(["mesh_notifications_waiting"]);
+  });
+
+  it("fires after a message was dropped, until the receiver accepts one", async () => {
+    const { bench, inbox, wait, fail } = await setUp();
+    inbox.status = 400;
+    await fail("a");
+    await wait(4 * MINUTE);
+    expect(await firing(bench)).toEqual(["mesh_problems"]);
+    inbox.status = 200;
+    await fail("b");
+    expect(await firing(bench)).toEqual([]);
+  });
+});
 
 describe("webhook delivery", () => {
   it.each([

@@ -7,6 +7,7 @@ import {
   hostOf,
   IMAGE,
   MINUTE,
+  NOON,
   onlyTask,
   refusalOf,
   SECOND,
@@ -41,6 +42,60 @@ async function busy(): Promise<Bench> {
   await refusalOf(mesh.job("default", "nope"));
   return bench;
 }
+
+/** The series that make a sample rule about problems, lateness or health fire. */
+async function alarming(bench: Bench): Promise<readonly string[]> {
+  const watched = /^mesh_(problems|health_problems|\w+_(overdue|waiting)_seconds)\b.* (?!0$)\S+$/gm;
+  return (await scrape(bench)).match(watched) ?? [];
+}
+
+describe("a planned pause fires no sample alert", () => {
+  const schedules = [
+    { ...minutely, name: "all" },
+    { ...minutely, name: "latest", missed: "Latest" },
+    { ...minutely, name: "none", missed: "None" },
+    { ...minutely, name: "deadline", startingDeadlineSeconds: 30 },
+    { kind: "CronJob", name: "interval", everySeconds: 120, jobTemplate: { image: IMAGE } },
+  ] as const;
+  const post = async ({ app }: Bench, url: string, payload: object = {}) => {
+    const response = await app.inject({ method: "POST", url, payload });
+    expect(response.statusCode).toBe(200);
+  };
+  const each = (action: string) => async (bench: Bench) => {
+    for (const { name } of schedules) {
+      await post(bench, `/v1/namespaces/default/cronjobs/${name}/${action}`);
+    }
+  };
+  const all = (action: string, body?: object) => (bench: Bench) =>
+    post(bench, `/v1/${action}-all`, body);
+  const until = new Date(NOON + 6 * MINUTE).toISOString();
+
+  it.each([
+    ["of all schedules, until they are resumed", all("suspend"), all("resume")],
+    ["of all schedules, which ends by itself", all("suspend", { until }), async () => undefined],
+    ["of each schedule", each("suspend"), each("resume")],
+  ])("%s", async (_, suspend, resume) => {
+    const bench = await withHost();
+    for (const schedule of schedules) await bench.mesh.createCronJob("default", schedule);
+    await suspend(bench);
+    await advanceWith(bench, bench.host, 6 * MINUTE - SECOND);
+    expect(await alarming(bench)).toEqual([]);
+    bench.clock.pass(SECOND);
+    await resume(bench);
+    expect(await alarming(bench)).toEqual([]);
+    await bench.settle();
+    expect(await alarming(bench)).toEqual([]);
+  });
+
+  it("a schedule that is not evaluated afterwards is late from the pause's end", async () => {
+    const bench = await withHost();
+    await bench.mesh.createCronJob("default", minutely);
+    await all("suspend", { until })(bench);
+    await advanceWith(bench, bench.host, 6 * MINUTE - SECOND);
+    bench.clock.pass(4 * SECOND);
+    expect(await alarming(bench)).toEqual(["mesh_schedules_overdue_seconds 3"]);
+  });
+});
 
 describe("Prometheus metrics (S9)", () => {
   it("show what runs did, what waits, and what nodes have", async () => {

@@ -140,7 +140,10 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
 
 /** Finds schedules that need attention. */
 export interface MonitoringOperations {
-  /** Returns the earliest instant at which a schedule is, or was, due for evaluation. */
+  /**
+   * Returns the earliest instant at which a schedule is, or was, due for evaluation. None is due
+   * before the end of a pause of all schedules.
+   */
   earliestWakeAt(): Promise<Instant | undefined>;
   /** Lists valid schedules that were due by `until` and not paused, oldest first. */
   overdue(query: {
@@ -212,8 +215,12 @@ export function monitoringOperations(runtime: Runtime, sql: ControlPlaneSql): Mo
   const { store } = runtime;
   return {
     async earliestWakeAt() {
-      const [row] = await sql.query<{ at: Instant | null }>(sql.earliestWake, []);
-      return row?.at ?? undefined;
+      const [row] = await sql.query<Pick<Candidate, "wakeAt" | "pausedUntil">>(
+        sql.earliestWake,
+        [],
+      );
+      const wakeAt = row?.wakeAt ?? undefined;
+      return wakeAt === undefined ? undefined : Math.max(wakeAt, row?.pausedUntil ?? wakeAt);
     },
     async overdue({ until, limit }) {
       const rows = await sql.query<Candidate>(sql.overdueSchedules, [until, limit]);

@@ -133,7 +133,8 @@ function scheduleStatements(database: SqlDialect) {
       from ${rows(VALUE)} i
       join ${schedules} s on s.namespace = i."value" and s.name = $2 and s.deleted_at is null`,
 
-    earliestWake: `select min(wake_at) as at from ${schedules} where wake_at is not null`,
+    earliestWake: `select min(wake_at) as "wakeAt", ${pausedUntil}
+      from ${schedules} where wake_at is not null`,
 
     /** $1 due by, $2 limit. */
     overdueSchedules: `select uid, namespace, name, wake_at as "wakeAt", ${pausedUntil}

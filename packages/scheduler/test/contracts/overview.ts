@@ -19,6 +19,18 @@ export function overviewContract(name: string, make: MakeStore): void {
 }
 
 function overview(make: MakeStore): void {
+  it.each([{}, { group: "acme" }])(
+    "counts Jobs as paused after pauseWork(%j), even without a worker, as the sample alert needs",
+    async (scope) => {
+      const { scheduler, enqueue, send } = await serviceOn(make, { work: { sync: hang } });
+      await enqueue(2, () => ({ work: "sync", group: "acme" }));
+      await scheduler.pauseWork("sync", scope);
+      expect((await (await send("GET", "metrics")).text()).split("\n")).toContain(
+        'mesh_queue_waiting{mesh_work="sync",mesh_reason="paused"} 2',
+      );
+    },
+  );
+
   it("has true counts, limits, groups, and the backlog's causes in one line", async () => {
     const work = {
       mail: failWith,
