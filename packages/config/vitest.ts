@@ -87,6 +87,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   ],
   fleet: [
     "{cronjobs,db,http,nodes,notifications,server,upgrade,webhooks}/*",
+    "generated-client",
     "jobs/manage",
     "laws.prop",
     "observability/health",

@@ -102,17 +102,15 @@ export const name = (what: string): FieldWords => ({
   pattern: LABEL,
 });
 
-export const quantities: MapWords = {
+export const quantities: Readonly<Record<"cpu" | "memory", FieldWords>> = {
   cpu: {
     description: "The number of cores, or millicores with the suffix m. At most 1000 cores.",
     examples: ["100m", "0.5", "2"],
-    default: "100m",
     pattern: QUANTITY,
   },
   memory: {
     description: "The number of bytes, with a suffix such as Mi or Gi.",
     examples: ["128Mi", "1Gi"],
-    default: "128Mi",
     pattern: QUANTITY,
   },
 };

@@ -172,9 +172,8 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       description:
         "What happens to a time that is skipped or repeated when clocks change. Literal: a " +
         "skipped time does not occur, a repeated time occurs twice. Once: both occur once, " +
-        "which is the default with every dialect except kubernetes.",
+        "which is the default with every dialect except kubernetes. Otherwise it is Literal.",
       examples: ["Once"],
-      default: "Literal",
     },
     concurrencyPolicy: {
       description:
@@ -188,9 +187,8 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     missed: {
       description:
         "Which missed runs are still started: All, only the Latest, or None. " +
-        "With everySeconds or several runs a minute, the default is Latest.",
+        "The default is All, but Latest with everySeconds or several runs a minute.",
       examples: ["Latest"],
-      default: "All",
     },
     missedScheduleLimit: {
       description: "How many missed runs are started at a time, the earliest first. 0 means 100.",
@@ -220,7 +218,8 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     },
   },
   "Job resources": {
-    ...quantities,
+    cpu: { ...quantities.cpu, default: "100m" },
+    memory: { ...quantities.memory, default: "128Mi" },
     limits: {
       description: "The container's resource limits. An absent limit equals the request.",
       examples: [{ cpu: "none", memory: "1Gi" }],
@@ -274,7 +273,10 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     kind: { description: "Wait longer after each failure.", examples: ["Exponential"] },
     delaySeconds: seconds("Seconds to wait after the first failure.", 10),
     factor: { ...seconds("The delay is multiplied by this after each failure.", 2), default: 2 },
-    maxSeconds: { ...seconds("The maximum delay in seconds.", 600), default: 600 },
+    maxSeconds: seconds(
+      "The maximum delay in seconds. By default 600, or none if delaySeconds is 600 or more.",
+      600,
+    ),
     jitter,
   },
   failurePolicy: {

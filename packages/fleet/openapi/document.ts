@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { FILES, OF_SCHEDULERS, OF_SERVERS } from "./dashboard-operations.ts";
+import { forGenerators } from "./for-generators.ts";
 import { type Operation, type Operations, object, ref, V1 } from "./operations.ts";
 import { RECOVERY } from "./recovery-operations.ts";
 import { responseSchemas, type Schema } from "./schemas.ts";
@@ -72,7 +73,7 @@ const PAGE_ERROR = object({
 function manifestSchema(kind: string): Schema {
   const file = createRequire(import.meta.url).resolve(`@mesh/declaration/schema/${kind}.json`);
   const { $schema: _, ...schema } = JSON.parse(readFileSync(file, "utf8")) as Schema;
-  return schema;
+  return forGenerators(schema);
 }
 
 function pathsOf(groups: typeof GROUPS): Schema {
@@ -120,7 +121,9 @@ function operationOf(method: string, path: string, operation: Operation, tag: st
     tags: [tag],
     ...(isOpen ? { security: [] } : {}),
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(body === undefined ? {} : { requestBody: { required: true, ...json(body) } }),
+    ...(body === undefined
+      ? {}
+      : { requestBody: { required: true, ...json(forGenerators(body)) } }),
     responses: responsesOf(path, operation),
   };
 }
