@@ -1,13 +1,13 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Manifest, safeParseManifest } from "@mesh/declaration";
+import type { Manifest } from "@mesh/declaration";
 import { manifests } from "@mesh/declaration/testing";
+import { parseManifestsYaml } from "@mesh/declaration/yaml";
 import * as fc from "fast-check";
 import openapiTS, { astToString } from "openapi-typescript";
 import ts from "typescript";
 import { expect, it, onTestFinished } from "vitest";
-import { parseAllDocuments } from "yaml";
 
 const DOCS = new URL("../../../docs/", import.meta.url);
 const read = (path: string): string => readFileSync(new URL(path, DOCS), "utf8");
@@ -25,19 +25,16 @@ const PATHS: Readonly<Record<Manifest["kind"], string>> = {
 /** A statement that compiles if the client can send the body. */
 const put = (path: string, body: unknown): string => `put("${path}", ${JSON.stringify(body)});`;
 
-/** One statement for each of the values that is a manifest, as it was written. */
-const putManifests = (values: readonly unknown[]): readonly string[] =>
-  values.flatMap((value) => {
-    const parsed = safeParseManifest(value);
-    return parsed.ok ? put(PATHS[parsed.value.kind], value) : [];
-  });
+/** The manifest with and without its `kind`, which is optional. */
+const putManifest = ({ kind, ...fields }: Manifest): string =>
+  put(PATHS[kind], { kind, ...fields }) + put(PATHS[kind], fields);
 
-function manualYaml(): readonly unknown[] {
+function manualManifests(): readonly Manifest[] {
   const blocks = [...filesIn("fleet/", ".md"), "reference/manifest.md"].flatMap((page) =>
     Array.from(read(page).matchAll(/^```yaml\n(.*?)^```/gms), ([, code = ""]) => code),
   );
   const texts = [...blocks, ...filesIn("examples/", ".yaml").map(read)];
-  return texts.flatMap((text) => parseAllDocuments(text).map((one) => one.toJS()));
+  return texts.flatMap((text) => parseManifestsYaml(text).manifests);
 }
 
 /** The compiler's errors for statements that use a client generated with the default options. */
@@ -56,10 +53,9 @@ async function compile(statements: readonly string[]): Promise<readonly string[]
 }
 
 it("a client from openapi-typescript can send valid manifests, and no invalid union", async () => {
-  const ofManual = putManifests(manualYaml());
-  const generated = putManifests(fc.sample(manifests(), { numRuns: 40, seed: 1 }));
+  const ofManual = manualManifests().map(putManifest);
+  const generated = fc.sample(manifests(), { numRuns: 40, seed: 1 }).map(putManifest);
   expect(ofManual.length).toBeGreaterThanOrEqual(15);
-  expect(generated).toHaveLength(40);
   const job = { name: "a", image: "b" };
   const invalid = [
     put(PATHS.Job, { ...job, backoff: { kind: "Constant" } }),

@@ -55,7 +55,7 @@ describe("a planned pause fires no sample alert", () => {
     { ...minutely, name: "latest", missed: "Latest" },
     { ...minutely, name: "none", missed: "None" },
     { ...minutely, name: "deadline", startingDeadlineSeconds: 30 },
-    { kind: "CronJob", name: "interval", everySeconds: 120, jobTemplate: { image: IMAGE } },
+    { ...minutely, name: "interval", schedule: "", everySeconds: 120 },
   ] as const;
   const post = async ({ app }: Bench, url: string, payload: object = {}) => {
     const response = await app.inject({ method: "POST", url, payload });
