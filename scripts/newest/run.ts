@@ -29,7 +29,9 @@ await main(async () => {
   ) as [string, string, string];
   try {
     const versions = await installNewest(project, stacks);
-    const results = [["every entry loads", await importEntries(project)] as const];
+    const results: [string, boolean | undefined][] = [
+      ["every entry loads", await importEntries(project)],
+    ];
     copyCheckout(checkout, project);
     for (const [name, tests] of Object.entries(WORKSPACE_TESTS)) {
       results.push([`tests of ${name}`, runTests(join(checkout, "packages", name), tests)]);
@@ -38,8 +40,10 @@ await main(async () => {
     const scheduler = join(root, "packages/scheduler");
     results.push(["tests of the packed packages", runTests(scheduler, [STACK_TESTS])]);
     console.log(`\nNode.js ${process.version}\n${versions.join("\n")}\n`);
-    for (const [title, hasPassed] of results) console.log(hasPassed ? "ok  " : "FAIL", title);
-    if (results.some(([, hasPassed]) => !hasPassed)) process.exitCode = 1;
+    for (const [title, hasPassed] of results) {
+      if (hasPassed !== undefined) console.log(hasPassed ? "ok  " : "FAIL", title);
+    }
+    if (results.some(([, hasPassed]) => hasPassed === false)) process.exitCode = 1;
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
@@ -103,7 +107,7 @@ function copyCheckout(checkout: string, project: string): void {
 }
 
 /** Runs those of a package's tests that the arguments select. Returns whether they all passed. */
-function runTests(cwd: string, tests: readonly string[]): boolean {
+function runTests(cwd: string, tests: readonly string[]): boolean | undefined {
   const isSelected = (path: string): boolean =>
     path.endsWith(".test.ts") &&
     tests.some((test) => path.startsWith(test)) &&
@@ -112,6 +116,7 @@ function runTests(cwd: string, tests: readonly string[]): boolean {
   const files = (listFiles(root, folder) as string[])
     .map((path) => path.slice(folder.length + 1))
     .filter(isSelected);
+  if (files.length === 0) return undefined;
   // Without the JSON reporter, the results of the main suites stay in .results.
   const vitest = [toolEntry("vitest"), "run", "--reporter=dot"];
   const withPostgres = [join(root, "apps/lab/dist/with-postgres.js"), process.execPath];

@@ -36,7 +36,9 @@ export function describeChanges(
   };
   const isChanged = response.outcome !== "unchanged";
   // The others are those that the file has shown.
-  const missing = warnings.filter(({ code }) => isChanged && code === "secret.missing");
+  const missing = warnings.filter(
+    ({ code }) => isChanged && (code === "secret.missing" || code === "node.ahead"),
+  );
   const warned = missing.map(({ message, help }) => printable(`warning: ${message}; ${help}`));
   const lines =
     manifest.kind === "Module"
