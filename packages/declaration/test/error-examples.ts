@@ -105,6 +105,14 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "quantity.unit": cpu("1Mi"),
   "quantity.whitespace": cpu('" 1"'),
   "quantity.zero": cpu('"0"'),
+  "run.before-file": module(
+    [
+      "{type: directory, path: /etc/mesh/kometa}",
+      `{type: container, name: a, image: "${IMAGE}", run-once: true`,
+      "volumes: [{source: /etc/mesh/kometa, target: /c}]}",
+      "{type: file, path: /etc/mesh/kometa/a.sh, content: a}",
+    ].join(", "),
+  ),
   "run.exclusive": container('run-once: true, schedule: "0 3 * * *"'),
   "schedule.interval-of-days": `name: report\neverySeconds: 1209600\ntimezone: Europe/Berlin\n${template}\n`,
   "schedule.zero-deadline": `name: report\neverySeconds: 15\nstartingDeadlineSeconds: 0\n${template}\n`,

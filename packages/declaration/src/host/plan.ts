@@ -53,7 +53,10 @@ export type RemoveStep = StepPlace & {
   /** The path of a file or directory, the name of a container. */
   readonly name: string;
   readonly previous: AppliedResource;
-  /** Whether the data in a directory is deleted too. Only true if the caller has asked for it. */
+  /**
+   * Whether the data in a directory is deleted too. Only true if the caller has asked for it, and
+   * nothing in the directory is still declared or mounted.
+   */
   readonly removeData: boolean;
 };
 
@@ -69,7 +72,8 @@ export interface Plan {
  * that are no longer declared: containers, then files, then directories, the last applied first.
  * Then come the resources of each module, in their order. A step after a `runOnce` of the same
  * module must wait until that has succeeded. A run-once container runs again only if its content
- * has changed. The data in a removed directory is kept, unless `removeData` is true.
+ * has changed. The data in a removed directory is kept, unless `removeData` is true and nothing in
+ * it is still declared or mounted.
  */
 export function planApply(
   declaration: HostDeclaration,
@@ -82,10 +86,11 @@ export function planApply(
   for (const record of applied.resources) known.set(idOf(record), record);
   const steps = declaration.modules.flatMap((module) => moduleSteps(module, known));
   const declared = new Set(steps.map(idOf));
+  const inUse = removeData ? directoriesInUse(steps) : undefined;
   // If a resource has two records, only the later one counts, and the resource is removed once.
   const removals = [...known.values()]
     .filter((record) => !declared.has(idOf(record)))
-    .map((record) => removeStep(record, removeData))
+    .map((record) => removeStep(record, inUse))
     .reverse()
     .sort((a, b) => REMOVAL_ORDER[a.type] - REMOVAL_ORDER[b.type]);
   return { steps: [...removals, ...steps] };
@@ -97,18 +102,25 @@ export function isCurrent(plan: Plan): boolean {
 }
 
 /**
- * What is applied after a step has succeeded. Do not call it for a step that has failed.
- * `at` is when the step succeeded, in epoch milliseconds.
+ * What is applied after a step. `at` is when the step ended, in epoch milliseconds. Set `hasFailed`
+ * for a step that has failed, and may have stopped a service or damaged a file: no later plan then
+ * keeps that resource, also after a rollback. A run-once container that has run stays recorded.
  */
 export function recordStep(
   applied: AppliedState,
   step: PlanStep,
-  options: { readonly at: number },
+  options: { readonly at: number; readonly hasFailed?: boolean | undefined },
 ): AppliedState {
   checkList(applied?.resources, "applied.resources");
   checkObject(step, "step");
   const at = checkTime(options?.at, "at");
   const others = applied.resources.filter((record) => idOf(record) !== idOf(step));
+  if (options.hasFailed) {
+    const { module, key } = step;
+    const hasRun = "previous" in step && step.previous?.ranOnceAt !== undefined;
+    const resources = [...others, { module, key, hash: UNKNOWN_HASH }];
+    return hasRun ? applied : { ...applied, resources };
+  }
   switch (step.action) {
     case "keep":
       return applied;
@@ -123,6 +135,9 @@ export function recordStep(
 export function emptyAppliedState(): AppliedState {
   return { v: 1, generation: 0, resources: [] };
 }
+
+/** No resource has this hash. */
+const UNKNOWN_HASH = "";
 
 const REMOVAL_ORDER = { container: 0, file: 1, directory: 2 } as const;
 
@@ -185,9 +200,30 @@ function isDone(kind: ReturnType<typeof containerKind>, previous: AppliedResourc
   return true;
 }
 
-function removeStep(previous: AppliedResource, removeData: boolean): RemoveStep {
+/** The directories that are declared or mounted, and all that contain those or a declared file. */
+function directoriesInUse(steps: readonly DeclaredStep[]): ReadonlySet<string> {
+  const inUse = new Set<string>();
+  for (const { resource } of steps) {
+    const paths =
+      resource.type === "container"
+        ? resource.volumes.map(({ source }) => source)
+        : [resource.path];
+    for (const path of paths) {
+      for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1)) {
+        inUse.add(path.slice(0, end));
+      }
+    }
+  }
+  // A file can take the place of a directory only once that is gone.
+  for (const { resource } of steps) if (resource.type === "file") inUse.delete(resource.path);
+  return inUse;
+}
+
+/** `inUse` is absent unless the caller has asked to remove data. */
+function removeStep(previous: AppliedResource, inUse: ReadonlySet<string> | undefined): RemoveStep {
   const { module, key } = previous;
   const { type, name } = parseResourceKey(key);
+  const removeData = inUse !== undefined && !(type === "directory" && inUse.has(name));
   return { module, key, action: "remove", type, name, previous, removeData };
 }
 

@@ -28,7 +28,27 @@ export function checkModule(manifest: ModuleManifest): readonly Finding[] {
     else checkFileOrDirectory(findings, path, resource, owner);
   });
   checkDuplicates(findings, ["resources"], resources);
+  checkStepOrder(findings, resources);
   return findings.all;
+}
+
+/** Warns of a run-once container that mounts a later file, which is written only after it. */
+function checkStepOrder(findings: Findings, resources: readonly ModuleResource[]): void {
+  const files = resources.flatMap((one, at) => (one.type === "file" ? [{ ...one, at }] : []));
+  resources.forEach((step, index) => {
+    if (step.type !== "container" || step["run-once"] !== true) return;
+    const file = files.find(
+      ({ path, at }) => at > index && step.volumes?.some(({ source }) => isWithin(path, source)),
+    );
+    if (file === undefined) return;
+    findings.all.push({
+      code: "run.before-file",
+      severity: "warning",
+      path: ["resources", index, "name"],
+      message: `it runs before ${quote(file.path)} in its volume is written`,
+      help: "list the file before the container",
+    });
+  });
 }
 
 function checkOwnName(name: string, module: string | undefined, what: string): Problem | undefined {
