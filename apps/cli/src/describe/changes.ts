@@ -1,14 +1,10 @@
 import { checkSchedule } from "@mesh/concurrency";
 import {
   compareManifests,
-  emptyAppliedState,
   type Manifest,
   type ManifestChange,
   type ModuleManifest,
   type PlanStep,
-  planApply,
-  recordStep,
-  renderDeclaration,
   scheduleFromManifest,
 } from "@mesh/declaration";
 import type { ApplyAnswer } from "@mesh/protocol";
@@ -18,6 +14,7 @@ import { tableLines } from "../output/table.ts";
 import { fromNow, localText, utcText } from "../output/times.ts";
 import type { StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { planModule, staleLines, staleServices } from "./stale-services.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
 export function describeChanges(
@@ -27,11 +24,13 @@ export function describeChanges(
 ): StepResult {
   const { before, next, passedOver, nodes, warnings } = response;
   const changes = before === undefined ? [] : compareManifests(before, manifest).changes;
+  const notRestarted = nodes?.length ? staleServices(before, manifest) : [];
   const data = {
     ...(before === undefined ? {} : { changes }),
     ...(next === undefined ? {} : { next }),
     ...(passedOver === undefined ? {} : { passedOver }),
     ...(nodes === undefined ? {} : { nodes }),
+    ...(notRestarted.length === 0 ? {} : { notRestarted }),
     ...(warnings.length === 0 ? {} : { warnings }),
   };
   const isChanged = response.outcome !== "unchanged";
@@ -47,7 +46,10 @@ export function describeChanges(
           nodesLine(context, manifest, nodes),
         ]
       : [...valueLines(context, changes), ...timeLines(context, manifest, response)];
-  const all = [...lines, ...warned.map((line) => context.paint(line, "yellow"))];
+  const all = [
+    ...lines,
+    ...[...warned, ...staleLines(notRestarted)].map((line) => context.paint(line, "yellow")),
+  ];
   return { data, lines: all.map((line) => `  ${line}`) };
 }
 
@@ -160,7 +162,7 @@ function moduleLines(
       if (key === undefined) return isOfResource ? [] : [change];
       return isOfResource && own === key && path.length > 0 ? [{ ...change, path }] : [];
     });
-  const steps = planModule(before?.kind === "Module" ? before : undefined, after);
+  const steps = planModule(before, after).filter(({ action }) => action !== "keep");
   return [
     ...steps.flatMap((step) => [
       stepText(step),
@@ -168,21 +170,6 @@ function moduleLines(
     ]),
     ...valueLines(context, of(undefined)),
   ];
-}
-
-/** What a node that holds the module as it was has to do. */
-function planModule(
-  before: ModuleManifest | undefined,
-  after: ModuleManifest,
-): readonly PlanStep[] {
-  const declare = (modules: readonly ModuleManifest[]) =>
-    renderDeclaration(modules, { node: "any", generation: 0 });
-  const nothing = emptyAppliedState();
-  const applied = planApply(declare(before === undefined ? [] : [before]), nothing).steps.reduce(
-    (state, step) => recordStep(state, step, { at: 0 }),
-    nothing,
-  );
-  return planApply(declare([after]), applied).steps.filter(({ action }) => action !== "keep");
 }
 
 function stepText(step: PlanStep): string {

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { mesh, noon, refusingFetch } from "../support/mesh.ts";
-import { startTestServer, type TestServer, virtualClock } from "../support/server.ts";
+import { registerNode, startTestServer, type TestServer, virtualClock } from "../support/server.ts";
 
 const clock = virtualClock(noon);
 let server: TestServer;
@@ -94,6 +94,41 @@ ${more}`;
       },
     ]);
   });
+});
+
+it("diff and apply name the running services that a changed file does not restart", async () => {
+  const root = "/etc/mesh/site";
+  const mounting = (name: string, source: string, more = {}) => ({
+    type: "container",
+    name,
+    image,
+    volumes: [{ source, target: "/in" }],
+    ...more,
+  });
+  const version = (content: string) => {
+    const changed = { environment: { REVISION: content } };
+    const resources = [
+      { type: "directory", path: root },
+      mounting("early", root, changed),
+      { type: "file", path: `${root}/app.conf`, content },
+      mounting("web", root),
+      mounting("single", `${root}/app.conf`),
+      mounting("restarted", root, changed),
+      mounting("elsewhere", `${root}/app`),
+      mounting("nightly", root, { schedule: "0 3 * * *" }),
+    ];
+    return JSON.stringify({ module: "site", version: 1, resources });
+  };
+  const named = ({ out }: { out: string }) => out.match(/(?<=service )\w+(?= is not restarted)/g);
+  await apply(version("1"));
+  expect(named(await diff(version("2")))).toBeNull();
+  await registerNode(server.client, "site-1");
+  await server.client.assignModule("site", "site-1");
+  for (const command of [diff, apply]) {
+    const ran = await command(version("2"));
+    expect(named(ran)).toEqual(["early", "web", "single"]);
+    expect(ran.out).toContain("to restart one, change it too");
+  }
 });
 
 describe("several things, one by one", () => {

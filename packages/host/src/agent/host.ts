@@ -154,7 +154,7 @@ function wire(parts: HostParts, end: End) {
     createWakeSignal(),
     createWakeSignal(),
   ];
-  const specs = createContainerSpecs(settings, parts.files, parts.accounts);
+  const specs = createContainerSpecs(parts);
   const onChange = heartbeats.notify;
   const health = createHealth({ ...parts, signal: accepting, onChange });
   const { isDiskFull } = health;

@@ -2,6 +2,7 @@ import {
   checkBound,
   type HostBound,
   type HostContainer,
+  type HostFile,
   parseQuantity,
   renderDeclaration,
 } from "@mesh/declaration";
@@ -10,6 +11,7 @@ import type { Accounts } from "../containers/accounts.ts";
 import type { ContainerSpec, Mount } from "../engine/engine.ts";
 import { EngineError } from "../engine/errors.ts";
 import { containerName, type Owner, writeLabels } from "../engine/labels.ts";
+import type { Journal } from "../journal/journal.ts";
 import type { ContainerLimits, HostSettings } from "../runtime/settings.ts";
 import type { ModuleFiles } from "./files.ts";
 
@@ -21,18 +23,26 @@ export interface ModuleContainer {
 }
 
 export interface ContainerSpecs {
-  /** Returns the container's spec, and creates its volumes' source directories. */
+  /** Returns the container's spec, and creates its volumes' sources. */
   forModule(container: ModuleContainer, owner: Owner, run: RunFacts): ContainerSpec;
   forWork(owner: Owner, work: Omit<ContainerSpec, "name" | "labels" | "pids">): ContainerSpec;
   readonly limits: ContainerLimits;
 }
 
+interface SpecsContext {
+  readonly settings: HostSettings;
+  readonly files: ModuleFiles;
+  readonly accounts: Accounts;
+  readonly journal: Journal;
+}
+
 /** Builds the specs of all kinds of container, so that none exceeds the bound. */
-export function createContainerSpecs(
-  settings: HostSettings,
-  files: ModuleFiles,
-  accounts: Accounts,
-): ContainerSpecs {
+export function createContainerSpecs({
+  settings,
+  files,
+  accounts,
+  journal,
+}: SpecsContext): ContainerSpecs {
   const { host, node, defaults } = settings;
   const identity = (owner: Owner) => ({
     name: containerName(host, owner),
@@ -49,7 +59,10 @@ export function createContainerSpecs(
       checkAllowed(container, settings.bound);
       const user = accounts(account);
       const mounts = resource.volumes.map(({ source, target, readOnly }): Mount => {
-        files.ensureVolume(source, user);
+        const file = declaredFile(journal, module, source);
+        if (file === undefined) files.ensureVolume(source, user);
+        // The container may be listed before the file.
+        else if (!files.exists(source, "file")) files.writeFile(source, { ...file, owner: user });
         return { source: files.hostPath(source), target, readOnly, isManaged: true };
       });
       return {
@@ -64,6 +77,11 @@ export function createContainerSpecs(
       };
     },
   };
+}
+
+function declaredFile(journal: Journal, module: string, path: string): HostFile | undefined {
+  const resources = journal.declaration()?.modules.find((one) => one.module === module)?.resources;
+  return resources?.filter((one) => one.type === "file").find((one) => one.path === path);
 }
 
 /**

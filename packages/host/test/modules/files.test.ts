@@ -55,6 +55,33 @@ async function applied(...modules: readonly ModuleManifest[]): Promise<World> {
 
 const problemOf = (world: World): string | undefined => world.host().status().problems[0]?.code;
 
+describe("a volume that is one declared file", () => {
+  const source = `${KOMETA}/app.conf`;
+  const web = { ...service("web"), volumes: [{ source, target: "/app.conf", readOnly: true }] };
+
+  it.each([
+    ["after", [file(source), web]],
+    ["before", [web, file(source)]],
+  ])("is mounted into a container that is listed %s it", async (_, resources) => {
+    const world = await applied(moduleOf("kometa", DIRECTORY, ...resources));
+    expect(problemOf(world)).toBeUndefined();
+    expect(world.startsOf("web")[0]?.spec.mounts).toMatchObject([{ source: on(source) }]);
+    expect(readFileSync(on(source), "utf8")).toBe("x\n");
+  });
+
+  it("is written again if a link has taken its place", async () => {
+    const world = createWorld({ files, now: "12:00:30" });
+    await world.start();
+    const step = scheduled("* * * * *", { volumes: web.volumes });
+    await world.declare(moduleOf("kometa", DIRECTORY, file(source), step));
+    rmSync(on(source));
+    symlinkSync(prefix, on(source));
+    await world.until("12:01:30");
+    expect(world.startsOf("kometa-sync")).toHaveLength(1);
+    expect(lstatSync(on(source)).isFile()).toBe(true);
+  });
+});
+
 describe("files and directories of a module (R1, R8)", () => {
   it("are made with their mode and owner, whatever the process's mask", async () => {
     const before = process.umask(0o077);

@@ -2,6 +2,7 @@ import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
 import type { CronJobView } from "@mesh/protocol";
 import type { Command } from "commander";
+import { type StaleService, staleLines, staleServices } from "../../describe/stale-services.ts";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
 import {
@@ -46,21 +47,27 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
       checkOwnerOptions(options, read);
       const given = await resolveNames(context, read).catch(comparisonFailed);
       const compared = [];
-      for (const one of given) compared.push({ ...one, before: await storedOf(context, one) });
+      for (const one of given) {
+        const before = await storedOf(context, one);
+        const notRestarted = await runningStale(context, before, one.manifest);
+        compared.push({ ...one, before, notRestarted });
+      }
       const pruned = await prunedBy(context, given, options).catch(comparisonFailed);
       const different = compared.filter(({ before, manifest }) => differs(before, manifest));
       const data = [
-        ...compared.map(({ before, manifest }) => ({
+        ...compared.map(({ before, manifest, notRestarted }) => ({
           name: manifestName(manifest),
           differs: differs(before, manifest),
           ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
+          ...(notRestarted.length === 0 ? {} : { notRestarted }),
         })),
         ...pruned.map((one) => ({ name: manifestName(one), differs: true, pruned: true })),
       ];
       show(context, data, () => [
-        ...different.flatMap(({ file, manifest, before }) => [
+        ...different.flatMap(({ file, manifest, before, notRestarted }) => [
           ...titleLines(context.paint, manifestName(manifest), { file, isNew: !before }),
           ...diffLines(before, manifest).map((line) => paintDiff(line, context.paint)),
+          ...staleLines(notRestarted).map((line) => context.paint(line, "yellow")),
         ]),
         ...pruned.flatMap((one) => removalLines(context.paint, one)),
       ]);
@@ -99,6 +106,18 @@ async function storedOf(
     if (isNotFound(error)) return undefined;
     return comparisonFailed(error, manifestName(manifest));
   }
+}
+
+/** A module that no node has runs no service. */
+async function runningStale(
+  { client }: Context,
+  before: Manifest | undefined,
+  manifest: Manifest,
+): Promise<readonly StaleService[]> {
+  const stale = staleServices(before, manifest);
+  if (stale.length === 0 || manifest.kind !== "Module") return [];
+  const { nodes } = await client.module(manifest.module).catch(comparisonFailed);
+  return nodes.length === 0 ? [] : stale;
 }
 
 function comparisonFailed(error: unknown, subject?: string): never {
