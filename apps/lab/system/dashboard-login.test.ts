@@ -30,7 +30,10 @@ inChromium("the dashboard of a service with a session cookie", () => {
     expect(await link.count()).toBe(0);
 
     // A stream that stayed open would bring the view back with each heartbeat.
-    const streamEnded = page.waitForEvent("requestfailed", (one) => one.url().endsWith("/live"));
+    const streamEnded = new Promise<void>((resolve) => {
+      const onEnd = (one: { url(): string }) => one.url().endsWith("/live") && resolve();
+      page.on("requestfailed", onEnd).on("requestfinished", onEnd);
+    });
     await page.context().clearCookies();
     await streamEnded;
     expect(await link.getAttribute("href")).toBe(loginUrl);

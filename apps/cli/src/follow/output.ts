@@ -50,7 +50,9 @@ type Page = Awaited<ReturnType<MeshClient["outputPage"]>>;
 /** A standard stream as a destination: verbatim for a file or pipe, made safe for a terminal. */
 export function destinationOf(terminal: Terminal, stream: "out" | "err"): Destination {
   const write = terminal.verbatim?.[stream];
-  if (write !== undefined) return { print: write, isVerbatim: true };
+  // A shell's `read` would drop a last line without a line break.
+  const printWhole = (text: string): void => write?.(text.endsWith("\n") ? text : `${text}\n`);
+  if (write !== undefined) return { print: printWhole, isVerbatim: true };
   const print = (text: string): void => terminal[stream](printable(text).replace(/\n$/, ""));
   return { print, isVerbatim: false };
 }

@@ -28,9 +28,9 @@ async function written(line: string, tty?: "out" | "err") {
 }
 
 describe("a Job's output", () => {
-  it("is unchanged in a file, and safe on a terminal", async () => {
-    expect((await written("logs tests", "err")).out).toBe(PRINTED);
-    expect((await written("logs tests --tail 2")).out).toBe("50%\r100%\u009b\u202e\nend");
+  it("is unchanged in a file but for a last line break, and safe on a terminal", async () => {
+    expect((await written("logs tests", "err")).out).toBe(`${PRINTED}\n`);
+    expect((await written("logs tests --tail 2")).out).toBe("50%\r100%\u009b\u202e\nend\n");
     expect((await written("logs tests", "out")).out).toBe(SAFE);
     expect((await written("describe job tests")).out).toContain("\u001b[32mPASS");
     expect((await written("describe job tests", "out")).out).toContain("␛[32mPASS");
@@ -44,7 +44,7 @@ describe("a Job's output", () => {
 
   it.each([
     ["err", `job/on-err created\n${SAFE}`],
-    ["out", `job/on-out created\n${PRINTED}`],
+    ["out", `job/on-out created\n${PRINTED}\n`],
   ] as const)("follows standard error's own kind, if std%s is a terminal", async (tty, err) => {
     const running = written(`run x --name on-${tty} -o json`, tty);
     await runNextTask(server.client, { node: "n1", exitCode: 0, output: PRINTED });

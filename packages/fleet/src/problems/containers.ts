@@ -7,6 +7,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { errorLine, lastLines } from "../jobs/error-line.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { Notice } from "../model/notice.ts";
+import { holdOf } from "../nodes/hold.ts";
 import { containersOf, findNode } from "../nodes/registry.ts";
 import { alertOf, areSkipsNotified, type Occurrences, type Step, stepUid } from "./alert-rule.ts";
 import { blockingKey } from "./blocked.ts";
@@ -60,9 +61,9 @@ export async function containerProblems(
 export const blockedStepKey = ({ node, module, container }: Step): string =>
   `container-blocked:${node}/${module}/${container}`;
 
-/** Whether the node still has the step. One with a hold can have steps that the server lacks. */
+/** Whether the node still has the step. A held node can have steps that the server lacks. */
 export const schedules = (node: NodeRecord, { module, container }: Step): boolean =>
-  node.hold !== undefined ||
+  holdOf(node)?.agent?.modules?.some((one) => one.module === module) ||
   containersOf(node, module).some((one) => one.name === container && "schedule" in one);
 
 /** The row of `container_runs` with this key, unless the node no longer schedules the step. */

@@ -75,7 +75,7 @@ export function jobValues(fleet: Fleet, { job, tasks }: JobState): Promise<Value
   return valuesOf(fleet, job.namespace, [job.spec], startedAt);
 }
 
-/** The same for all of a module's containers on a node. */
+/** The secrets and likely passwords of all of a module's containers on a node. */
 export async function moduleValues(
   fleet: Fleet,
   host: NodeRecord,
@@ -84,7 +84,7 @@ export async function moduleValues(
   return (await valuesOf(fleet, STEP_NAMESPACE, containersOf(host, module), Infinity)).values;
 }
 
-/** The same for a step's run. A node with a hold may have another version of the step. */
+/** The values to mask in a step's run. A held node may have others, so they are incomplete. */
 export async function stepValues(
   fleet: Fleet,
   host: NodeRecord,

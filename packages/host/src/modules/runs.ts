@@ -1,4 +1,4 @@
-import { failure, type RunEnd } from "../containers/exit-status.ts";
+import { failure, type RunEnd, TEXT_LIMIT } from "../containers/exit-status.ts";
 import {
   type ContainerResult,
   STOP_TEXTS,
@@ -9,6 +9,7 @@ import {
 import type { ContainerSpec } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
+import { lastCharacters } from "../engine/output.ts";
 import { retry } from "../engine/retry.ts";
 import type { Journal, OpenRun, StopReason } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
@@ -156,13 +157,15 @@ function begin(
       cancelLimit = limitTime(context, live);
     },
   });
+  /** A variable's name can be longer than its value, so the result may exceed the limit. */
+  const mask = (text: string): string => withoutSecrets(text, secretEnvironment);
   const ended = supervised.end
     .finally(() => cancelLimit())
     .then(({ end, ...result }) => {
       // An engine can quote the environment of a container that it cannot start.
-      const message = end.message && withoutSecrets(end.message, secretEnvironment);
+      const message = end.message && mask(end.message).slice(0, TEXT_LIMIT);
       // Alerts quote the last lines, and the server may no longer know the values that the run had.
-      const output = result.output && withoutSecrets(result.output, secretEnvironment);
+      const output = result.output && lastCharacters(mask(result.output), TEXT_LIMIT);
       const masked = { ...result, output, end: message ? { ...end, message } : end };
       return finish(context, live.run, masked);
     })

@@ -114,6 +114,15 @@ describe("a step's secret", () => {
     expect(world.records().at(-1)).toMatchObject({ record: { output: "refused $TOKEN" } });
   });
 
+  it("leaves those lines within their limit, although its name is longer", async () => {
+    const output = "ab ".repeat(2000);
+    const { world } = await withToken({ behave: () => ({ afterMs: 1000, exitCode: 1, output }) });
+    world.server.setSecrets(token("ab"));
+    await world.declare(poller);
+    await world.until("12:11");
+    expect(world.records().at(-1)?.record).toHaveProperty("output.length", 4096);
+  });
+
   it("fails the run once it is deleted", async () => {
     const { world, file, valuesOf } = await withToken();
     await world.declare(poller);
