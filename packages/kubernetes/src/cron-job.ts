@@ -1,7 +1,7 @@
 import { admitSchedule, type CronExpression, formatCron, parseCron } from "@mesh/cron";
 import type { CronJobManifest } from "@mesh/declaration";
 import { jobSpec } from "./job.ts";
-import { LABELS } from "./pod.ts";
+import { LABELS, type PodUser } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
@@ -13,7 +13,11 @@ const SHORTEST_DEADLINE_SECONDS = 10;
 const ON_TIME_SECONDS = 60;
 
 /** A `batch/v1` CronJob. The time zone, policy and limits are always written out. */
-export function cronJobObject(reporter: Reporter, manifest: CronJobManifest): object {
+export function cronJobObject(
+  reporter: Reporter,
+  manifest: CronJobManifest,
+  user: PodUser | undefined,
+): object {
   const { name, timezone = "UTC", suspended = false } = manifest;
   warnOfTime(reporter, manifest);
   return {
@@ -29,7 +33,12 @@ export function cronJobObject(reporter: Reporter, manifest: CronJobManifest): ob
       ...historyOf(reporter, manifest),
       jobTemplate: {
         metadata: { labels: { ...LABELS, "app.kubernetes.io/name": name } },
-        spec: jobSpec(reporter, ["jobTemplate"], name, manifest.jobTemplate),
+        spec: jobSpec(
+          reporter,
+          ["jobTemplate"],
+          { name, user, isImmutable: false },
+          manifest.jobTemplate,
+        ),
       },
     },
   };
@@ -146,14 +155,30 @@ function policyOf(reporter: Reporter, manifest: CronJobManifest): "Allow" | "For
       });
       return policy;
     case "Skip":
-      reporter.warn("kubernetes.policy", path, {
-        message: "Kubernetes does not record skipped runs, and can start a run up to 10 s late",
-        help: "if that is acceptable, there is nothing to do",
-      });
+      warnOfSkip(reporter, path, manifest.startingDeadlineSeconds);
       return "Forbid";
     default:
       return refusePolicy(reporter, path, policy);
   }
+}
+
+/** Kubernetes skips a run only by missing its deadline, so one number decides both effects. */
+export function warnOfSkip(reporter: Reporter, path: Path, deadlineSeconds?: number): void {
+  if (deadlineSeconds === undefined) {
+    reporter.warn("kubernetes.policy", path, {
+      message:
+        `Kubernetes skips runs by a deadline of ${SHORTEST_DEADLINE_SECONDS} s, ` +
+        "so a run is also lost if its controller is that late",
+      help: "give the CronJob a longer startingDeadlineSeconds if a late run is better than none",
+    });
+    return;
+  }
+  reporter.warn("kubernetes.policy", path, {
+    message:
+      "Kubernetes does not skip a run that is due during another: " +
+      `it starts when that one ends, up to ${deadlineSeconds} s late`,
+    help: "runs still never overlap; a shorter startingDeadlineSeconds skips more of them",
+  });
 }
 
 function refusePolicy(reporter: Reporter, path: Path, policy: Policy): "Forbid" | "Replace" {
@@ -187,18 +212,24 @@ function deadlineOf(
   } else if (missed === undefined) {
     reporter.warn("kubernetes.backlog", ["schedule"], words);
   }
-  const bounds = [startingDeadlineSeconds ?? Number.POSITIVE_INFINITY];
-  if (missed === "None") bounds.push(ON_TIME_SECONDS);
-  if (concurrencyPolicy === "Skip") bounds.push(SHORTEST_DEADLINE_SECONDS);
-  const deadline = Math.min(...bounds);
-  if (deadline < SHORTEST_DEADLINE_SECONDS) {
+  if (startingDeadlineSeconds === undefined) {
+    if (concurrencyPolicy === "Skip") return { startingDeadlineSeconds: SHORTEST_DEADLINE_SECONDS };
+    return missed === "None" ? { startingDeadlineSeconds: ON_TIME_SECONDS } : {};
+  }
+  if (missed === "None" && startingDeadlineSeconds > ON_TIME_SECONDS) {
+    reporter.warn("kubernetes.backlog", ["missed"], {
+      message: `Kubernetes starts the latest missed run, up to ${startingDeadlineSeconds} s late`,
+      help: `to drop missed runs, set startingDeadlineSeconds to ${ON_TIME_SECONDS}`,
+    });
+  }
+  if (startingDeadlineSeconds < SHORTEST_DEADLINE_SECONDS) {
     reporter.refuse("kubernetes.deadline", ["startingDeadlineSeconds"], {
       message: "Kubernetes checks every 10 s: with a shorter deadline a run might never start",
-      found: String(deadline),
+      found: String(startingDeadlineSeconds),
       help: "use 10 or more",
     });
   }
-  return deadline === Number.POSITIVE_INFINITY ? {} : { startingDeadlineSeconds: deadline };
+  return { startingDeadlineSeconds };
 }
 
 /** How many Jobs are kept. Mesh keeps all by default, so the defaults of Kubernetes are shown. */

@@ -89,5 +89,18 @@ function amountOf(kind: "cpu" | "memory", amounts: FieldReader): string | undefi
   const text = amounts.text(kind) ?? amounts.number(kind)?.toString();
   if (text === undefined || Number.parseFloat(text) === 0) return undefined;
   const read = kind === "cpu" ? safeParseQuantity(text, kind) : safeParseQuantity(text, "memory");
-  return read.ok ? read.value.canonical : text;
+  if (read.ok) return read.value.canonical;
+  return read.diagnostics[0]?.code === "quantity.precision" ? roundedUp(kind, text) : text;
+}
+
+const DECIMAL_SUFFIXES = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"];
+
+/** A valid quantity in whole millicores or bytes. Kubernetes also rounds a fraction up. */
+function roundedUp(kind: "cpu" | "memory", text: string): string {
+  const [, digits, prefix = "", binary] = /^(.*?)([a-zA-Z]??)(i?)$/.exec(text) ?? [];
+  const scale = binary
+    ? 1024 ** ("KMGTPE".indexOf(prefix) + 1)
+    : 1000 ** (DECIMAL_SUFFIXES.indexOf(prefix) - 3);
+  const amount = Number(digits) * scale;
+  return kind === "cpu" ? `${Math.ceil(amount * 1000)}m` : String(Math.ceil(amount));
 }

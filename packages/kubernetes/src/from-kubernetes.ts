@@ -94,10 +94,7 @@ function manifestsOf(reporter: Reporter, object: FieldReader, subject: Subject):
   metadata.skip("labels", "annotations", "uid", "resourceVersion", "generation", "selfLink");
   metadata.skip("creationTimestamp", "managedFields", "ownerReferences");
   const spec = object.map("spec");
-  const status = object.map("status");
-  const ended = status.text("completionTime");
-  status.skipAll();
-  if (ended !== undefined) {
+  if (hasEnded(object.map("status"))) {
     reporter.warn("kubernetes.ended", ["status"], {
       message: "the Job has ended there; apply runs it once more",
       help: "leave it out, unless that is what you want",
@@ -113,6 +110,20 @@ function manifestsOf(reporter: Reporter, object: FieldReader, subject: Subject):
       : cronJobsOf(reporter, spec, subject);
   object.reportRest(reporter);
   return read;
+}
+
+/** The conditions of a Job whose result is final. Only a success has a `completionTime`. */
+const FINAL_CONDITIONS = ["Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"];
+
+function hasEnded(status: FieldReader): boolean {
+  const conditions = status.maps("conditions");
+  const isFinal =
+    status.text("completionTime") !== undefined ||
+    conditions.some(
+      (one) => FINAL_CONDITIONS.includes(one.text("type") ?? "") && one.flag("status"),
+    );
+  for (const reader of [status, ...conditions]) reader.skipAll();
+  return isFinal;
 }
 
 function nameOf(reporter: Reporter, { kind, name, bundle }: Subject): string {

@@ -1,20 +1,44 @@
 import { type JobManifest, type JobTemplate, parseImageReference } from "@mesh/declaration";
+import { mayCorrect } from "./immutable.ts";
 import { checkMounts } from "./mounts.ts";
-import { fieldVariable, isLatest, LABELS, podSpec, variable, type Work } from "./pod.ts";
+import {
+  fieldVariable,
+  isLatest,
+  LABELS,
+  type PodUser,
+  podSpec,
+  variable,
+  type Work,
+} from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 
 type Path = readonly (string | number)[];
 type FailurePolicy = NonNullable<JobTemplate["failurePolicy"]>;
 type FailureRule = FailurePolicy["rules"][number];
 
+/** The Job that a template belongs to. */
+interface Owner {
+  readonly name: string;
+  readonly user: PodUser | undefined;
+  /** True for a one-off Job: Kubernetes refuses a change to its pod template. */
+  readonly isImmutable: boolean;
+}
+
+/** The label that Mesh's agents set on their nodes. */
+const ENGINE_LABEL = "mesh/engine";
+
 /** A `batch/v1` Job. */
-export function jobObject(reporter: Reporter, manifest: JobManifest): object {
+export function jobObject(
+  reporter: Reporter,
+  manifest: JobManifest,
+  user: PodUser | undefined,
+): object {
   const { name } = manifest;
   return {
     apiVersion: "batch/v1",
     kind: "Job",
     metadata: { name, labels: { ...LABELS, "app.kubernetes.io/name": name } },
-    spec: jobSpec(reporter, [], name, manifest),
+    spec: jobSpec(reporter, [], { name, user, isImmutable: true }, manifest),
   };
 }
 
@@ -22,9 +46,10 @@ export function jobObject(reporter: Reporter, manifest: JobManifest): object {
 export function jobSpec(
   reporter: Reporter,
   path: Path,
-  name: string,
+  owner: Owner,
   template: JobTemplate,
 ): object {
+  const { name } = owner;
   const { backoffLimit = 0, activeDeadlineSeconds, ttlSecondsAfterFinished } = template;
   warnOfDelay(reporter, path, template);
   return {
@@ -37,7 +62,7 @@ export function jobSpec(
     template: {
       metadata: { labels: { ...LABELS, "app.kubernetes.io/name": name } },
       spec: {
-        ...podSpec(workOf(reporter, path, name, template), "Never"),
+        ...podSpec(workOf(reporter, path, owner, template), "Never"),
         ...attemptDeadline(reporter, path, template),
       },
     },
@@ -68,9 +93,11 @@ function warnOfDelay(reporter: Reporter, path: Path, template: JobTemplate): voi
   });
 }
 
-function workOf(reporter: Reporter, path: Path, name: string, template: JobTemplate): Work {
+function workOf(reporter: Reporter, path: Path, owner: Owner, template: JobTemplate): Work {
+  const { name } = owner;
+  const user = userOf(reporter, path, owner);
   reporter.warn("kubernetes.environment", path, {
-    message: "MESH_ATTEMPT and MESH_SCHEDULED_AT are not set in Kubernetes",
+    message: "MESH_ATTEMPT, MESH_SCHEDULED_AT and MESH_MISSED_* are not set in Kubernetes",
     help: "use MESH_RUN_ID, which is the same for every attempt of a run",
   });
   const { command, environment = {}, resources, placement } = template;
@@ -94,9 +121,10 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       help: `remove ${field}, and add ${instead} to the exported Job`,
     });
   }
+  warnOfEngine(reporter, path, template);
   checkSecrets(reporter, path, template);
   const secretFiles = secretVolume(template);
-  const storage = [secretFiles, ...claimVolumes(reporter, path, template)];
+  const storage = [secretFiles, ...claimVolumes(reporter, path, owner, template)];
   const present = storage.filter((one) => one !== undefined);
   checkMounts(reporter, [...path, "volumeClaims"], present);
   return {
@@ -121,14 +149,41 @@ function workOf(reporter: Reporter, path: Path, name: string, template: JobTempl
       cpu: resources?.cpu ?? "100m",
       memory: resources?.memory ?? "128Mi",
     },
-    volumes: present.map(({ volume }) => volume),
+    volumes: present.flatMap(({ volume }) => volume ?? []),
     mounts: present.map(({ mount }) => mount),
     placement,
+    user,
   };
 }
 
+function userOf(reporter: Reporter, path: Path, { user, isImmutable }: Owner): PodUser | undefined {
+  const code = "kubernetes.account";
+  const effect = "runs as the image's user, often root, and a restricted namespace rejects it";
+  if (user !== undefined) {
+    const message = `--user is not applied to a one-off Job: its pod ${effect}`;
+    return mayCorrect(reporter, isImmutable, { code, path, message }) ? user : undefined;
+  }
+  const flags = `--user UID:GID${isImmutable ? " --accept kubernetes.immutable" : ""}`;
+  reporter.warn(code, path, {
+    message: `the pod ${effect}`,
+    help: `give a user id and group id: ${flags}`,
+  });
+  return undefined;
+}
+
+function warnOfEngine(reporter: Reporter, path: Path, { placement = [] }: JobTemplate): void {
+  placement.forEach(({ key, operator, value }, index) => {
+    if (key !== ENGINE_LABEL || operator !== "equals") return;
+    reporter.warn("kubernetes.placement", [...path, "placement", index], {
+      message: `the pod stays Pending: only Mesh gives nodes the label ${key}`,
+      help: `remove this rule, or run: kubectl label node NODE ${key}=${value}`,
+    });
+  });
+}
+
+/** A mount in a container. If several mounts use the same volume, only the first one has it. */
 interface Storage {
-  readonly volume: object;
+  readonly volume?: object;
   readonly mount: { readonly name: string; readonly mountPath: string; readonly readOnly: boolean };
 }
 
@@ -168,22 +223,25 @@ function secretVolume({ secrets = [] }: JobTemplate): Storage | undefined {
 function claimVolumes(
   reporter: Reporter,
   path: Path,
+  { isImmutable }: Owner,
   { volumeClaims = [] }: JobTemplate,
 ): readonly Storage[] {
-  const named = new Set<string>();
   return volumeClaims.map(({ claim, target, readOnly = false }, index) => {
-    const name = `claim-${index}`;
-    if (!named.has(claim)) {
-      reporter.warn("kubernetes.claim", [...path, "volumeClaims", index], {
+    const place = [...path, "volumeClaims", index];
+    const first = volumeClaims.findIndex((one) => one.claim === claim);
+    const mount = { name: `claim-${index}`, mountPath: target, readOnly };
+    if (first === index) {
+      reporter.warn("kubernetes.claim", place, {
         message: `a PersistentVolumeClaim ${claim} must exist in the namespace`,
         help: "create it first: Kubernetes does not create it on first use",
       });
+    } else {
+      const message = `the claim ${claim} becomes two volumes, which can make the pod hang`;
+      if (mayCorrect(reporter, isImmutable, { code: "kubernetes.claim", path: place, message })) {
+        return { mount: { ...mount, name: `claim-${first}` } };
+      }
     }
-    named.add(claim);
-    return {
-      volume: { name, persistentVolumeClaim: { claimName: claim } },
-      mount: { name, mountPath: target, readOnly },
-    };
+    return { volume: { name: mount.name, persistentVolumeClaim: { claimName: claim } }, mount };
   });
 }
 

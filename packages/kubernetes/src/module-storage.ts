@@ -1,4 +1,11 @@
-import type { ContainerResource, FileResource, ModuleManifest, Volume } from "@mesh/declaration";
+import {
+  type ContainerResource,
+  containerKind,
+  type FileResource,
+  type ModuleManifest,
+  type Volume,
+} from "@mesh/declaration";
+import { mayCorrect } from "./immutable.ts";
 import { checkSubdomain } from "./job.ts";
 import { checkMounts } from "./mounts.ts";
 import type { Reporter } from "./reporter.ts";
@@ -8,8 +15,14 @@ type Path = readonly (string | number)[];
 /** A mount in a container. If several mounts use the same volume, only the first one has it. */
 export interface Storage {
   readonly volume?: object;
-  readonly mount: { readonly mountPath: string };
+  readonly mount: { readonly name: string; readonly mountPath: string };
 }
+
+/** The name of the volume for the module's ConfigMap. */
+export const FILES_VOLUME = "files";
+
+const READABLE = 0o644;
+const EXECUTABLE = 0o755;
 
 /**
  * The mounts of a module's container. A directory is mounted from the claim that the caller has
@@ -22,16 +35,30 @@ export function mountsOf(
   container: ContainerResource,
   claims: Readonly<Record<string, string>>,
 ): readonly Storage[] {
+  const isImmutable = containerKind(container) === "runOnce";
   const storage: Storage[] = [];
   const added = new Set<string>();
   const add = (name: string, volume: object, mount: Storage["mount"]): void => {
     storage.push({ ...(added.has(name) ? {} : { volume: { name, ...volume } }), mount });
     added.add(name);
   };
+  const configMap = {
+    name: `${manifest.module}-files`,
+    ...fileModes(reporter, path, manifest, container),
+  };
   for (const [index, volume] of (container.volumes ?? []).entries()) {
     const place = [...path, "volumes", index];
-    const files = filesUnder(manifest, volume.source);
-    const claim = claimFor(manifest, volume.source, claims);
+    let files = filesAt(manifest, volume.source);
+    let claim = claimFor(manifest, volume.source, claims);
+    const isFile = files[0]?.suffix === "";
+    if (isFile && claim !== undefined) {
+      const message = `${volume.target} is mounted from the claim, and lacks the file's content`;
+      if (mayCorrect(reporter, isImmutable, { code: "kubernetes.file", path: place, message })) {
+        claim = undefined;
+      } else {
+        files = [];
+      }
+    }
     if (claim !== undefined) {
       const { name, subPath } = claim;
       checkSubdomain(reporter, [...place, "source"], name, "a PersistentVolumeClaim");
@@ -45,17 +72,17 @@ export function mountsOf(
           ...(subPath === "" ? {} : { subPath }),
         }),
       );
-    } else {
+    } else if (!isFile) {
       const [directory = volume.source] = directoriesAround(manifest, volume.source);
       explainMissingClaim(reporter, place, volume, files.length > 0, directory);
     }
     if (files.length > 0) warnOfFiles(reporter, place);
-    for (const { key, relative } of files) {
+    for (const { key, suffix } of files) {
       add(
-        "files",
-        { configMap: { name: `${manifest.module}-files` } },
-        mountOf("files", {
-          mountPath: `${volume.target === "/" ? "" : volume.target}/${relative}`,
+        FILES_VOLUME,
+        { configMap },
+        mountOf(FILES_VOLUME, {
+          mountPath: volume.target === "/" && !isFile ? suffix : `${volume.target}${suffix}`,
           subPath: key,
           readOnly: true,
         }),
@@ -66,7 +93,68 @@ export function mountsOf(
   return storage;
 }
 
-function mountOf<T extends Storage["mount"]>(name: string, mount: T): T & { name: string } {
+/** Warns of the directories, files and modes that a host creates and Kubernetes does not. */
+export function warnOfHostPaths(reporter: Reporter, { resources }: ModuleManifest): void {
+  const sources = resources.flatMap((one) =>
+    one.type === "container" ? (one.volumes ?? []).map(({ source }) => source) : [],
+  );
+  resources.forEach((resource, index) => {
+    if (resource.type === "container") return;
+    const { type, path, mode } = resource;
+    const code = type === "file" ? "kubernetes.file" : "kubernetes.volume";
+    const isMounted = sources.some((source) =>
+      type === "file" ? isWithin(path, source) : isWithin(source, path),
+    );
+    if (!isMounted) {
+      reporter.warn(code, ["resources", index, "path"], {
+        message: `Kubernetes does not create the ${type} ${path}, because no container mounts it`,
+        help: "if a container needs it, add it to its volumes",
+      });
+    } else if (mode !== undefined && type === "directory") {
+      reporter.warn(code, ["resources", index, "mode"], {
+        message: `the mode ${mode} is not exported: the volume decides the directory's mode`,
+        help: "if the container needs this mode, let it run chmod",
+      });
+    } else if (mode !== undefined && Number.parseInt(mode, 8) !== modeOf(mode)) {
+      reporter.warn(code, ["resources", index, "mode"], {
+        message: `the mode ${mode} becomes 0${modeOf(mode).toString(8)}, since root owns the file`,
+        help: "if a program requires a private file, let the container copy it first",
+      });
+    }
+  });
+}
+
+/** The mode of a file in a pod. Root owns the file there, so every user gets the owner's access. */
+function modeOf(mode = "0640"): number {
+  return (Number.parseInt(mode, 8) & 0o100) === 0 ? READABLE : EXECUTABLE;
+}
+
+/** The `items` of the ConfigMap's volume, if the container mounts an executable file. */
+function fileModes(
+  reporter: Reporter,
+  path: Path,
+  manifest: ModuleManifest,
+  container: ContainerResource,
+): { items?: readonly object[] } {
+  const files = (container.volumes ?? []).flatMap(({ source }) => filesAt(manifest, source));
+  const modes = new Map(files.map(({ key, mode }) => [key, mode]));
+  if (![...modes.values()].includes(EXECUTABLE)) return {};
+  const isCorrected = mayCorrect(reporter, containerKind(container) === "runOnce", {
+    code: "kubernetes.file",
+    path: [...path, "volumes"],
+    message: "the files of a run-once step have the mode 0644, so it cannot execute them",
+  });
+  return isCorrected ? { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) } : {};
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(`${directory}/`);
+}
+
+function mountOf<T extends { readonly mountPath: string }>(
+  name: string,
+  mount: T,
+): T & { name: string } {
   return { name, ...mount };
 }
 
@@ -78,17 +166,20 @@ function volumeNameOf(claim: string, claims: Readonly<Record<string, string>>): 
 
 interface MountedFile {
   readonly key: string;
-  /** The path inside the source of the volume. */
-  readonly relative: string;
+  /** The rest of the path after the source of the volume: empty, or beginning with a slash. */
+  readonly suffix: string;
+  readonly mode: number;
 }
 
-/** The module's files in a directory, with their keys in the module's ConfigMap. */
-function filesUnder({ resources }: ModuleManifest, source: string): readonly MountedFile[] {
+/** The module's files at or under `source`, with their keys in the module's ConfigMap. */
+function filesAt({ resources }: ModuleManifest, source: string): readonly MountedFile[] {
   return resources
     .filter((resource): resource is FileResource => resource.type === "file")
-    .map(({ path }, index) => ({ key: `file-${index}`, path }))
-    .filter(({ path }) => path.startsWith(`${source}/`))
-    .map(({ key, path }) => ({ key, relative: path.slice(source.length + 1) }));
+    .flatMap(({ path, mode }, index) =>
+      isWithin(path, source)
+        ? { key: `file-${index}`, suffix: path.slice(source.length), mode: modeOf(mode) }
+        : [],
+    );
 }
 
 /** The claim of the nearest directory that contains `source`, and the path inside it. */
@@ -108,7 +199,7 @@ function claimFor(
 function directoriesAround({ resources }: ModuleManifest, source: string): readonly string[] {
   return resources
     .flatMap((resource) => (resource.type === "directory" ? [resource.path] : []))
-    .filter((path) => source === path || source.startsWith(`${path}/`))
+    .filter((path) => isWithin(source, path))
     .sort((a, b) => b.length - a.length);
 }
 
@@ -130,7 +221,7 @@ function explainMissingClaim(
 
 function warnOfFiles(reporter: Reporter, place: Path): void {
   reporter.warn("kubernetes.file", place, {
-    message: "files come from a ConfigMap, so Kubernetes sets their owner and mode",
-    help: "if the container only reads them, there is nothing to do",
+    message: "files come from a ConfigMap, so they are read-only and belong to root",
+    help: "if the container does not write to them, there is nothing to do",
   });
 }

@@ -6,9 +6,9 @@ import {
   type ModuleManifest,
   renderDeclaration,
 } from "@mesh/declaration";
-import { cronText } from "./cron-job.ts";
+import { cronText, warnOfSkip } from "./cron-job.ts";
 import { checkSecrets, secretVariables } from "./job.ts";
-import { mountsOf, type Storage } from "./module-storage.ts";
+import { FILES_VOLUME, mountsOf, type Storage, warnOfHostPaths } from "./module-storage.ts";
 import { fieldVariable, LABELS, type PodUser, podSpec, variable, type Work } from "./pod.ts";
 import type { Reporter } from "./reporter.ts";
 
@@ -56,6 +56,7 @@ export function moduleObjects(
     if (resource.type !== "container" || rendered?.type !== "container") return [];
     return [partOf(reporter, manifest, { resource, rendered, index }, options)];
   });
+  warnOfHostPaths(reporter, manifest);
   refuseSharedNames(reporter, containers);
   warnOfAccount(reporter, options);
   refuseGates(reporter, resources);
@@ -91,7 +92,7 @@ function partOf(
 function partObject(reporter: Reporter, part: Part): object {
   switch (containerKind(part.container)) {
     case "service":
-      return deployment(part);
+      return deployment(reporter, part);
     case "runOnce":
       return runOnceJob(reporter, part);
     case "scheduled":
@@ -135,8 +136,14 @@ function refuseSharedNames(reporter: Reporter, parts: readonly Part[]): void {
 }
 
 /** The Deployment of a service: one pod, and never two at the same time. */
-function deployment(part: Part): object {
+function deployment(reporter: Reporter, part: Part): object {
   const { name, labels } = part;
+  if (part.storage.some(({ mount }) => mount.name === FILES_VOLUME)) {
+    reporter.warn("kubernetes.file", [...part.path, "volumes"], {
+      message: "a changed file does not reach the running pod",
+      help: `after you apply a change, run: kubectl rollout restart deployment/${name}`,
+    });
+  }
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -157,6 +164,13 @@ function runOnceJob(reporter: Reporter, part: Part): object {
     help: "do not delete the finished Job",
   });
   const name = `${part.name}-${part.container.hash.slice(0, 8)}`;
+  // The name hashes only the container, while the mounts also depend on the module's files.
+  if (part.container.volumes.length > 0) {
+    reporter.warn("kubernetes.immutable", [...part.path, "volumes"], {
+      message: 'after you add, remove or move a file, apply can fail with "field is immutable"',
+      help: `then leave this Job out, or run the step again: kubectl delete job ${name}`,
+    });
+  }
   return {
     apiVersion: "batch/v1",
     kind: "Job",
@@ -168,9 +182,10 @@ function runOnceJob(reporter: Reporter, part: Part): object {
 /** The CronJob of a scheduled container. Runs are skipped and not started late, if possible. */
 function scheduledJob(reporter: Reporter, part: Part): object {
   const { name, labels, path, container } = part;
-  reporter.warn("kubernetes.policy", [...path, "schedule"], {
-    message: "Kubernetes does not record skipped runs, and can start a run up to 10 s late",
-    help: "if that is acceptable, there is nothing to do",
+  warnOfSkip(reporter, [...path, "schedule"]);
+  reporter.warn("kubernetes.environment", [...path, "schedule"], {
+    message: "MESH_SCHEDULED_AT is not set in Kubernetes",
+    help: "use MESH_RUN_ID, which is different for each occurrence",
   });
   return {
     apiVersion: "batch/v1",

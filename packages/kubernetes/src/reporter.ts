@@ -17,6 +17,7 @@ export type KubernetesCode =
   | "kubernetes.file"
   | "kubernetes.gate"
   | "kubernetes.history"
+  | "kubernetes.immutable"
   | "kubernetes.manifest"
   | "kubernetes.name"
   | "kubernetes.no-equal"
@@ -54,6 +55,8 @@ export interface HostPathMount {
 export interface Reporter {
   readonly diagnostics: readonly Diagnostic[];
   readonly hostPaths: readonly HostPathMount[];
+  /** Whether the caller has accepted the difference with this code. */
+  accepts(code: KubernetesCode): boolean;
   /** Records a mount that only a host's policy can allow, with a warning that it is left out. */
   hostPath(path: Path, mount: Omit<HostPathMount, "pointer">): void;
   /** Adds a warning: Kubernetes does something a little differently. */
@@ -73,6 +76,7 @@ export function createReporter(accepted: readonly string[]): Reporter {
   return {
     diagnostics,
     hostPaths,
+    accepts: (code) => accepted.includes(code),
     hostPath: (path, mount) => {
       hostPaths.push({ ...mount, pointer: pointerTo(path) });
       add("warning", "kubernetes.volume", path, {

@@ -9,7 +9,7 @@ import { createReporter, type Reporter } from "./reporter.ts";
 export interface KubernetesOptions {
   /** The namespace of all objects. If absent, the objects have none. */
   readonly namespace?: string | undefined;
-  /** The user id and group id for the containers of a module. */
+  /** The ids that pods run as. For a one-off Job, `accept` must have `kubernetes.immutable`. */
   readonly user?: PodUser | undefined;
   /** The name of a PersistentVolumeClaim for each directory of a module, by its path. */
   readonly claims?: Readonly<Record<string, string>> | undefined;
@@ -83,9 +83,9 @@ function objectsOf(
 ): readonly object[] {
   switch (manifest.kind) {
     case "Job":
-      return [jobObject(reporter, manifest)];
+      return [jobObject(reporter, manifest, user)];
     case "CronJob":
-      return [cronJobObject(reporter, manifest)];
+      return [cronJobObject(reporter, manifest, user)];
     case "Module":
       return moduleObjects(reporter, manifest, { user, claims });
   }

@@ -50,7 +50,7 @@ describe("a Job", () => {
       "MESH_NAMESPACE",
       "MESH_NAME",
     ]);
-    expect(reported(job())).toEqual(["kubernetes.environment "]);
+    expect(reported(job())).toEqual(["kubernetes.account ", "kubernetes.environment "]);
   });
 
   it("places by labels, where not_equals is also true without the label", () => {
@@ -88,6 +88,7 @@ describe("a Job", () => {
       { secret: { name: "other", items: [{ key: "value", path: "other" }] } },
     ]);
     expect(reported(manifest)).toEqual([
+      "kubernetes.account ",
       "kubernetes.environment ",
       "kubernetes.secret /secrets/0",
       "kubernetes.secret /secrets/1",
@@ -132,7 +133,7 @@ describe("a failure policy", () => {
       { action: "FailJob", onExitCodes: { operator: "In", values: [7, 42] } },
       { action: "Count", onExitCodes: { operator: "NotIn", values: [3] } },
     ]);
-    expect(reported(manifest)).toEqual(["kubernetes.environment "]);
+    expect(reported(manifest)).toEqual(["kubernetes.account ", "kubernetes.environment "]);
   });
 
   it("by nodeLost is DisruptionTarget, and ignoring has no end there", () => {
@@ -144,6 +145,7 @@ describe("a failure policy", () => {
     expect(reported(manifest)).toEqual([
       "kubernetes.failure-policy /failurePolicy/rules/0",
       "kubernetes.failure-policy /failurePolicy/maxIgnored",
+      "kubernetes.account ",
       "kubernetes.environment ",
     ]);
   });
@@ -176,6 +178,7 @@ describe("a CronJob", () => {
     expect(at(object, ...JOB_SPEC)).toMatchObject({ backoffLimit: 0 });
     expect(reported(cronJob())).toEqual([
       "kubernetes.history /schedule",
+      "kubernetes.account /jobTemplate",
       "kubernetes.environment /jobTemplate",
     ]);
   });

@@ -36,7 +36,7 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
     )
     .option("--accept <code>", "accept this difference; may be given several times", several, [])
     .option("--claim <path=claim>", "the volume claim for a module's directory", several, [])
-    .option("--user <uid:gid>", "the user that a module's containers run as")
+    .option("--user <uid:gid>", "the user and group that pods run as")
     .addHelpText("after", renderExamples)
     .action(async (more: string[], options: RenderOptions, command: Command) => {
       const context = contextOf(command, s);

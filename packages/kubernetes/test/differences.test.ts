@@ -1,0 +1,159 @@
+import type { Manifest } from "@mesh/declaration";
+import { describe, expect, it } from "vitest";
+import { fromKubernetes, type KubernetesOptions, toKubernetes } from "../src/index.ts";
+import { at, container, cronJob, IMAGE, job, module, only, reported } from "./manifests.ts";
+import { validate } from "./schemas.ts";
+
+const user = { uid: 1000, gid: 1000 };
+const accept = ["kubernetes.immutable"];
+
+function podOf(manifest: Manifest, options?: KubernetesOptions): unknown {
+  const object = toKubernetes(manifest, options).objects.at(-1);
+  if (object !== undefined) validate(object);
+  return at(at(object, "spec", "jobTemplate") ?? object, "spec", "template", "spec");
+}
+
+function said(manifest: Manifest, options?: KubernetesOptions): string {
+  const { diagnostics } = toKubernetes(manifest, options);
+  return diagnostics.map(({ message, help }) => `${message}; ${help}`).join("\n");
+}
+
+describe("the starting deadline", () => {
+  it.each(["Allow", "Forbid", "Replace", "Skip"])("is never shortened under %s", (policy) => {
+    for (const missed of [undefined, "Latest", "None"]) {
+      for (const startingDeadlineSeconds of [10, 61, 21_600]) {
+        const fields = { concurrencyPolicy: policy, missed, startingDeadlineSeconds };
+        expect(only(cronJob(fields)).spec).toMatchObject({ startingDeadlineSeconds });
+      }
+    }
+  });
+
+  it.each([
+    [{ concurrencyPolicy: "Skip" }, "a run is also lost"],
+    [{ concurrencyPolicy: "Skip", startingDeadlineSeconds: 900 }, "ends, up to 900 s late"],
+    [{ missed: "None", startingDeadlineSeconds: 900 }, "missed run, up to 900 s late"],
+  ])("of %j is explained", (fields, words) => {
+    expect(said(cronJob(fields))).toContain(words);
+  });
+});
+
+describe("a Job's pod", () => {
+  it("runs as the given user, or there is a warning", () => {
+    const asUser = { securityContext: { runAsUser: 1000, runAsNonRoot: true } };
+    expect(podOf(cronJob(), { user })).toMatchObject(asUser);
+    expect(podOf(job(), { user, accept })).toMatchObject(asUser);
+    expect(said(cronJob(), { user }) + said(job(), { user, accept })).not.toContain("root");
+    expect(said(cronJob())).toContain("often root");
+    expect(said(job())).toContain("often root");
+    expect(said(job(), { user })).toMatch(/--user is not applied.*--accept kubernetes.immutable/);
+  });
+
+  it("is reported as Pending if it requires an engine", () => {
+    const on = (operator: string) =>
+      said(job({ placement: [{ key: "mesh/engine", operator, value: "docker" }] }));
+    expect(on("equals")).toContain("stays Pending");
+    expect(on("not_equals")).not.toContain("stays Pending");
+  });
+
+  it("has one volume for a claim that it mounts twice", () => {
+    const volumeClaims = ["/a", "/b"].map((target) => ({ claim: "data", target }));
+    const shared = {
+      volumes: [{ name: "claim-0" }],
+      containers: [{ volumeMounts: [{ name: "claim-0" }, { name: "claim-0", mountPath: "/b" }] }],
+    };
+    expect(podOf(cronJob({ jobTemplate: { image: IMAGE, volumeClaims } }))).toMatchObject(shared);
+    expect(podOf(job({ volumeClaims }), { accept })).toMatchObject(shared);
+    expect(said(job({ volumeClaims }))).toContain("becomes two volumes");
+  });
+});
+
+describe("a module's container", () => {
+  const HOME = "/etc/mesh/kometa";
+  const scheduled = { schedule: "0 4 * * *" };
+  const once = { "run-once": true };
+  const mounting = (kind: object, source = HOME) =>
+    module(
+      { type: "directory", path: HOME },
+      { type: "file", path: `${HOME}/a.ini`, content: "" },
+      { type: "file", path: `${HOME}/run.sh`, content: "", mode: "0700" },
+      container({ ...kind, volumes: [{ source, target: "/opt/x", readOnly: true }] }),
+    );
+
+  it("can execute a script", () => {
+    const items = [
+      { key: "file-0", path: "file-0", mode: 0o644 },
+      { key: "file-1", path: "file-1", mode: 0o755 },
+    ];
+    for (const pod of [mounting({}), mounting(scheduled)].map((one) => podOf(one))) {
+      expect(pod).toMatchObject({ volumes: [{ configMap: { items } }] });
+    }
+    expect(podOf(mounting(once), { accept })).toMatchObject({
+      volumes: [{ configMap: { items } }],
+    });
+    expect(said(mounting(once))).toContain("cannot execute");
+  });
+
+  it("can mount one file, also from a directory that has a claim", () => {
+    const claims = { [HOME]: "data" };
+    const volumeMounts = [{ name: "files", mountPath: "/opt/x", subPath: "file-0" }];
+    const file = `${HOME}/a.ini`;
+    expect(podOf(mounting(once, file))).toMatchObject({ containers: [{ volumeMounts }] });
+    expect(podOf(mounting({}, file), { claims })).toMatchObject({ containers: [{ volumeMounts }] });
+    expect(said(mounting(once, file), { claims })).toContain("lacks the file's content");
+  });
+
+  it.each([
+    [{}, "kubectl rollout restart deployment/kometa-sync"],
+    [once, "field is immutable"],
+    [scheduled, "MESH_SCHEDULED_AT is not set"],
+    [scheduled, "a run is also lost"],
+  ])("with %j gets the warning %j", (kind, words) => {
+    expect(said(mounting(kind))).toContain(words);
+    const others = [{}, once, scheduled].filter(
+      (one) => `${Object.keys(one)}` !== `${Object.keys(kind)}`,
+    );
+    for (const other of others) expect(said(mounting(other))).not.toContain(words);
+  });
+
+  it("does not find a directory that is only declared inside its mount", () => {
+    const manifest = module(
+      { type: "directory", path: HOME },
+      { type: "directory", path: `${HOME}/cache` },
+      container({ volumes: [{ source: HOME, target: "/data" }] }),
+    );
+    expect(reported(manifest, { user, claims: { [HOME]: "data" } })).toEqual([
+      "kubernetes.volume /resources/1/path",
+    ]);
+  });
+});
+
+describe("an imported Job", () => {
+  const imported = (limits: object, status: object = {}) => {
+    const containers = [{ name: "a", image: IMAGE, resources: { limits } }];
+    const spec = { template: { spec: { containers } } };
+    return fromKubernetes({ kind: "Job", metadata: { name: "a" }, spec, status })[0];
+  };
+
+  it.each([
+    ["memory", "1288490188800m", "1288490189"],
+    ["memory", "1.2Gi", "1288490189"],
+    ["memory", "100.1Mi", "104962458"],
+    ["cpu", "1500u", "2m"],
+    ["cpu", 0.0005, "1m"],
+    ["cpu", "25e-4", "3m"],
+  ])("has the %s %s rounded up to %s", (kind, amount, rounded) => {
+    expect(at(imported({ [kind]: amount }), "manifests", 0, "resources", kind)).toBe(rounded);
+  });
+
+  it.each([
+    ["Failed", "True", ["kubernetes.ended"]],
+    ["FailureTarget", "True", ["kubernetes.ended"]],
+    ["Complete", "True", ["kubernetes.ended"]],
+    ["Failed", "False", []],
+    ["Suspended", "True", []],
+  ])("with the condition %s: %s gets %j", (type, status, codes) => {
+    const { diagnostics = [] } =
+      imported({}, { conditions: [{ type, status, reason: "A" }] }) ?? {};
+    expect(diagnostics.map(({ code }) => code)).toEqual(codes);
+  });
+});
