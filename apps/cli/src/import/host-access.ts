@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { formatYaml } from "@mesh/declaration/yaml";
 import {
   type Entry,
   type HostMount,
@@ -7,7 +8,6 @@ import {
   offersOf,
   type RunAs,
 } from "@mesh/importers";
-import { stringify } from "yaml";
 import { badInput } from "../errors/command-error.ts";
 
 /** The values of `--folder` and `--run-as`. */
@@ -71,9 +71,15 @@ export function offerLines(entries: readonly Entry[]): readonly string[] {
   ];
 }
 
+/** A scalar, or a map of scalars, as one line of YAML. */
 function flow(value: unknown): string {
-  const style = { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 } as const;
-  return stringify(value, { ...style, doubleQuotedAsJSON: true, blockQuote: false }).trimEnd();
+  if (typeof value === "object" && value !== null) {
+    const fields = Object.entries(value).filter(([, field]) => field !== undefined);
+    return `{${fields.map(([key, field]) => `${flow(key)}: ${flow(field)}`).join(", ")}}`;
+  }
+  const scalar = formatYaml([value]).slice("- ".length, -1);
+  // Between braces, a block and these indicators need quotes as well.
+  return /^["']/.test(scalar) || !/[\n,:?[\]{}]/.test(scalar) ? scalar : JSON.stringify(value);
 }
 
 function parseFolder(text: string): HostMount {

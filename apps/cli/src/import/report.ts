@@ -181,7 +181,7 @@ function oneLine(text: string): string {
   return text.replace(/\s+/g, " ").replace(UNSAFE, "\ufffd").trim();
 }
 
-const UNSAFE = /[\p{Cc}\p{Cf}\p{Surrogate}\u2028\u2029]/gu;
+const UNSAFE = /[\p{Cc}\p{Cf}\p{Surrogate}\u2028\u2029\ufffe\uffff]/gu;
 
 /**
  * Writes each manifest into a file of its own, named after it, and returns a line for each. Writes

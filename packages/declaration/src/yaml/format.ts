@@ -15,9 +15,9 @@ export function formatManifestYaml(manifest: Manifest): string {
 }
 
 /**
- * Plain data as YAML text that means the same in YAML 1.1 and 1.2. A string that YAML 1.1 would
- * read as a boolean, number or date gets quotes. Characters that are not allowed in a manifest are
- * written as escapes.
+ * Plain data as YAML text that means the same in YAML 1.1 and 1.2. A string that a common parser
+ * would read as a boolean, number or date gets quotes. Characters that are not allowed in a
+ * manifest are written as escapes.
  */
 export function formatYaml(value: object): string {
   checkObject(value, "value");
@@ -29,25 +29,40 @@ export function formatYaml(value: object): string {
       }
     },
   });
+  // A quoted string stays on one line: when `yaml` folds it, a line of one space becomes a `\`.
+  const text = document.toString({ lineWidth: 0, doubleQuotedMinMultiLineLength: Infinity });
   // Such characters are always inside double quotes here, where they can be written as escapes.
-  return document
-    .toString({ lineWidth: 0 })
-    .replace(new RegExp(ESCAPED, "gu"), (unit) => escapeOf(unit));
+  return text.replace(new RegExp(ESCAPED, "gu"), (unit) => escapeOf(unit));
 }
 
-/** Characters that a manifest must escape, and bidirectional controls, which disguise text. */
-const ESCAPED = new RegExp(`${CONTROL.source}|[\u202a-\u202e\u2066-\u2069]`, "u");
+/** Characters that a manifest or YAML forbids, and bidirectional controls, which disguise text. */
+const ESCAPED = new RegExp(`${CONTROL.source}|[\u202a-\u202e\u2066-\u2069\ufffe\uffff]`, "u");
 
 /** Dates in YAML 1.1, and `=` and `<<`, which have a special meaning there. */
 const OLDER = /^(?:\d{4}-\d\d?-\d\d?(?:[Tt \t].*)?|=|<<)$/;
+
+/**
+ * What some parser reads as a number, once digit separators are removed. Parsers accept more than
+ * either specification: Go reads `0X1F` and `1_0.5`, Ruby `1,000`, and `yaml` even `.` and `e3`.
+ */
+const NUMBER =
+  /^[-+]?(?:0x[\da-f]*|0[bo][-+]?\d*|\.inf|\.nan|(?=.)\d*(?::[0-5]?\d)*(?:\.\d*)?(?:e[-+]?\d+)?)$/i;
+
+/**
+ * White space that an unquoted line cannot keep. PyYAML refuses a tab, and `trim` also removes the
+ * Unicode spaces that YAML reads as text.
+ */
+const FRAGILE_SPACE = /\t|^[^\S ]|[^\S ]$/;
 
 function needsQuotes(text: string): boolean {
   return (
     AMBIGUOUS.test(text) ||
     OLDER.test(text) ||
+    NUMBER.test(text.replace(/[_,]/g, "")) ||
+    /^(?:true|false|null)$/i.test(text) ||
     ESCAPED.test(text) ||
     /[\r\ufeff]/.test(text) ||
-    (text.includes("\n") && !BLOCK.test(text))
+    (text.includes("\n") ? !BLOCK.test(text) : FRAGILE_SPACE.test(text))
   );
 }
 
