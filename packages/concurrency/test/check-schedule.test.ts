@@ -95,12 +95,17 @@ describe("clock changes within a year, with both readings (C8, C9)", () => {
 
 describe("a setting that does not do what it seems to say", () => {
   const interval = (days: number) => ({ schedule: "", everySeconds: days * 86_400 });
+  const seconds = (field: string) =>
+    ({ schedule: `${field} 0 9 * * ?`, dialect: "quartz" }) as const;
+  const queue = { concurrencyPolicy: "Queue" } as const;
 
   it.each([
     [{ startingDeadlineSeconds: 0 }, "schedule.zero-deadline", "remove it to have no deadline"],
     [{ ...interval(14), ...belgrade }, "schedule.interval-of-days", "everyWeeks: 2 and startAt"],
     [{ ...interval(3), ...belgrade }, "schedule.interval-of-days", "everyDays: 3 and startAt"],
     [{ ...interval(1), timezone: "Asia/Tokyo" }, "schedule.interval-of-days", /\* \*" instead$/],
+    [{ ...interval(1), ...queue }, "schedule.queue-drops-runs", "set missed to All"],
+    [{ ...seconds("0,30"), ...queue }, "schedule.queue-drops-runs", "set missed to All"],
   ])("%j gets a warning, with and without the time", (fields, code, help) => {
     const spec = { name: "a", schedule: "0 9 * * *", ...fields };
     for (const found of [checkSchedule(spec), checkSchedule(spec, { now })]) {
@@ -114,6 +119,11 @@ describe("a setting that does not do what it seems to say", () => {
     interval(14),
     { ...interval(14), timezone: "UTC" },
     { ...interval(1.5), ...belgrade },
+    queue,
+    { ...seconds("30"), ...queue },
+    { ...interval(1), ...queue, missed: "All" } as const,
+    { ...interval(1), ...queue, missed: "Latest" } as const,
+    { ...interval(1), concurrencyPolicy: "Forbid" } as const,
   ])("%j is not one", (fields) => {
     expect(check(fields)).toEqual([]);
   });

@@ -115,6 +115,7 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   ),
   "run.exclusive": container('run-once: true, schedule: "0 3 * * *"'),
   "schedule.interval-of-days": `name: report\neverySeconds: 1209600\ntimezone: Europe/Berlin\n${template}\n`,
+  "schedule.queue-drops-runs": `name: report\neverySeconds: 15\nconcurrencyPolicy: Queue\n${template}\n`,
   "schedule.zero-deadline": `name: report\neverySeconds: 15\nstartingDeadlineSeconds: 0\n${template}\n`,
   "secret.service": container("secrets: [{name: tracker, env: TOKEN}]"),
   "shape.empty": container('schedule: ""'),

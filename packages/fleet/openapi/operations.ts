@@ -148,7 +148,7 @@ const CRONJOBS: Operations = {
   [`POST ${crons}/{name}/resume`]: {
     does: "Resumes a CronJob; `catchUp` also runs missed occurrences",
     body: requestSchema(resumeBody),
-    response: ref("CronJobView"),
+    response: ref("ResumeAnswer"),
   },
   [`POST ${crons}/{name}/trigger`]: {
     does: "Starts a run now; the same `id` starts only one",

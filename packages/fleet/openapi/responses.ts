@@ -15,6 +15,7 @@ import type {
   OutputPiece,
   OwnersView,
   PruneAnswer,
+  ResumeAnswer,
   RunView,
   SecretView,
   StepView,
@@ -57,6 +58,7 @@ export interface Responses {
   readonly SecretView: SecretView;
   readonly StepView: StepView;
   readonly TaskView: TaskView;
+  readonly ResumeAnswer: ResumeAnswer;
 }
 
 /** The responses of the dashboard's API. */

@@ -41,6 +41,7 @@ import type {
   PruneAnswer,
   PruneOptions,
   ReceiverResult,
+  ResumeAnswer,
   RunView,
   SecretView,
   StepView,
@@ -119,7 +120,7 @@ export interface MeshClient extends DashboardCalls {
     namespace: string,
     name: string,
     options?: { catchUp?: boolean | undefined },
-  ): Promise<CronJobView>;
+  ): Promise<ResumeAnswer>;
   triggerCronJob(
     namespace: string,
     name: string,

@@ -64,6 +64,7 @@ export type {
   PruneAnswer,
   PruneOptions,
   ReceiverResult,
+  ResumeAnswer,
   RunOrigin,
   RunView,
   ScheduledRunView,

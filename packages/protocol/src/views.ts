@@ -263,6 +263,12 @@ export interface ApplyAnswer {
   readonly nodes?: readonly string[];
 }
 
+/** A CronJob that was resumed. */
+export interface ResumeAnswer extends CronJobView {
+  /** The skipped occurrences, including those that were held before the suspension. */
+  readonly passedOver?: Interval;
+}
+
 /**
  * The response to a failed request. `code` does not change between releases, but `message` may.
  * `diagnostics` has the problems of a manifest.

@@ -1,11 +1,18 @@
+import type { Recurrence } from "@mesh/cron";
 import { type Diagnostic, problem } from "@mesh/input";
-import type { ScheduleSpec } from "../model/spec.ts";
+import { defaultMissed, type ScheduleSpec } from "../model/spec.ts";
 
 const DAY_SECONDS = 86_400;
 
-/** A warning for each valid setting that does not do what it seems to say. */
-export function ineffectiveSettings(spec: ScheduleSpec): readonly Diagnostic[] {
-  const found = [zeroDeadline(spec), intervalOfDays(spec)];
+/**
+ * A warning for each valid setting that does not do what it seems to say. `spec` is as written,
+ * without defaults, and `recurrence` is its parsed expression, which an interval lacks.
+ */
+export function ineffectiveSettings(
+  spec: ScheduleSpec,
+  recurrence: Recurrence | undefined,
+): readonly Diagnostic[] {
+  const found = [zeroDeadline(spec), intervalOfDays(spec), queueDropsRuns(spec, recurrence)];
   return found.flatMap((one) => (one ? { ...one, severity: "warning" } : []));
 }
 
@@ -30,4 +37,18 @@ function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagn
   const message = `everySeconds counts elapsed time, and does not follow the clocks of ${timezone}`;
   const help = `for a fixed local time, set a schedule such as "${example}" instead${fields}`;
   return problem("schedule.interval-of-days", "/everySeconds", message, { help });
+}
+
+function queueDropsRuns(
+  { concurrencyPolicy, missed }: ScheduleSpec,
+  recurrence: Recurrence | undefined,
+): Diagnostic | undefined {
+  if (concurrencyPolicy !== "Queue" || missed !== undefined) return undefined;
+  if (defaultMissed(recurrence) === "All") return undefined;
+  const timing = recurrence === undefined ? "an interval" : "several occurrences in a minute";
+  const message =
+    `missed defaults to Latest for ${timing}, ` +
+    "so Queue runs only the newest of the occurrences that wait";
+  const help = "set missed to All if every occurrence must run, or to Latest to accept this";
+  return problem("schedule.queue-drops-runs", "/concurrencyPolicy", message, { help });
 }

@@ -1,4 +1,4 @@
-import type { Timing } from "@mesh/cron";
+import type { Recurrence, Timing } from "@mesh/cron";
 import { checkObject, type Instant } from "@mesh/input";
 
 /**
@@ -75,6 +75,10 @@ export function limitOf(spec: ScheduleSpec): number {
   const limit = spec.missedScheduleLimit ?? DEFAULT_LIMIT;
   return limit > 0 ? limit : DEFAULT_LIMIT;
 }
+
+/** The default of `missed` for an expression, or for an interval, which has no recurrence. */
+export const defaultMissed = (recurrence: Recurrence | undefined): MissedRuns =>
+  recurrence === undefined || recurrence.seconds.length > 1 ? "Latest" : "All";
 
 /** Whether the days of the expression are counted from `startAt`. */
 export const hasCycle = (spec: Timing): boolean =>

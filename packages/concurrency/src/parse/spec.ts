@@ -26,6 +26,7 @@ import {
 import { MAX_SCHEDULE_NAME } from "../model/names.ts";
 import {
   DEFAULT_LIMIT,
+  defaultMissed,
   MAX_COUNT,
   MAX_CYCLE,
   MAX_LIMIT,
@@ -49,7 +50,6 @@ export function admitSpec(
   const { copy, problems, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0) throw new ScheduleSpecError(problems);
   const dates = [...new Set(copy.excludedDates)].sort();
-  const isFrequent = recurrence === undefined || recurrence.seconds.length > 1;
   return {
     name: copy.name,
     schedule: copy.schedule ?? "",
@@ -65,7 +65,7 @@ export function admitSpec(
     timezone: copy.timezone ?? "UTC",
     dst: copy.dst,
     concurrencyPolicy: copy.concurrencyPolicy ?? "Allow",
-    missed: copy.missed ?? (isFrequent ? "Latest" : "All"),
+    missed: copy.missed ?? defaultMissed(recurrence),
     missedScheduleLimit: copy.missedScheduleLimit ?? DEFAULT_LIMIT,
     ...defined("startingDeadlineSeconds", copy.startingDeadlineSeconds),
     suspended: copy.suspended ?? suspended,

@@ -45,7 +45,8 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    for (const found of [...checkTiming(manifest), ...ineffectiveSettings(manifest)]) {
+    const recurrence = admitted?.ok ? admitted.value : undefined;
+    for (const found of [...checkTiming(manifest), ...ineffectiveSettings(manifest, recurrence)]) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }

@@ -7,7 +7,7 @@ import {
   triggerName,
 } from "@mesh/concurrency";
 import { activeRun } from "@mesh/jobs";
-import type { CronJobView, DecisionView } from "@mesh/protocol";
+import type { CronJobView, DecisionView, ResumeAnswer } from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";
 import {
   factsOf,
@@ -55,12 +55,13 @@ export async function resumeCronJob(
   namespace: string,
   name: string,
   { catchUp = false }: { readonly catchUp?: boolean | undefined },
-) {
+): Promise<ResumeAnswer> {
   const record = await requireSchedule(fleet, namespace, name);
-  await fleet.scheduler.schedules.resume(record, catchUp);
+  const passedOver = await fleet.scheduler.schedules.resume(record, catchUp);
   const text = catchUp ? "is resumed with catch-up" : "is resumed";
   fleet.feed.emit(cronJobEvent(record, "cronjob.resumed", text));
-  return readCronJob(fleet, namespace, name);
+  const view = await readCronJob(fleet, namespace, name);
+  return passedOver === undefined ? view : { ...view, passedOver };
 }
 
 /** Starts a run now, whatever the concurrency policy. Repeating an id starts no second run. */

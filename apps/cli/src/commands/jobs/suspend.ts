@@ -1,3 +1,4 @@
+import type { Interval } from "@mesh/concurrency";
 import { type Command, Option } from "commander";
 import { allSchedules } from "../../client/all-schedules.ts";
 import { pauseLines } from "../../describe/pause.ts";
@@ -79,13 +80,20 @@ export function addSuspendCommands(program: Command, s: Surroundings): void {
           const run = async () => {
             const data = await context.client.resumeCronJob(own.namespace, name, { catchUp });
             const next = data.nextAt === undefined ? "" : `; next ${utcText(data.nextAt)}`;
-            return { data, lines: [`cronjob/${name} resumed${next}`] };
+            const skipped = data.passedOver === undefined ? [] : [skippedLine(data.passedOver)];
+            return { data, lines: [`cronjob/${name} resumed${next}`, ...skipped] };
           };
           return { name: `cronjob/${name}`, run };
         });
         await oneByOne(context, steps, "resumed");
       },
     );
+}
+
+function skippedLine({ count, countIsExact, firstAt, lastAt }: Interval): string {
+  if (firstAt === lastAt) return `  skipped 1 occurrence, at ${utcText(firstAt)}`;
+  const many = countIsExact ? `${count}` : `more than ${count}`;
+  return `  skipped ${many} occurrences, from ${utcText(firstAt)} to ${utcText(lastAt)}`;
 }
 
 function checkTargets(verb: string, names: readonly string[], all: boolean): void {

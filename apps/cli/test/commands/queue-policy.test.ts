@@ -1,0 +1,56 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { mesh } from "../support/mesh.ts";
+import { eventually, startTestServer, type TestServer, virtualClock } from "../support/server.ts";
+
+const at = (time: string): number => Date.parse(`2026-10-13T${time}Z`);
+const image = `docker.io/library/busybox@sha256:${"0123456789abcdef".repeat(4)}`;
+const time = virtualClock(at("12:00:30"));
+const queued = (name: string, fields: object): string =>
+  JSON.stringify({ name, concurrencyPolicy: "Queue", jobTemplate: { image }, ...fields });
+
+let server: TestServer;
+beforeAll(async () => {
+  server = await startTestServer({ now: time.now });
+});
+afterAll(() => server.stop());
+
+it.each([
+  [{ everySeconds: 3600 }, 1],
+  [{ schedule: "*/20 * * * * ?", dialect: "quartz" }, 1],
+  [{ everySeconds: 3600, missed: "Latest" }, 0],
+  [{ schedule: "0 * * * *" }, 0],
+])("validate and apply give Queue with %j %i warnings", async (fields, count) => {
+  const stdin = queued("ledger", fields);
+  const validated = await mesh(["validate", "-"], { stdin });
+  const applied = await server.mesh(["apply", "-f", "-", "--dry-run"], stdin);
+  for (const { out, err } of [validated, applied]) {
+    expect(`${out}${err}`.match(/schedule\.queue-drops-runs/g) ?? []).toHaveLength(count);
+  }
+});
+
+it("resume tells how many it skipped, with those held before the suspension (D2a)", async () => {
+  const names = ["text", "json", "kept"];
+  for (const name of names) {
+    await server.mesh(["apply", "-f", "-"], queued(name, { schedule: "* * * * *" }));
+  }
+  time.goTo(at("12:03:10"));
+  await server.restart();
+  for (const name of names) {
+    await eventually(() =>
+      server.client.job("default", `${name}-202610131201`).catch(() => undefined),
+    );
+  }
+  await server.mesh(["suspend", ...names]);
+  time.goTo(at("12:04:10"));
+  const resume = async (...argv: string[]) => (await server.mesh(["resume", ...argv])).out;
+  expect(await resume("text")).toContain(
+    "skipped 3 occurrences, from 2026-10-13T12:02:00Z to 2026-10-13T12:04:00Z",
+  );
+  expect(JSON.parse(await resume("json", "-o", "json"))).toMatchObject([
+    {
+      passedOver: { count: 3, countIsExact: true, firstAt: at("12:02"), lastAt: at("12:04") },
+    },
+  ]);
+  expect(await resume("kept", "--catch-up")).not.toContain("skipped");
+  expect(await resume("text")).not.toContain("skipped");
+});
