@@ -49,7 +49,7 @@ await main(async () => {
   }
 });
 
-/** Installs everything in `project`, and locks the libraries in `stacks`. Returns their versions. */
+/** Installs all in `project`, and locks the libraries in `stacks`. Returns their versions. */
 async function installNewest(project: string, stacks: string): Promise<readonly string[]> {
   const dependencies = newestRanges();
   const manifest = { name: "stacks", private: true, type: "module", dependencies };

@@ -50,7 +50,8 @@ export async function missingStepSecrets(
 async function withValues({ database }: Fleet, named: readonly Secret[]): Promise<Secret[]> {
   const unique = new Map(named.map(({ name, key }) => [`${name}/${key}`, { name, key }]));
   const text = `select name, key, value, updated_at as "updatedAt" from ${database.table("secrets")}
-    where namespace = '${STEP_NAMESPACE}' and name in (select i."name" from ${database.rows(NAME)} i)`;
+    where namespace = '${STEP_NAMESPACE}'
+      and name in (select i."name" from ${database.rows(NAME)} i)`;
   const items = [...new Set(named.map(({ name }) => name))].map((name) => ({ name }));
   const rows = (await database.run(text, [{ columns: NAME, items }])) as readonly Secret[];
   return [...unique.values()].map(
