@@ -180,6 +180,13 @@ const calls: readonly [string, (client: MeshClient) => Promise<unknown>, string,
   ["outputPage", (c) => c.outputPage("r1", { from: 2 }), "GET /v1/output/r1?from=2"],
   ["output", (c) => c.output("r1", { from: 2 }), "GET /v1/output/r1?from=2"],
   ["nodeTasks", (c) => c.nodeTasks("a"), "GET /v1/nodes/a/tasks"],
+  ["owners", (c) => c.owners(), "GET /v1/owners"],
+  [
+    "pruneCronJobs",
+    (c) => c.pruneCronJobs("t", { owner: "git", keep: ["a"] }),
+    "POST /v1/namespaces/t/prune",
+    { owner: "git", keep: ["a"] },
+  ],
   ["syncNode", (c) => c.syncNode("a"), "POST /v1/nodes/a/sync"],
   ["cordonNode", (c) => c.cordonNode("a", true), "PUT /v1/nodes/a", { cordoned: true }],
   [

@@ -1,6 +1,6 @@
 import { cannot } from "../errors/command-error.ts";
-import { type Named, parseNameOrContainer } from "../input/names.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { type Named, parseNameOrContainer } from "./names.ts";
 
 /** The given names, with each `cronjob/NAME` replaced by its active runs. Throws if it has none. */
 export async function withActiveRuns(

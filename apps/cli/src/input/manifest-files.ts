@@ -6,7 +6,6 @@ import { badInput, badText, cannot } from "../errors/command-error.ts";
 import { frameLines } from "../errors/report.ts";
 import { paintFor } from "../output/paint.ts";
 import { namesText } from "../output/table.ts";
-import type { Context } from "../runtime/command-context.ts";
 import type { Surroundings } from "../runtime/surroundings.ts";
 import { several } from "./options.ts";
 import { nameOfGiven, readGivenText } from "./text-files.ts";
@@ -129,18 +128,6 @@ export async function readGoodManifests(
   const warnings = read.flatMap((one) => framesOf(one, "warning"));
   for (const line of frameLines(warnings, paintFor(s.terminal))) s.terminal.err(line);
   return read.flatMap(({ file, manifests }) => manifests.map((manifest) => ({ file, manifest })));
-}
-
-/** The manifests as `apply` sends them: an imported CronJob can have an earlier name. */
-export async function resolveNames(
-  context: Context,
-  given: readonly GivenManifest[],
-): Promise<readonly GivenManifest[]> {
-  const hasPlacement = ({ manifest }: GivenManifest): boolean =>
-    manifest.kind === "CronJob" && manifest.jobTemplate.placement !== undefined;
-  if (!given.some(hasPlacement)) return given;
-  const { withStoredNames } = await import("../import/stored-names.ts");
-  return withStoredNames(context, given);
 }
 
 /** `1 error`, `3 errors`. */

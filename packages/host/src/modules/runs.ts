@@ -6,6 +6,7 @@ import {
   type SupervisorContext,
   supervise,
 } from "../containers/lifecycle.ts";
+import { withoutSecrets } from "../containers/mask-secrets.ts";
 import type { ContainerSpec } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
@@ -13,7 +14,6 @@ import { lastCharacters } from "../engine/output.ts";
 import { retry } from "../engine/retry.ts";
 import type { Journal, OpenRun, StopReason } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
-import { withoutSecrets } from "../tasks/secrets.ts";
 import type { ContainerSpecs } from "./container-spec.ts";
 import { recordEnd, startedReport } from "./run-records.ts";
 import type { StepSecrets } from "./step-secrets.ts";

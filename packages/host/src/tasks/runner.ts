@@ -8,13 +8,13 @@ import {
   supervise,
   type Work,
 } from "../containers/lifecycle.ts";
+import { withoutSecrets } from "../containers/mask-secrets.ts";
 import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
 import type { Journal, StopReason, TaskRecord } from "../journal/journal.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
-import { withoutSecrets } from "./secrets.ts";
 
 /** The tasks that the server has given to this node. */
 export interface Tasks {

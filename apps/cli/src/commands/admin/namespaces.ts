@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { nameOf } from "../../input/names.ts";
+import { nameOf } from "../../client/names.ts";
 import { examples } from "../../output/help.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";

@@ -1,10 +1,10 @@
 import type { TaskView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
+import { nameOf } from "../../client/names.ts";
 import { claimsOnNode, pathText } from "../../describe/claim.ts";
 import { cannot } from "../../errors/command-error.ts";
 import { parseSeconds } from "../../input/instants.ts";
-import { nameOf } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { namesText } from "../../output/table.ts";
 import { fromNow } from "../../output/times.ts";

@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { basename } from "node:path";
 import type { Command } from "commander";
+import { parseName } from "../../client/names.ts";
 import { usersOfSecret } from "../../client/secret-users.ts";
 import { badInput } from "../../errors/command-error.ts";
-import { parseName } from "../../input/names.ts";
 import { several } from "../../input/options.ts";
 import { encodingOf, readGivenFile } from "../../input/text-files.ts";
 import { examples } from "../../output/help.ts";

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { findByName } from "../../client/find-by-name.ts";
+import { parseName } from "../../client/names.ts";
 import { claimLines, claimsOnNode } from "../../describe/claim.ts";
 import { cronJobLines } from "../../describe/cron-job.ts";
 import { jobLines } from "../../describe/job.ts";
 import { moduleLines } from "../../describe/module.ts";
 import { nodeLines } from "../../describe/node.ts";
 import { recentEvents } from "../../follow/events.ts";
-import { parseName } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
 import type { Context } from "../../runtime/command-context.ts";

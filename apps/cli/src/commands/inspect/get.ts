@@ -1,11 +1,11 @@
 import type { RunView } from "@mesh/protocol";
 import type { Command } from "commander";
+import { nameOf, parseNameOrContainer, parseTargets } from "../../client/names.ts";
 import { claimColumns } from "../../describe/claim.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { newestEvent } from "../../follow/events.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
-import { nameOf, parseNameOrContainer, parseTargets } from "../../input/names.ts";
 import { parseResource } from "../../input/resources.ts";
 import {
   cronJobColumns,

@@ -10,10 +10,10 @@ import {
   type ModuleContainer,
   scheduledOf,
 } from "../../client/module-containers.ts";
+import { parseNameOrContainer } from "../../client/names.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { parseCount, parseSeconds } from "../../input/instants.ts";
-import { parseNameOrContainer } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { printable } from "../../output/paint.ts";
 import { type Column, tableLines } from "../../output/table.ts";

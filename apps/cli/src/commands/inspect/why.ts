@@ -7,6 +7,7 @@ import {
   parseRunId,
   scheduledOf,
 } from "../../client/module-containers.ts";
+import { parseNameOrContainer } from "../../client/names.ts";
 import { containerRunText, scheduledContainerLines } from "../../describe/container-runs.ts";
 import { decisionLines } from "../../describe/cron-job.ts";
 import { whyText } from "../../describe/job.ts";
@@ -14,7 +15,6 @@ import { pauseLines } from "../../describe/pause.ts";
 import { cannot } from "../../errors/command-error.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { parseCount } from "../../input/instants.ts";
-import { parseNameOrContainer } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { printable, printableLine } from "../../output/paint.ts";
 import { utcText } from "../../output/times.ts";

@@ -6,6 +6,7 @@ import { describeChanges, valueLines } from "../../describe/changes.ts";
 import { badInput, CommandError } from "../../errors/command-error.ts";
 import { frameLines, refused } from "../../errors/report.ts";
 import { nameOfJob } from "../../follow/job.ts";
+import { resolveNames } from "../../import/resolve-names.ts";
 import {
   fileOption,
   filesOf,
@@ -14,7 +15,6 @@ import {
   manifestName,
   readGoodManifests,
   recursiveOption,
-  resolveNames,
   unpinnedFrames,
 } from "../../input/manifest-files.ts";
 import { examples } from "../../output/help.ts";

@@ -1,16 +1,16 @@
 import type { Command } from "commander";
+import { parseTargets } from "../../client/names.ts";
 import { pathText } from "../../describe/claim.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { isNotFound } from "../../errors/report.ts";
+import { resolveNames } from "../../import/resolve-names.ts";
 import {
   fileOption,
   type GivenFiles,
   manifestName,
   readGoodManifests,
   recursiveOption,
-  resolveNames,
 } from "../../input/manifest-files.ts";
-import { parseTargets } from "../../input/names.ts";
 import { parseResource, singular } from "../../input/resources.ts";
 import { examples } from "../../output/help.ts";
 import { printable } from "../../output/paint.ts";

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { type StaleService, staleLines, staleServices } from "../../describe/stale-services.ts";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
+import { resolveNames } from "../../import/resolve-names.ts";
 import {
   fileOption,
   filesOf,
@@ -13,7 +14,6 @@ import {
   manifestName,
   readGoodManifests,
   recursiveOption,
-  resolveNames,
 } from "../../input/manifest-files.ts";
 import { examples } from "../../output/help.ts";
 import { lineDiff, paintDiff } from "../../output/line-diff.ts";

@@ -1,11 +1,11 @@
 import { triggerName } from "@mesh/concurrency";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
+import { parseName } from "../../client/names.ts";
 import { badInput, cannot } from "../../errors/command-error.ts";
 import { nameOfJob, runToEnd } from "../../follow/job.ts";
 import { type SignalChoice, signalOption } from "../../follow/signals.ts";
 import { parseCount, parsePast } from "../../input/instants.ts";
-import { parseName } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { bothTexts } from "../../output/times.ts";
 import { oneByOne, type Step } from "../../runtime/batch.ts";

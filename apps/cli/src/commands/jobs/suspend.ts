@@ -1,10 +1,10 @@
 import type { Interval } from "@mesh/concurrency";
 import { type Command, Option } from "commander";
 import { allSchedules } from "../../client/all-schedules.ts";
+import { parseName } from "../../client/names.ts";
 import { pauseLines } from "../../describe/pause.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { parseFuture } from "../../input/instants.ts";
-import { parseName } from "../../input/names.ts";
 import { examples } from "../../output/help.ts";
 import { namesText } from "../../output/table.ts";
 import { utcText } from "../../output/times.ts";

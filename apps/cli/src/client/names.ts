@@ -1,9 +1,15 @@
-import { containersOf } from "../client/module-containers.ts";
 import { badInput } from "../errors/command-error.ts";
 import { isNotFound } from "../errors/report.ts";
+import {
+  ALL_RESOURCES,
+  parseResource,
+  type Resource,
+  resourceOf,
+  singular,
+} from "../input/resources.ts";
 import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
-import { ALL_RESOURCES, parseResource, type Resource, resourceOf, singular } from "./resources.ts";
+import { containersOf } from "./module-containers.ts";
 
 /** A name from the command line. */
 export interface Named<R extends Resource> {
