@@ -26,7 +26,7 @@ const containers = fc.option(
   fc.record({
     kind: fc.constantFrom(...KINDS),
     edition: fc.constantFrom("1", "2"),
-    source: fc.constantFrom(...DIRECTORIES, `${ROOT}/db/wal/undeclared`),
+    source: fc.constantFrom(...DIRECTORIES, ...FILES, `${ROOT}/db/wal/undeclared`),
   }),
 );
 
@@ -44,7 +44,8 @@ const versions = fc
       ...specs.flatMap((spec, index) => {
         if (spec === null) return [];
         const { kind, edition, source } = spec;
-        const isValid = directories.some((path) => isWithin(source, path));
+        const exists = !FILES.includes(source) || files.includes(source);
+        const isValid = exists && directories.some((path) => isWithin(source, path));
         const volumes = isValid ? [{ source, target: "/data" }] : [];
         const fields = { name: `c${index}`, image: IMAGE, command: [edition], volumes };
         return [{ type: "container", ...fields, ...kind }];
@@ -85,6 +86,7 @@ function createHost() {
       if (resource.type === "file") disk.set(resource.path, fails ? "half" : resource.content);
       if (resource.type === "directory" && !fails) makeDirectory(resource.path);
       if (fails || resource.type !== "container") return;
+      // The generator lists files first, so a file that is mounted has been written.
       for (const { source } of resource.volumes) makeDirectory(source);
       if (step.action === "runOnce") finished.push(`${resource.name} ${resource.hash}`);
       else active.set(resource.name, resource.hash);
@@ -97,7 +99,8 @@ const resourcesOf = ({ modules }: HostDeclaration) => modules.flatMap((one) => o
 /** The directories that a declaration declares or mounts. */
 const directoriesOf = (declaration: HostDeclaration) =>
   resourcesOf(declaration).flatMap((one) => {
-    if (one.type === "container") return one.volumes.map(({ source }) => source);
+    const sources = one.type === "container" ? one.volumes.map(({ source }) => source) : [];
+    if (sources.length > 0) return sources.filter((source) => !FILES.includes(source));
     return one.type === "directory" ? [one.path] : [];
   });
 

@@ -163,7 +163,8 @@ function userOf(reporter: Reporter, path: Path, { user, isImmutable }: Owner): P
     const message = `--user is not applied to a one-off Job: its pod ${effect}`;
     return mayCorrect(reporter, isImmutable, { code, path, message }) ? user : undefined;
   }
-  const flags = `--user UID:GID${isImmutable ? " --accept kubernetes.immutable" : ""}`;
+  const accept = " --accept kubernetes.immutable, unless the Job already exists";
+  const flags = `--user UID:GID${isImmutable ? accept : ""}`;
   reporter.warn(code, path, {
     message: `the pod ${effect}`,
     help: `give a user id and group id: ${flags}`,

@@ -166,7 +166,7 @@ function runOnceJob(reporter: Reporter, part: Part): object {
   const name = `${part.name}-${part.container.hash.slice(0, 8)}`;
   // The name hashes only the container, while the mounts also depend on the module's files.
   if (part.container.volumes.length > 0) {
-    reporter.warn("kubernetes.immutable", [...part.path, "volumes"], {
+    reporter.warn("kubernetes.run-once", [...part.path, "volumes"], {
       message: 'after you add, remove or move a file, apply can fail with "field is immutable"',
       help: `then leave this Job out, or run the step again: kubectl delete job ${name}`,
     });

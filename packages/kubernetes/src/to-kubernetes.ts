@@ -13,7 +13,10 @@ export interface KubernetesOptions {
   readonly user?: PodUser | undefined;
   /** The name of a PersistentVolumeClaim for each directory of a module, by its path. */
   readonly claims?: Readonly<Record<string, string>> | undefined;
-  /** Codes of errors that you accept, such as `kubernetes.and-days`. They become warnings. */
+  /**
+   * Codes of errors that you accept, such as `kubernetes.and-days`. They become warnings.
+   * `kubernetes.immutable` instead allows corrections that change a Job's pod template.
+   */
   readonly accept?: readonly string[] | undefined;
 }
 

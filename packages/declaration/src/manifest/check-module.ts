@@ -45,7 +45,7 @@ function checkStepOrder(findings: Findings, resources: readonly ModuleResource[]
       code: "run.before-file",
       severity: "warning",
       path: ["resources", index, "name"],
-      message: `it runs before ${quote(file.path)} in its volume is written`,
+      message: `it can run before ${quote(file.path)} in its volume is written`,
       help: "list the file before the container",
     });
   });

@@ -63,8 +63,14 @@ export const blockedStepKey = ({ node, module, container }: Step): string =>
 
 /** Whether the node still has the step. A held node can have steps that the server lacks. */
 export const schedules = (node: NodeRecord, { module, container }: Step): boolean =>
-  holdOf(node)?.agent?.modules?.some((one) => one.module === module) ||
+  mayHaveNewer(node, module) ||
   containersOf(node, module).some((one) => one.name === container && "schedule" in one);
+
+/** An older agent does not report its modules. */
+function mayHaveNewer(node: NodeRecord, module: string): boolean {
+  const agent = holdOf(node)?.agent;
+  return agent !== undefined && (agent.modules?.some((one) => one.module === module) ?? true);
+}
 
 /** The row of `container_runs` with this key, unless the node no longer schedules the step. */
 export async function findStepRun(
