@@ -169,7 +169,7 @@ export function warnOfSkip(reporter: Reporter, path: Path, deadlineSeconds?: num
       message:
         `Kubernetes skips runs by a deadline of ${SHORTEST_DEADLINE_SECONDS} s, ` +
         "so a run is also lost if its controller is that late",
-      help: "give the CronJob a longer startingDeadlineSeconds if a late run is better than none",
+      help: "if a late run is better than none, raise the exported startingDeadlineSeconds",
     });
     return;
   }

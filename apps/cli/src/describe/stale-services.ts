@@ -65,6 +65,6 @@ export function staleLines(stale: readonly StaleService[]): readonly string[] {
         `warning: service ${service} is not restarted for the change of ${files.join(", ")}`,
       ),
     ),
-    "to restart one, change it too, as by raising a variable REVISION, and list it after its files",
+    "to restart one, change it too, such as a variable REVISION; it must come after its files",
   ];
 }

@@ -61,8 +61,9 @@ export function createContainerSpecs({
       const mounts = resource.volumes.map(({ source, target, readOnly }): Mount => {
         const file = declaredFile(journal, module, source);
         if (file === undefined) files.ensureVolume(source, user);
-        // The container may be listed before the file.
-        else if (!files.exists(source, "file")) files.writeFile(source, { ...file, owner: user });
+        else if (!files.exists(source, "file") || isAhead(journal, container, file)) {
+          files.writeFile(source, { ...file, owner: user });
+        }
         return { source: files.hostPath(source), target, readOnly, isManaged: true };
       });
       return {
@@ -77,6 +78,11 @@ export function createContainerSpecs({
       };
     },
   };
+}
+
+/** Whether a run-once step is listed before a file whose new content it must get. */
+function isAhead(journal: Journal, { module, resource }: ModuleContainer, file: HostFile): boolean {
+  return resource["run-once"] && journal.applied(module).every(({ hash }) => hash !== file.hash);
 }
 
 function declaredFile(journal: Journal, module: string, path: string): HostFile | undefined {

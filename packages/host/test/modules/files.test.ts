@@ -69,6 +69,22 @@ describe("a volume that is one declared file", () => {
     expect(readFileSync(on(source), "utf8")).toBe("x\n");
   });
 
+  it("has its new content when a run-once step that is listed before it starts", async () => {
+    const seen: string[] = [];
+    const behave = () => {
+      seen.push(readFileSync(on(source), "utf8"));
+      return { afterMs: 10 };
+    };
+    const world = createWorld({ files, behave });
+    await world.start();
+    for (const version of ["1", "2"]) {
+      const step = { ...web, "run-once": true, command: [version] };
+      await world.declare(moduleOf("kometa", DIRECTORY, step, file(source, version)));
+      await world.clock.advance(1000);
+    }
+    expect(seen).toEqual(["1", "2"]);
+  });
+
   it("is written again if a link has taken its place", async () => {
     const world = createWorld({ files, now: "12:00:30" });
     await world.start();
