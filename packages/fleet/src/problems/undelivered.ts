@@ -21,7 +21,7 @@ export async function failingReceivers(
     `select name, failing_since, failure,
         (select count(*) from ${database.table("messages")}
           where receiver = r.name and count > 0) as queued
-      from ${database.table("receivers")} r where failing_since <= $1`,
+      from ${database.table("receivers")} r where failing_since <= $1 order by name`,
     [scheduler.now() - graceMs],
   );
   return receivers.flatMap(({ name, label }) => {
