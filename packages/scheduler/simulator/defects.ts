@@ -71,7 +71,7 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "worker/pauses",
     "worker.releaseReserved((record) => isPausedSince(worker, before, record));",
   ),
-  "ended-schedule-blocks-sync": inScheduler("api/sync", ", { allowEnded: true }"),
+  "ended-schedule-blocks-sync": inScheduler("schedules/owners", ", { allowEnded: true }"),
   "history-limit-exceeded": inScheduler(
     "stores/custom/fallbacks",
     "store.listOldRuns?.(filter) ?? ",

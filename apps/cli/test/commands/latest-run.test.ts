@@ -194,7 +194,7 @@ it("a scheduled container's latest run is kept until its module is unassigned", 
     expect((await scene.cli("logs module media")).out).toContain("run 2");
   }
   expect(await scene.mesh.runs({ module: "media" })).toHaveLength(1);
-  expect(scene.inbox.got.map(({ type }) => type)).toEqual(["container-failed"]);
+  expect(scene.inbox.got.map(({ type }) => type)).toEqual(Array(2).fill("container-failed"));
   await scene.cli("unassign media --node a");
   await age(scene, 0);
   expect([...(await scene.mesh.runs({ module: "media" })), ...(await outputs(scene))]).toEqual([]);

@@ -1,3 +1,4 @@
+import { AGENT_PROTOCOL } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { nodeRequest } from "../../../../packages/fleet/test/support/harness.ts";
 import {
@@ -64,6 +65,7 @@ const scanMisses = (scene: Scene) =>
     reason: "it was missed",
   });
 async function scanHangs(scene: Scene) {
+  await scene.mesh.register({ ...nodeRequest("a"), protocol: AGENT_PROTOCOL });
   const skip = {
     outcome: "skipped",
     occurrenceAt: NOON + 2 * MINUTE,

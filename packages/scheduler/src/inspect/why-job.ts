@@ -44,13 +44,9 @@ export async function explainJobWait(
   }
   const waits = waitsOf(record, store.now());
   if (waits.length > 0) {
-    if (!(await isWaitOver(store, record, store.now()))) {
-      return explainWaits(store, record, waits, dueAt);
-    }
-    return {
-      reason: "snoozed",
-      message: `${id} waits for a worker to notice that its wait is over`,
-    };
+    const wait = await explainWaits(store, record, waits, dueAt);
+    if (!(await isWaitOver(store, record, store.now()))) return wait;
+    return { ...wait, message: `${id} waits for a worker to notice that its wait is over` };
   }
   const { job } = readJob(record);
   if (startWindowMs(readJob(record)) === 0) {
