@@ -1,5 +1,6 @@
 # Publishes to npm when a version tag is pushed: docs/internals/releasing.md.
 # npm trusts this workflow by its file name and environment, so it holds no token.
+# manual.yml follows it by the name below.
 name: Release
 
 on:

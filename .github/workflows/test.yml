@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The upgrade tests build earlier releases from the history.
+          # The upgrade tests and the previous release's tests read commits from the history.
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v3
       - name: Give the checkout to root, as Git requires

@@ -2,13 +2,14 @@
 import { join } from "node:path";
 import { linkProblems, siteProblems } from "./checks/links.ts";
 import { exemptionProblems, testedElsewhere } from "./checks/tested-elsewhere.ts";
+import { base } from "./hosting.ts";
 import { readPages, repositoryFiles, root } from "./markdown.ts";
 import { sidebarProblems } from "./sidebar.ts";
 
 const checks: Record<string, () => string[] | Promise<string[]>> = {
   sidebar: () => sidebarProblems(readPages("docs/")),
   markdown: () => linkProblems(readPages(), repositoryFiles()),
-  site: () => siteProblems(join(root, "docs/.vitepress/dist")),
+  site: () => siteProblems(join(root, "docs/.vitepress/dist"), base),
   examples: checkExamples,
 };
 

@@ -1,5 +1,6 @@
 import { slug } from "github-slugger";
 import { defineConfig, type MarkdownRenderer } from "vitepress";
+import { base } from "./hosting.ts";
 import { copyLinkedFiles, publicDir, rewriteFileLinks } from "./linked-files.ts";
 import { readPages } from "./markdown.ts";
 import { buildSidebar } from "./sidebar.ts";
@@ -8,6 +9,7 @@ const pages = readPages("docs/");
 copyLinkedFiles(pages);
 
 export default defineConfig({
+  base,
   title: "Mesh",
   description: "Background Jobs and cron schedules for Node.js, on PostgreSQL or SQLite.",
   head: [["link", { rel: "icon", href: "data:," }]],
@@ -28,6 +30,8 @@ export default defineConfig({
       { text: "Library", link: "/library/quickstart", activeMatch: "^/library/" },
       { text: "Fleet", link: "/fleet/quickstart", activeMatch: "^/fleet/" },
       { text: "API", link: "/reference/api/", activeMatch: "^/reference/api/" },
+      // A target keeps the client-side router from treating the tester as one of its pages.
+      { text: "Cron tester", link: "/try-an-expression.html", target: "_blank" },
       { text: "Limits", link: "/reference/limits" },
     ],
     sidebar: buildSidebar(pages),

@@ -1,12 +1,16 @@
 // Pages link to examples, deployment files and source files by relative path. The site carries a
-// copy of each, so those links need no repository address.
+// copy of each, so those links need no repository address. If there is one, a link that leaves
+// docs/ leads to the git host instead, which renders a README and highlights code.
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import type { MarkdownRenderer } from "vitepress";
+import { sourceUrl } from "./hosting.ts";
 import { type Page, repositoryFiles, resolveLink, root } from "./markdown.ts";
 
 export const publicDir: string = join(root, "docs/.vitepress/generated/public");
 const files = repositoryFiles();
+/** Always copied, to the address that the packages link: scripts/release/site.ts. */
+const TESTER = "docs/try-an-expression.html";
 
 /** Copies every linked file to the public folder, and writes a listing for each linked folder. */
 export function copyLinkedFiles(pages: readonly Page[]): void {
@@ -14,8 +18,8 @@ export function copyLinkedFiles(pages: readonly Page[]): void {
   const targets = pages.flatMap(({ path, links }) =>
     links.flatMap((link) => resolveLink(path, link)?.path ?? []),
   );
-  for (const path of new Set(targets)) {
-    if (pageOf(path) !== undefined) continue;
+  for (const path of new Set([TESTER, ...targets])) {
+    if (pageOf(path) !== undefined || hostedAddress(path, sourceUrl) !== undefined) continue;
     if (files.includes(path)) copyFile(path);
     else copyFolder(path);
   }
@@ -27,14 +31,25 @@ export function rewriteFileLinks(markdown: MarkdownRenderer): void {
     const from = `docs/${env.relativePath}`;
     for (const token of tokens.flatMap(({ children }) => children ?? [])) {
       const href = token.attrGet("href");
-      const path = href === null ? undefined : resolveLink(from, href)?.path;
-      if (path === undefined || pageOf(path) === path) continue;
-      const page = pageOf(path);
-      token.attrSet("href", posix.relative(posix.dirname(from), page ?? `docs/${copyOf(path)}`));
+      const link = href === null ? undefined : resolveLink(from, href);
+      if (link === undefined || pageOf(link.path) === link.path) continue;
+      const page = pageOf(link.path);
+      const local = posix.relative(posix.dirname(from), page ?? `docs/${copyOf(link.path)}`);
+      token.attrSet("href", hostedAddress(link.path, sourceUrl, link.anchor) ?? local);
       // A target keeps the client-side router from treating the file as a page.
       if (page === undefined) token.attrSet("target", "_blank");
     }
   });
+}
+
+/** Where the git host shows a file outside docs/. Undefined if the site must carry the file. */
+export function hostedAddress(
+  path: string,
+  host: string | undefined,
+  anchor = "",
+): string | undefined {
+  if (host === undefined || `${path}/`.startsWith("docs/")) return undefined;
+  return host + path + (anchor && `#${anchor}`);
 }
 
 function pageOf(path: string): string | undefined {
@@ -45,6 +60,7 @@ function pageOf(path: string): string | undefined {
 
 /** Browsers display `.txt` where they would download `.yaml`, and servers hide dot files. */
 function copyOf(path: string): string {
+  if (path === TESTER) return posix.basename(path);
   const copy = `files/${path}`.replaceAll("/.", "/dot-");
   if (!files.includes(path)) return `${copy}/index.html`;
   return /\.(html|json|png|svg)$/.test(path) ? copy : `${copy}.txt`;

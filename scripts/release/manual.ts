@@ -1,5 +1,6 @@
 // Which files of the manual a package ships, and where their links lead once they are packed.
 import { posix } from "node:path";
+import { addressOnSite } from "./site.ts";
 
 const PURE = ["install.md", "pure/index.md", "concepts/glossary.md"];
 const SERVICE = [
@@ -86,6 +87,18 @@ export interface Packing {
   readonly shipped: readonly string[];
   /** The address of the release's files on a git host, ending in a slash. */
   readonly webRoot: string | undefined;
+  /** The address of the manual's site, ending in a slash. */
+  readonly site: string | undefined;
+}
+
+/** A link or an image whose target is in the repository. */
+export interface Link {
+  readonly isImage: boolean;
+  readonly text: string;
+  /** The target, relative to the repository. */
+  readonly path: string;
+  /** Empty, or with its `#`. */
+  readonly anchor: string;
 }
 
 /** A code block, a code span, or a link or image whose text may hold code spans. */
@@ -93,23 +106,36 @@ const TOKEN = /^ *```.*?^ *```|`[^`\n]*`|(!?)\[((?:[^[\]`]|`[^`\n]*`)*)\]\(([^\s
 
 /**
  * The page with links that work in its package. A link to a file that is not shipped leads to the
- * git host, or becomes plain text if there is none.
+ * site if that has it as a page, otherwise to the git host. Without either, it becomes plain text.
  */
-export function relink(markdown: string, { source, target, shipped, webRoot }: Packing): string {
-  return markdown.replace(TOKEN, (token, isImage: string, text: string, link?: string) => {
-    if (link === undefined || /^(#|[a-z]+:)/.test(link)) return token;
-    const [file = ""] = link.split("#");
-    const anchor = link.slice(file.length);
-    const path = posix.join(posix.dirname(source), file);
+export function relink(markdown: string, packing: Packing): string {
+  const { source, target, shipped, webRoot, site } = packing;
+  return replaceLinks(markdown, source, ({ isImage, text, path, anchor }) => {
+    const label = `${isImage ? "!" : ""}[${text}]`;
     const isShipped = shipped.some((one) =>
       one.endsWith("/") ? `${path}/`.startsWith(one) : path === one,
     );
     // The registry's website shows a README without the files beside it.
     if (isShipped && (target !== "README.md" || webRoot === undefined)) {
-      return `${isImage}[${text}](${posix.relative(posix.dirname(target), path) || "."}${anchor})`;
+      return `${label}(${posix.relative(posix.dirname(target), path) || "."}${anchor})`;
     }
     if (webRoot === undefined) return isImage ? "" : text;
-    return `${isImage}[${text}](${webRoot}${path}${isImage ? "?raw=true" : anchor})`;
+    const address = (site && addressOnSite(site, path)) ?? webRoot + path;
+    return `${label}(${address}${isImage ? "?raw=true" : anchor})`;
+  });
+}
+
+/** Replaces each relative link of the page at `source`, unless `replace` returns `undefined`. */
+export function replaceLinks(
+  markdown: string,
+  source: string,
+  replace: (link: Link) => string | undefined,
+): string {
+  return markdown.replace(TOKEN, (token, mark: string, text: string, link?: string) => {
+    if (link === undefined || /^(#|[a-z]+:)/.test(link)) return token;
+    const [file = ""] = link.split("#");
+    const path = posix.join(posix.dirname(source), file);
+    return replace({ isImage: mark === "!", text, path, anchor: link.slice(file.length) }) ?? token;
   });
 }
 

@@ -1,5 +1,6 @@
 // `npm run release:rehearse -- [--keep]`: follows docs/internals/releasing.md in a clone of the
-// last commit, with a temporary registry on loopback, then installs and uses the result.
+// last commit, with a temporary registry on loopback, installs and uses the result, and then
+// releases a second version.
 // With --keep, it then leaves the registry running, and the clone in place.
 import { chmodSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,14 +19,16 @@ import {
   type Runtime,
   withVariables,
 } from "./rehearsal/checks.ts";
-import {
-  checkRefusal,
-  checkTag,
-  cloneForRelease,
-  followFirstRelease,
-} from "./rehearsal/first-release.ts";
 import { examplesOf } from "./rehearsal/readme.ts";
 import { type Registry, startRegistry } from "./rehearsal/registry.ts";
+import {
+  addChangeset,
+  checkFirstTag,
+  checkRefusal,
+  checkSecondTag,
+  cloneForRelease,
+  followSection,
+} from "./rehearsal/releases.ts";
 import { stopServices } from "./rehearsal/services.ts";
 import { publicWorkspaces, readManifest, root } from "./workspaces.ts";
 
@@ -62,11 +65,16 @@ await main(async () => {
   const npm12 = await findNpm12();
   const registry = await startRegistry({ cwd: tools, env }, SCOPE);
   const clone = await cloneForRelease(withVariables({ cwd: scratch, env }, cache), registry);
-  await step("the steps of releasing.md", () => followFirstRelease(clone, npm12.PATH));
+  await step("the first release", () => followSection(clone, "The first release", npm12.PATH));
   if (process.exitCode !== 1) {
-    await step("the tag's workflow finds every package published", () => checkTag(clone, names));
+    await step("the first tag's workflow needs no login", () => checkFirstTag(clone, names));
     await step("a pending changeset is refused", () => checkRefusal(clone));
     await checkInstalls(clone, registry, npm12);
+    await step("the second release, which its tag's workflow publishes", async () => {
+      await addChangeset(clone);
+      await followSection(clone, "The second release", npm12.PATH);
+      await checkSecondTag(clone, names);
+    });
   }
   if (values.keep) await keepRunning(clone, registry);
 });

@@ -13,6 +13,7 @@ import { join, resolve, sep } from "node:path";
 import { npmCommand } from "../child-process.mjs";
 import { run } from "./command.ts";
 import { relink, shippedDocuments, webRootOf, withoutUnpublished } from "./manual.ts";
+import { homepageOf, siteOf } from "./site.ts";
 import { publicWorkspaces, repositoryUrl, root, type Workspace } from "./workspaces.ts";
 
 export interface Tarball {
@@ -72,6 +73,7 @@ export function publishedManifest(
 ): string {
   const published = {
     ...manifest,
+    homepage: homepageOf(folder, siteOf(url)),
     repository: url === undefined ? undefined : { type: "git", url, directory: folder },
     files: [...new Set([...(manifest.files ?? []), ...STANDARD_FILES, NOTICES, "docs"])],
     scripts: undefined,
@@ -87,7 +89,7 @@ function stage(workspace: Workspace, staging: string): string {
   for (const name of patterns.map((pattern) => pattern.replace(/\/.*/, ""))) {
     cpSync(join(root, workspace.folder, name), join(target, name), { recursive: true });
   }
-  stageManual(workspace, target);
+  stageManual(workspace, target, repositoryUrl());
   writeFileSync(join(target, "package.json"), publishedManifest(workspace, repositoryUrl()));
   const notices = bundledPackages(workspace).map(licenseOf).join("\n\n");
   if (notices !== "") writeFileSync(join(target, NOTICES), notices);
@@ -95,16 +97,23 @@ function stage(workspace: Workspace, staging: string): string {
 }
 
 /** Writes the workspace's pages into `target`, as they must read once it is published. */
-export function stageManual({ folder, manifest }: Workspace, target: string): void {
+export function stageManual(
+  { folder, manifest }: Workspace,
+  target: string,
+  url: string | undefined,
+): void {
   for (const name of STANDARD_FILES) cpSync(join(root, folder, name), join(target, name));
   const shipped = shippedDocuments(folder);
   for (const path of shipped) cpSync(join(root, path), join(target, path), { recursive: true });
-  const webRoot = webRootOf(repositoryUrl(), manifest.version);
+  const addresses = { webRoot: webRootOf(url, manifest.version), site: siteOf(url) };
   const pages = readdirSync(target, { recursive: true, encoding: "utf8" }).map(withSlashes);
   for (const page of pages.filter((path) => path.endsWith(".md"))) {
     const source = page.startsWith("docs/") ? page : `${folder}/${page}`;
     const text = withoutUnpublished(readFileSync(join(target, page), "utf8"));
-    writeFileSync(join(target, page), relink(text, { source, target: page, shipped, webRoot }));
+    writeFileSync(
+      join(target, page),
+      relink(text, { source, target: page, shipped, ...addresses }),
+    );
   }
 }
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { listFiles } from "../checks/source-tree.mjs";
 import { relink, UNPUBLISHED_PAGES, webRootOf, withoutUnpublished } from "../release/manual.ts";
 import { parseRegistry, parseRepository, releaseProblems } from "../release/preflight.ts";
-import { firstReleaseCommands } from "../release/rehearsal/first-release.ts";
+import { commandsOf } from "../release/rehearsal/releases.ts";
 import { parseScope, renameScope } from "../release/rename-scope.ts";
 import { checkSize, otherVersions, publishedManifest, stageManual } from "../release/tarballs.ts";
 import { allWorkspaces, publicWorkspaces, readManifest } from "../release/workspaces.ts";
@@ -40,12 +40,21 @@ describe("a release", () => {
 
   it("is rehearsed with the page's commands, and only against the given registry", () => {
     const page = readFileSync(join(repository, "docs/internals/releasing.md"), "utf8");
-    expect(firstReleaseCommands(page)).toContain('npm run release:scope -- "$SCOPE"\n');
+    expect(commandsOf(page, "The first release")).toContain('npm run release:scope -- "$SCOPE"\n');
     const elsewhere = page.replace(
       'release -- --registry "$REGISTRY"',
       "release -- --registry URL",
     );
-    expect(() => firstReleaseCommands(elsewhere)).toThrow("--registry URL");
+    expect(() => commandsOf(elsewhere, "The first release")).toThrow("--registry URL");
+  });
+
+  it("creates npm's trust, which expires unused, just before the first tag that needs it", () => {
+    const page = readFileSync(join(repository, "docs/internals/releasing.md"), "utf8");
+    expect(commandsOf(page, "The first release").join("")).not.toContain("npm trust");
+    expect(commandsOf(page, "The second release").slice(-2)).toEqual([
+      expect.stringContaining("npm trust github"),
+      expect.stringContaining('git push origin "$TAG"'),
+    ]);
   });
 
   it("publishes dependencies first, and refuses a private one", () => {
@@ -121,26 +130,31 @@ describe("a packed page", () => {
   const readme = { source: "packages/cron/README.md", target: "README.md", shipped };
   const webRoot = webRootOf("git+https://github.com/acme/jobs.git", "1.2.3");
   const WEB = "https://github.com/acme/jobs/blob/v1.2.3";
+  const site = "https://acme.github.io/jobs/";
 
   it.each([
     [page, "[`a[0]`](cron.md#x)", "[`a[0]`](cron.md#x)", "[`a[0]`](cron.md#x)"],
     [page, "[a](../operate/)", "[a](../operate)", "[a](../operate)"],
-    [page, "[a](jobs.md#x)", "a", `[a](${WEB}/docs/pure/jobs.md#x)`],
+    [page, "[a](jobs.md#x)", "a", `[a](${site}pure/jobs.html#x)`],
+    [page, "[a](../reference/api/index.md)", "a", `[a](${site}reference/api/)`],
+    [page, "[a](../try-an-expression.html)", "a", `[a](${site}try-an-expression.html)`],
+    [page, "[a](../../apps/cli/README.md#x)", "a", `[a](${WEB}/apps/cli/README.md#x)`],
+    [page, "[a](../examples/job.yaml)", "a", `[a](${WEB}/docs/examples/job.yaml)`],
     [page, "![a](../a.png)", "", `![a](${WEB}/docs/a.png?raw=true)`],
     [
       readme,
       "[a](../../docs/pure/cron.md)",
       "[a](docs/pure/cron.md)",
-      `[a](${WEB}/docs/pure/cron.md)`,
+      `[a](${site}pure/cron.html)`,
     ],
   ])("keeps, drops or redirects a link: %#", (where, link, alone, hosted) => {
-    expect(relink(link, { ...where, webRoot: undefined })).toBe(alone);
-    expect(relink(link, { ...where, webRoot })).toBe(hosted);
+    expect(relink(link, { ...where, webRoot: undefined, site: undefined })).toBe(alone);
+    expect(relink(link, { ...where, webRoot, site })).toBe(hosted);
   });
 
   it.each(["`list[0](x)`", "```js\nlist[0](x)\n```", "[a](#x)", "[a](https://example.org)"])(
     "leaves %j as it is",
-    (text) => expect(relink(text, { ...page, webRoot })).toBe(text),
+    (text) => expect(relink(text, { ...page, webRoot, site })).toBe(text),
   );
 });
 
@@ -170,7 +184,7 @@ describe("the notice that the packages are unpublished", () => {
 
   it.each(publicWorkspaces())("is on no packed page of $folder", (one) => {
     const target = plant({});
-    stageManual(one, target);
+    stageManual(one, target, undefined);
     const files = readdirSync(target, { recursive: true, encoding: "utf8" });
     const pages = files.filter((path) => path.endsWith(".md"));
     expect(pages).toContain(join("docs", "install.md"));
@@ -194,7 +208,11 @@ it("each row of figures in the README is a row of the benchmarks", () => {
     readFileSync(join(repository, page), "utf8")
       .replace(/\*| \([^)]*\)/g, "")
       .match(/(?<=^\|[^|]*)(\| [\d–][^|]*){4}/gm) ?? [];
-  const quoted = rowsOf("README.md");
+  const [cron, ...quoted] = rowsOf("README.md");
+  const page = readFileSync(join(repository, "docs/reference/benchmarks/index.md"), "utf8");
+  const [, mesh, croner, parser, , , nodeCron] =
+    /^\| next, Belgrade `0 9.*/m.exec(page)?.[0].split(" | ") ?? [];
+  expect(cron).toBe(`| ${mesh} | ${croner} | ${parser} | ${nodeCron} `);
   const measured = rowsOf("docs/reference/benchmarks/scheduler.md");
   expect(quoted).toHaveLength(5);
   expect(quoted.filter((row) => !measured.includes(row))).toEqual([]);

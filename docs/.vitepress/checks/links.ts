@@ -20,9 +20,10 @@ export function linkProblems(pages: readonly Linked[], files: readonly string[])
   );
 }
 
-/** The same check for the HTML of a built site, including its navigation. */
-export function siteProblems(folder: string): string[] {
+/** The same check for the HTML of a site that is served under `base`, including its navigation. */
+export function siteProblems(folder: string, base: string): string[] {
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  const served = (path: string): string => base.slice(1) + path;
   const pages = files
     .filter((path) => path.endsWith(".html"))
     .map((path) => {
@@ -30,7 +31,7 @@ export function siteProblems(folder: string): string[] {
       const links = attributes(html, "href|src").map((link) =>
         link.replace(/\/(?=#|$)/, "/index.html"),
       );
-      return { path, links, anchors: attributes(html, "id") };
+      return { path: served(path), links, anchors: attributes(html, "id") };
     });
-  return linkProblems(pages, files);
+  return linkProblems(pages, files.map(served));
 }

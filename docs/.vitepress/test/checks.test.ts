@@ -6,6 +6,7 @@ import { it } from "node:test";
 import { exampleProblems } from "../checks/examples.ts";
 import { linkProblems, siteProblems } from "../checks/links.ts";
 import { exemptionProblems } from "../checks/tested-elsewhere.ts";
+import { hostedAddress } from "../linked-files.ts";
 import { parsePage } from "../markdown.ts";
 import { sidebarProblems } from "../sidebar.ts";
 
@@ -25,10 +26,28 @@ it("reports missing files and anchors in the built site", (context) => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-site-"));
   context.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "index.html"), '<a id="a" href="/#a"><a href="#b"><img src="c.png">');
-  assert.deepEqual(siteProblems(folder), [
+  assert.deepEqual(siteProblems(folder, "/"), [
     "index.html: #b: no such anchor",
     "index.html: c.png: no such file",
   ]);
+});
+
+it("reports a link in the built site that lacks the base path, or leaves it", (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-site-"));
+  context.after(() => rmSync(folder, { recursive: true }));
+  const links = ["/mesh/", "/mesh/index.html", "./", "/index.html", "../index.html"];
+  writeFileSync(join(folder, "index.html"), links.map((link) => `<a href="${link}">`).join(""));
+  assert.deepEqual(siteProblems(folder, "/mesh/"), [
+    "mesh/index.html: /index.html: no such file",
+    "mesh/index.html: ../index.html: no such file",
+  ]);
+});
+
+it("links a file outside the manual to the git host, if there is one", () => {
+  const host = "https://example.com/blob/v1/";
+  assert.equal(hostedAddress("apps/README.md", host, "usage"), `${host}apps/README.md#usage`);
+  assert.equal(hostedAddress("apps/README.md", undefined), undefined);
+  assert.equal(hostedAddress("docs/examples/job.yaml", host), undefined);
 });
 
 it("lists a new page in the sidebar, and reports one outside every section", () => {

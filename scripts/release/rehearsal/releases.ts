@@ -7,6 +7,9 @@ import { root } from "../workspaces.ts";
 import { type Project, withVariables } from "./checks.ts";
 import type { Registry } from "./registry.ts";
 
+/** The sections of the page whose commands are rehearsed. */
+export type Section = "The first release" | "The second release";
+
 /**
  * What a local registry cannot do. The user is logged in already, and `npm trust` only checks its
  * arguments, so it needs no pause.
@@ -48,10 +51,14 @@ export async function cloneForRelease(parent: Project, registry: Registry): Prom
   return clone;
 }
 
-/** Runs the page's steps, and rejects at the first failure. `trustPath` leads to a recent npm. */
-export async function followFirstRelease(clone: Project, trustPath: string): Promise<void> {
+/** Runs a section's steps, and rejects at the first failure. `trustPath` leads to a recent npm. */
+export async function followSection(
+  clone: Project,
+  section: Section,
+  trustPath: string,
+): Promise<void> {
   const page = readFileSync(join(clone.cwd, "docs/internals/releasing.md"), "utf8");
-  for (const commands of firstReleaseCommands(page)) {
+  for (const commands of commandsOf(page, section)) {
     const startedAt = performance.now();
     const args = ["-euo", "pipefail", "-c", `${STAND_INS}\n${commands}`];
     await run("bash", args, withVariables(clone, { TRUST_PATH: trustPath }));
@@ -60,14 +67,13 @@ export async function followFirstRelease(clone: Project, trustPath: string): Pro
   }
 }
 
-/** The code blocks of "The first release", without the one that sets the variables. */
-export function firstReleaseCommands(page: string): readonly string[] {
-  const section = page.split(/^## /m).find((text) => text.startsWith("The first release\n")) ?? "";
-  const [variables = "", ...steps] = Array.from(
-    section.matchAll(/^( *)```sh\n(.*?)^ *```/gms),
-    ([, indent, code = ""]) => code.replace(new RegExp(`^${indent}`, "gm"), ""),
-  );
+/** The code blocks of a section, without the page's first, which sets the variables. */
+export function commandsOf(page: string, title: Section): readonly string[] {
+  const [variables = ""] = codeBlocks(page);
   assert.deepEqual(variables.match(/^[^=\n]+/gm), ["SCOPE", "REPOSITORY", "REGISTRY"]);
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${title}\n`)) ?? "";
+  const steps = codeBlocks(section).filter((code) => code !== variables);
+  assert.notEqual(steps.length, 0, `releasing.md has no commands under "${title}"`);
   // Any other registry would be the machine's own, which a rehearsal must never write to.
   for (const line of steps.join("").match(/^.*npm (run release |publish|login|trust).*/gm) ?? []) {
     assert.match(line, /--registry "\$REGISTRY"/);
@@ -75,16 +81,50 @@ export function firstReleaseCommands(page: string): readonly string[] {
   return steps;
 }
 
-/** The pushed tag is on the published commit, and its workflow has nothing left to publish. */
-export async function checkTag(clone: Project, names: readonly string[]): Promise<void> {
+function codeBlocks(markdown: string): readonly string[] {
+  return Array.from(markdown.matchAll(/^( *)```sh\n(.*?)^ *```/gms), ([, indent, code = ""]) =>
+    code.replace(new RegExp(`^${indent}`, "gm"), ""),
+  );
+}
+
+/** The first tag's workflow has nothing left to publish, so it succeeds without a login. */
+export async function checkFirstTag(clone: Project, names: readonly string[]): Promise<void> {
+  const anonymous = join(clone.cwd, "../anonymous.npmrc");
+  writeFileSync(anonymous, "");
+  const { version, output } = await publishTag(
+    withVariables(clone, { npm_config_userconfig: anonymous }),
+  );
+  assert.deepEqual(
+    output.match(/\S+(?= is already published)/g),
+    names.map((name) => `${name}@${version}`),
+  );
+}
+
+/** Commits a changeset for one package, as a change between two releases does. */
+export async function addChangeset(clone: Project): Promise<void> {
+  const changeset = `---\n"${clone.env.SCOPE}/cron": minor\n---\n\nRehearse a second release.\n`;
+  writeFileSync(join(clone.cwd, ".changeset/rehearsal.md"), changeset);
+  await run("git", ["add", ".changeset"], clone);
+  await run("git", ["commit", "--quiet", "-m", "Add a changeset"], clone);
+}
+
+/** The second tag's workflow publishes every package. The user's token stands in for the trust. */
+export async function checkSecondTag(clone: Project, names: readonly string[]): Promise<void> {
+  // Installs what the new lock file needs, which the rehearsal's registry could not supply.
+  await run(process.execPath, ["scripts/bootstrap.mjs"], clone);
+  const { version, output } = await publishTag(clone);
+  assert.deepEqual(
+    output.match(/(?<=^\+ )\S+/gm),
+    names.map((name) => `${name}@${version}`),
+  );
+}
+
+/** Runs the release workflow's last step for the pushed tag, which must be on the pushed `main`. */
+async function publishTag(clone: Project): Promise<{ version: string; output: string }> {
   const args = ["--git-dir=../origin.git", "describe", "--tags", "--exact-match", "main"];
   const tag = (await run("git", args, clone)).trim();
   const workflow = withVariables(clone, { npm_config_registry: clone.env.REGISTRY });
-  const output = await run("bash", [".ci/publish", tag], workflow);
-  assert.deepEqual(
-    output.match(/\S+(?= is already published)/g),
-    names.map((name) => `${name}@${tag.slice(1)}`),
-  );
+  return { version: tag.slice(1), output: await run("bash", [".ci/publish", tag], workflow) };
 }
 
 export async function checkRefusal(clone: Project): Promise<void> {
