@@ -69,6 +69,7 @@ export {
   TransitionError,
 } from "./parse/errors.ts";
 export { parseJobEvent } from "./parse/event.ts";
+export { parseRetryAfter } from "./parse/retry-after.ts";
 export { parseJobState } from "./parse/state.ts";
 export { deadlineOf } from "./policy/deadlines.ts";
 export {

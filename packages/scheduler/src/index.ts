@@ -1,5 +1,6 @@
 export type { Debounce, FlowLimits, WaitReason } from "@mesh/concurrency";
 export type { Diagnostic, Instant } from "@mesh/input";
+export { parseRetryAfter } from "@mesh/jobs";
 export type { InNamespace, ScheduleScope } from "./api/arguments.ts";
 export type { SchedulerCalls } from "./api/calls.ts";
 export type { FlowCalls, PauseOptions, WorkerView, WorkScope } from "./api/flow.ts";

@@ -1,13 +1,15 @@
+import { parseRetryAfter } from "@mesh/jobs";
 import type { NewEvent } from "../events/feed.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { Notice } from "../model/notice.ts";
 import type { Endpoint } from "../webhooks/receivers.ts";
-import { type Failure, parseRetryAfter, post, type RequestLimits } from "../webhooks/request.ts";
+import { type Failure, post, type RequestLimits } from "../webhooks/request.ts";
 import { causeOf, INTERVAL_MS, quietMsAfter } from "./repeats.ts";
 
 const CLAIM_MS = 30_000;
 const BACKOFF_MS = 5_000;
 const MAX_BACKOFF_MS = 600_000;
+const MAX_PAUSE_MS = 3_600_000;
 /** These statuses reject the message itself, so that retries are unlikely to help. */
 const REJECTIONS: ReadonlySet<number> = new Set([400, 413, 422]);
 const ATTEMPTS_IF_REJECTED = 5;
@@ -69,7 +71,8 @@ async function handleFailure(fleet: Fleet, claim: Claim, failure: Failure): Prom
   const { endpoint, tries, notice } = claim;
   const { status = 0, reason } = failure;
   const now = fleet.scheduler.now();
-  const pauseMs = parseRetryAfter(failure.retryAfter, now) || (status === 429 ? BACKOFF_MS : 0);
+  const askedMs = Math.min(parseRetryAfter(failure.retryAfter, now) ?? 0, MAX_PAUSE_MS);
+  const pauseMs = askedMs || (status === 429 ? BACKOFF_MS : 0);
   if (pauseMs > 0) await pause(fleet, endpoint, now + pauseMs);
   // A receiver that asks for a pause works, unless it keeps asking.
   if (status !== 429 || tries >= ATTEMPTS_IF_REJECTED) await markFailing(fleet, endpoint, reason);

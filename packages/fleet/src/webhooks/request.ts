@@ -68,19 +68,6 @@ export async function request(
   }
 }
 
-const MAX_RETRY_AFTER_MS = 3_600_000;
-const HTTP_DATE = /^[a-z]{3,9},? .+ \d\d:\d\d:\d\d /i;
-
-/** The delay in milliseconds that a `Retry-After` value asks for: 0 if invalid, at most an hour. */
-export function parseRetryAfter(value: string | undefined, now: number): number {
-  const text = value?.trim() ?? "";
-  let delayMs = 0;
-  if (/^\d+(\.\d+)?$/.test(text)) delayMs = Math.ceil(Number(text) * 1000);
-  // The asctime form ends with the year. It means GMT, but would be parsed as local time.
-  else if (HTTP_DATE.test(text)) delayMs = Date.parse(text.replace(/ \d{4}$/, "$& GMT")) - now;
-  return delayMs > 0 ? Math.min(delayMs, MAX_RETRY_AFTER_MS) : 0;
-}
-
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;[^,]*)?$/i;
 
 function headersOf(receiver: Receiver, attempt: Parameters<typeof signatureHeaders>[1]): Headers {

@@ -81,15 +81,17 @@ describe("the sample alert MeshNotificationsWaiting", () => {
 
 describe("webhook delivery", () => {
   it.each([
-    [429, "120"],
-    [503, new Date(NOON + 2 * MINUTE).toUTCString()],
-  ])("%i with Retry-After %s delays every message on every server", async (status, value) => {
+    [429, "120", 120],
+    [503, new Date(NOON + 2 * MINUTE).toUTCString(), 120],
+    [429, "99999999999999999999", 3600],
+    [429, "soon", 5],
+  ])("%i with Retry-After %s pauses every server for %i s", async (status, value, seconds) => {
     const { inbox, otherServer, wait, fail } = await setUp();
     inbox.respond = (response) => response.writeHead(status, { "retry-after": value }).end();
     await fail("a");
     inbox.respond = undefined;
     await fail("b");
-    await wait(119 * SECOND);
+    await wait((seconds - 1) * SECOND);
     await otherServer.pass();
     expect(inbox.got).toHaveLength(1);
     await wait(SECOND);

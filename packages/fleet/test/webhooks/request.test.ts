@@ -5,7 +5,7 @@ import { runInNewContext } from "node:vm";
 import { describe, expect, it } from "vitest";
 import { checkConfig } from "../../src/server/config.ts";
 import { endpointsOf, type Receiver } from "../../src/webhooks/receivers.ts";
-import { parseRetryAfter, post } from "../../src/webhooks/request.ts";
+import { post } from "../../src/webhooks/request.ts";
 import { signatureHeaders } from "../../src/webhooks/signature.ts";
 import { type Inbox, openInbox } from "../support/receiver.ts";
 
@@ -91,21 +91,6 @@ describe("a webhook request", () => {
       "webhook-signature": `${signature} ${signature}`,
     });
   });
-});
-
-it.each([
-  ["60", 60_000],
-  ["1.5", 1500],
-  ["99999999999999999999", 3_600_000],
-  ["Tue, 13 Oct 2026 12:02:00 GMT", 120_000],
-  ["Tuesday, 13-Oct-26 12:02:00 GMT", 120_000],
-  ["Tue Oct 13 12:02:00 2026", 120_000],
-  ["Tue, 13 Oct 2026 11:00:00 GMT", 0],
-  ["Tue, 99 Oct 2026 12:02:00 GMT", 0],
-  ["-3000", 0],
-  ["soon", 0],
-])("Retry-After %s is %i ms", (value, delayMs) => {
-  expect(parseRetryAfter(value, Date.parse("2026-10-13T12:00:00Z"))).toBe(delayMs);
 });
 
 describe("receiver settings", () => {
