@@ -117,6 +117,7 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "schedule.interval-of-days": `name: report\neverySeconds: 1209600\ntimezone: Europe/Berlin\n${template}\n`,
   "schedule.queue-drops-runs": `name: report\neverySeconds: 15\nconcurrencyPolicy: Queue\n${template}\n`,
   "schedule.zero-deadline": `name: report\neverySeconds: 15\nstartingDeadlineSeconds: 0\n${template}\n`,
+  "timing.cycle-start": `name: pay\nschedule: "0 9 * * *"\neveryDays: 14\ntimezone: America/Lima\nstartAt: 2027-03-05T00:00Z\n${template}\n`,
   "secret.service": container("secrets: [{name: tracker, env: TOKEN}]"),
   "shape.empty": container('schedule: ""'),
   "shape.enum": `name: report\nschedule: "0 9 * * *"\nconcurrencyPolicy: allow\n${template}\n`,

@@ -24,10 +24,11 @@ const YEAR = 366 * 1440 * MINUTE;
  * The errors and warnings for a spec, so that you can show them before you store it. Errors come
  * first: `createSchedule` throws for them. An empty list means that there are none.
  * There is a warning if the expression restricts both day fields, for a `startingDeadlineSeconds`
- * of 0, for an interval of whole days with a `timezone`, and for `Queue` where `missed` is absent
- * and defaults to `Latest`. With `now` there is also one for each clock change of the next 366 days
- * that affects the schedule. It says when the schedule runs that day with each setting of `dst`,
- * and in its dialect if that differs. A schedule without an occurrence after `now` gets a warning
+ * of 0, for an interval of whole days with a `timezone`, for a cycle from a midnight that is
+ * another local date, and for `Queue` where `missed` is absent and defaults to `Latest`.
+ * With `now` there is also one for each clock change of the next 366 days that affects the
+ * schedule. It says when the schedule runs that day with each setting of `dst`, and in its dialect
+ * if that differs. A schedule without an occurrence after `now` gets a warning
  * too: it can be updated, but created only with `allowEnded`.
  *
  * @example
@@ -41,7 +42,9 @@ export function checkSchedule(
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0) return [...problems, ...warnings];
-  const settings = [...warnings, ...ineffectiveSettings(copy, recurrence)];
+  // The copy has its bounds in UTC, without the offset that shows which date is meant.
+  const written = typeof spec.startAt === "string" ? { ...copy, startAt: spec.startAt } : copy;
+  const settings = [...warnings, ...ineffectiveSettings(written, recurrence, zones)];
   if (now === undefined) return settings;
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),

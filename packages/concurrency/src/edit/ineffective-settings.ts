@@ -1,8 +1,10 @@
-import type { Recurrence } from "@mesh/cron";
-import { type Diagnostic, problem } from "@mesh/input";
-import { defaultMissed, type ScheduleSpec } from "../model/spec.ts";
+import { localTime, type Recurrence, timetable, type ZoneSource } from "@mesh/cron";
+import { type Diagnostic, parseInstant, problem } from "@mesh/input";
+import { defaultMissed, hasCycle, type ScheduleSpec } from "../model/spec.ts";
 
 const DAY_SECONDS = 86_400;
+const DAY_MS = DAY_SECONDS * 1000;
+const NUMERIC_OFFSET = /(gmt|utc)? ?[+-]\d\d:?\d\d$/i;
 
 /**
  * A warning for each valid setting that does not do what it seems to say. `spec` is as written,
@@ -11,8 +13,14 @@ const DAY_SECONDS = 86_400;
 export function ineffectiveSettings(
   spec: ScheduleSpec,
   recurrence: Recurrence | undefined,
+  zones?: ZoneSource,
 ): readonly Diagnostic[] {
-  const found = [zeroDeadline(spec), intervalOfDays(spec), queueDropsRuns(spec, recurrence)];
+  const found = [
+    zeroDeadline(spec),
+    intervalOfDays(spec),
+    cycleStart(spec, zones),
+    queueDropsRuns(spec, recurrence),
+  ];
   return found.flatMap((one) => (one ? { ...one, severity: "warning" } : []));
 }
 
@@ -37,6 +45,28 @@ function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagn
   const message = `everySeconds counts elapsed time, and does not follow the clocks of ${timezone}`;
   const help = `for a fixed local time, set a schedule such as "${example}" instead${fields}`;
   return problem("schedule.interval-of-days", "/everySeconds", message, { help });
+}
+
+/** A midnight such as `new Date("2027-03-05")` means its date, but a cycle uses the local date. */
+function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnostic | undefined {
+  const { startAt = "", timezone: timeZone = "UTC" } = spec;
+  const start = parseInstant(startAt);
+  const written = parseInstant(startAt.trim().replace(NUMERIC_OFFSET, " Z"));
+  if (!hasCycle(spec) || !start.ok || !written.ok || written.value % DAY_MS !== 0) return undefined;
+  const textOf = (at: number): string => {
+    const { local, offset } = localTime(at, { timeZone, zones });
+    return local + offset;
+  };
+  const [date, actual] = [new Date(written.value).toISOString().slice(0, 10), textOf(start.value)];
+  if (actual.startsWith(date)) return undefined;
+  const midnight = timetable({ schedule: "0 0 * * *", timezone: timeZone, dst: "Once" }, { zones })
+    .between(written.value - DAY_MS, written.value + DAY_MS)
+    .map(textOf)
+    .find((text) => text.startsWith(date));
+  if (midnight === undefined) return undefined;
+  const message = `the cycle starts on ${actual.slice(0, 10)}, the date of startAt in ${timeZone}`;
+  const help = `to start on ${date}, write ${midnight}; to keep the present days, write ${actual}`;
+  return problem("timing.cycle-start", "/startAt", message, { help });
 }
 
 function queueDropsRuns(

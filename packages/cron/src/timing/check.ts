@@ -2,17 +2,22 @@ import {
   checkOptions,
   type Diagnostic,
   type Instant,
+  isInstant,
   parseInstant,
   problem,
   quote,
   wholeNumber,
 } from "@mesh/input";
 import { instantOf } from "../model/instant.ts";
+import type { Zoned } from "../search/occurrences.ts";
+import { type LocalTime, localTime } from "../zones/local-time.ts";
+import { admitTimeZone } from "../zones/names.ts";
 import type { ZoneSource } from "../zones/source.ts";
 import { cycleFieldOf } from "./cycle.ts";
 import { cronOf, timetable } from "./timetable.ts";
 import {
   boundOf,
+  DAY_MS,
   dayOfDate,
   type Timing,
   type TimingArgument,
@@ -33,10 +38,12 @@ export function checkTiming<InCall = true>(
   timing: TimingArgument<InCall>,
   options: { readonly after?: Instant | undefined; readonly zones?: ZoneSource | undefined } = {},
 ): readonly Diagnostic[] {
-  timeZoneOf(timing, checkOptions(options, "after"));
+  const timeZone = timeZoneOf(timing, checkOptions(options, "after"));
   const after = options.after === undefined ? -1 : instantOf(options.after, "after");
   const fields = withTextBounds(timing);
-  const problems = [...findConflicts(fields), ...checkNumbers(fields), ...checkDates(fields)];
+  const zoned = { timeZone, zones: options.zones };
+  const conflicts = findConflicts(fields, zoned);
+  const problems = [...conflicts, ...checkNumbers(fields), ...checkDates(fields, zoned)];
   return problems.length > 0 ? problems : checkOccurs(fields, after, options.zones);
 }
 
@@ -78,13 +85,13 @@ const NEVER = {
   ],
 } as const;
 
-function findConflicts(timing: Timing): Diagnostic[] {
+function findConflicts(timing: Timing, zoned: Zoned): Diagnostic[] {
   const { schedule, dialect, everySeconds, everyWeeks, everyDays, monthlyPosition, dst } = timing;
   if (everySeconds === undefined) {
     const help = "set schedule to a cron expression, or set everySeconds";
     if (schedule === "")
       return [problem("shape.empty", "/schedule", "must not be empty", { help })];
-    if (schedule) return checkCycle(timing);
+    if (schedule) return checkCycle(timing, zoned);
     return [problem("shape.missing", "/schedule", "schedule is missing", { help })];
   }
   const isOnce = dst === "Once";
@@ -98,14 +105,15 @@ function findConflicts(timing: Timing): Diagnostic[] {
     );
 }
 
-function checkCycle(timing: Timing): Diagnostic[] {
+function checkCycle(timing: Timing, zoned: Zoned): Diagnostic[] {
   const field = cycleFieldOf(timing);
   if (field === "everyWeeks" && timing.everyDays !== undefined) {
     const message = "everyDays cannot be combined with everyWeeks";
     return [problem("timing.conflict", "/everyDays", message, { help: "remove one of them" })];
   }
   if (field === undefined || timing.startAt !== undefined) return [];
-  const help = "set startAt to a fixed instant, such as the first run: 2027-03-02T10:30+01:00";
+  const example = withOffset(Date.UTC(2027, 2, 2, 10, 30), zoned);
+  const help = `set startAt to a fixed instant, such as the first run: ${example}`;
   const message = `startAt is missing, and ${field} counts from it`;
   return [problem("shape.missing", "/startAt", message, { help })];
 }
@@ -126,7 +134,7 @@ function checkNumbers(timing: Timing): Diagnostic[] {
   return problems;
 }
 
-function checkDates({ excludedDates = [], startAt, endAt }: Timing): Diagnostic[] {
+function checkDates({ excludedDates = [], startAt, endAt }: Timing, zoned: Zoned): Diagnostic[] {
   if (excludedDates.length > MAX_EXCLUDED_DATES) {
     const message = `must have at most ${MAX_EXCLUDED_DATES} dates`;
     const details = { found: `${excludedDates.length}`, help: "remove dates that have passed" };
@@ -140,10 +148,31 @@ function checkDates({ excludedDates = [], startAt, endAt }: Timing): Diagnostic[
   for (const [field, text] of Object.entries({ startAt, endAt })) {
     const parsed = text === undefined ? undefined : parseInstant(text);
     if (parsed?.ok !== false) continue;
-    const example = field === "endAt" ? "2027-12-31T23:59Z" : "2027-01-01T00:00Z";
+    const example = withOffset(meantWallTime(String(text), field), zoned);
     const details = { found: quote(text), help: `write it like ${example}` };
     const message = `${field} is not a valid instant: ${parsed.reason}`;
     problems.push(problem("timing.date", `/${field}`, message, details));
   }
   return problems;
+}
+
+/** The wall-clock time, read as UTC, of a bound that only lacks its offset; else an example. */
+function meantWallTime(text: string, field: string): Instant {
+  const isEnd = field === "endAt";
+  const wall = parseInstant(`${text} Z`);
+  if (!wall.ok) return isEnd ? Date.UTC(2027, 11, 31, 23, 59) : Date.UTC(2027, 0, 1);
+  return isEnd && !text.includes(":") ? wall.value + DAY_MS - 60_000 : wall.value;
+}
+
+/** A wall-clock time with the zone's offset. A skipped or repeated time gets the earlier offset. */
+function withOffset(wall: Instant, { timeZone = "UTC", zones }: Zoned): string {
+  const text = new Date(wall).toISOString().slice(0, 19).replace(/:00$/, "");
+  const isZoned = timeZone !== "UTC" && admitTimeZone(timeZone, { zones }).ok;
+  if (!isZoned || !isInstant(wall - 2 * DAY_MS) || !isInstant(wall + 2 * DAY_MS)) return `${text}Z`;
+  const clockAt = (at: Instant): LocalTime => localTime(at, { timeZone, zones });
+  // Before standard time, an offset could have seconds, which a bound cannot.
+  const [before, after] = [-DAY_MS, DAY_MS].map(
+    (shift) => text + clockAt(wall + shift).offset.slice(0, 6),
+  ) as [string, string];
+  return [before, after].find((at) => at.startsWith(clockAt(Date.parse(at)).local)) ?? before;
 }

@@ -41,7 +41,7 @@ export interface Timing {
   readonly monthlyPosition?: number | undefined;
   /** At most 1 000 dates without runs, as `YYYY-MM-DD` in the time zone. */
   readonly excludedDates?: readonly string[] | undefined;
-  /** The inclusive lower bound of occurrences, with a UTC offset: `2027-01-01T00:00Z`. */
+  /** The inclusive lower bound of occurrences, with the zone's offset: `2027-03-05T00:00-05:00`. */
   readonly startAt?: string | undefined;
   /** The inclusive upper bound of occurrences, with a UTC offset. */
   readonly endAt?: string | undefined;
