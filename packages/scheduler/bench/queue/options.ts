@@ -26,7 +26,7 @@ const FLAGS = {
 } as const;
 
 const TIMING = { window: "3", warmUp: "1" };
-/** At 20 Jobs a second, a p99 needs a longer window. */
+/** At 20 Jobs a second, a short window has too few Jobs. */
 const ORDINARY_TIMING = { window: "30", warmUp: "5" };
 
 export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]

@@ -7,6 +7,7 @@ import { libraryNamed } from "../libraries/catalog.ts";
 import {
   type Bench,
   type Case,
+  figure,
   interleave,
   runTask,
   type Section,
@@ -54,6 +55,7 @@ const WORKLOADS = {
 } as const satisfies Record<string, Shape>;
 
 const RETENTION = { roundTripMs: 20, replicas: 3, concurrency: 200, seconds: 30 };
+const KILLS_PER_RUN = 15;
 const KILL_ROWS = [
   { name: "kill-timed", title: `${HANDLER_MS} ms`, handlerMs: HANDLER_MS },
   { name: "kill-empty", title: "empty", handlerMs: undefined },
@@ -260,10 +262,13 @@ async function repeatedByKill(bench: Bench, fixtures: Fixtures): Promise<string[
       return { name: `${name} ${title}`, measure: () => fixtures.withBacklog(backlog, measure) };
     }),
   );
-  const results = await interleave(cases, bench.runs);
+  const kills = bench.runs * KILLS_PER_RUN;
+  const results = await interleave(cases, kills);
+  const most = (samples: readonly Sample[]): string =>
+    formatNumber(Math.max(...samples.map((sample) => figure(sample, "repeated"))));
   const figures = rows.map(({ name, title }) => [
     title,
-    ...columns.map((column) => summary(results(`${name} ${column.title}`), "repeated")),
+    ...columns.map((column) => most(results(`${name} ${column.title}`))),
   ]);
   const header = ["handler", ...columns.map(({ title }) => title)];
   return [
@@ -271,6 +276,7 @@ async function repeatedByKill(bench: Bench, fixtures: Fixtures): Promise<string[
     KILL_HEADING,
     "",
     `A worker with ${SLOTS} slots is killed at a random moment; Jobs whose results it had not stored run again.`,
+    `The count depends on that moment, so a figure is the highest of ${kills} kills.`,
     "",
     table(header, figures),
   ];

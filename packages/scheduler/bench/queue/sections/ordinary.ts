@@ -84,12 +84,12 @@ export const ordinary: Section = {
         .map((library) => caseOf(bench, row, library)),
     );
     const results = await interleave(cases, bench.runs);
-    const figures = (title: string, fields: readonly string[], shown = rows): string =>
+    const figures = (title: string, field: string, shown = rows): string =>
       table(
         [title, ...libraries.map((name) => libraryNamed(name).title)],
         shown.map((row) => [
           row.title,
-          ...libraries.map((library) => cell(results(caseName(row, library)), fields)),
+          ...libraries.map((library) => cell(results(caseName(row, library)), field)),
         ]),
       );
     const withJobs = rows.filter(({ load }) => load.jobsPerSecond !== 0);
@@ -102,18 +102,18 @@ export const ordinary: Section = {
       "A tenant runs one Job at a time.",
       "Costs include the enqueue and background work, but a short run can miss rare upkeep, such as the 30 s polls of pg-boss and BullMQ.",
       "",
-      figures("statements per Job", ["statements"]),
+      figures("statements per Job", "statements"),
       "",
-      figures("PostgreSQL CPU per Job, ms", ["databaseCpuMs"]),
+      figures("PostgreSQL CPU per Job, ms", "databaseCpuMs"),
       "",
-      figures("WAL per Job, kB", ["walKilobytes"], withWal),
+      figures("WAL per Job, kB", "walKilobytes", withWal),
       "",
       WAIT_HEADING,
       "",
       "In the same runs, a wait lasts from the enqueue call to the start of the handler.",
-      `A run measures ${formatNumber(BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds)} Jobs, so p99 is approximate.`,
+      `A run measures ${formatNumber(BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds)} Jobs, which is too few for a high percentile.`,
       "",
-      figures("median (p99), ms", ["medianWaitMs", "p99WaitMs"], withJobs),
+      figures("median wait, ms", "medianWaitMs", withJobs),
       ...(cases.some(({ name }) => fellBehind(results(name)))
         ? [
             "",
@@ -142,7 +142,7 @@ export const snapshot: Section = {
     const value = (field: string): string => formatNumber(median(samples, field));
     return [
       `An open transaction blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
-      `In the last ${windowSeconds} s, the median wait is ${value("medianWaitMs")} ms, p99 is ${value("p99WaitMs")} ms, and a Job costs ${value("databaseCpuMs")} ms of PostgreSQL CPU.`,
+      `In the last ${windowSeconds} s, the median wait is ${value("medianWaitMs")} ms, and a Job costs ${value("databaseCpuMs")} ms of PostgreSQL CPU.`,
       `The number of Jobs waiting at the end is ${value("backlog")}.`,
     ];
   },
@@ -160,12 +160,9 @@ function caseOf(bench: Bench, row: Row, library: string): Case {
   };
 }
 
-/** Returns the figure of the first field, and those of the others in parentheses. */
-function cell(samples: readonly Sample[], fields: readonly string[]): string {
+function cell(samples: readonly Sample[], field: string): string {
   if (samples.length === 0) return "–";
-  const [first, ...others] = fields.map((field) => summary(samples, field));
-  const mark = fellBehind(samples) ? ["†"] : [];
-  return [first, ...others.map((text) => `(${text})`), ...mark].join(" ");
+  return `${summary(samples, field)}${fellBehind(samples) ? " †" : ""}`;
 }
 
 function fellBehind(samples: readonly Sample[]): boolean {
