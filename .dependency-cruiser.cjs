@@ -203,8 +203,7 @@ module.exports = {
     {
       name: "no-workspace-imports-a-script",
       severity: "error",
-      // A launcher explains a missing build, and a benchmark writes its page of the manual.
-      from: { path: "^(packages|apps|docs/examples)/", pathNot: "^[^/]+/[^/]+/(bin|bench)/" },
+      from: { path: "^(packages|apps|docs/examples)/" },
       to: { path: "^scripts/" },
     },
     {

@@ -11,7 +11,7 @@ RUN rm -rf node_modules \
  && npm ci --ignore-scripts --omit=dev --omit=peer -w apps/server -w apps/agent -w apps/cli \
  && rm -rf node_modules/@photostructure/sqlite/src \
  && find packages apps -mindepth 2 -maxdepth 2 ! -name dist ! -name bin ! -name package.json \
-      ! -name node_modules -exec rm -rf {} + \
+      ! -name node_modules ! -name not-built.mjs -exec rm -rf {} + \
  && find packages apps -name "*.map" -exec rm -f {} +
 
 FROM ${BASE}
@@ -23,7 +23,6 @@ ENV NODE_ENV=production MESH_HOST=0.0.0.0
 COPY --from=build /opt/mesh/node_modules /opt/mesh/node_modules
 COPY --from=build /opt/mesh/packages /opt/mesh/packages
 COPY --from=build /opt/mesh/apps /opt/mesh/apps
-COPY --from=build /opt/mesh/scripts/not-built.mjs /opt/mesh/scripts/
 RUN ln -s /opt/mesh/apps/server/bin/mesh-server.js /usr/local/bin/mesh-server \
  && ln -s /opt/mesh/apps/agent/bin/mesh-agent.js /usr/local/bin/mesh-agent \
  && ln -s /opt/mesh/apps/cli/bin/mesh.js /usr/local/bin/mesh \

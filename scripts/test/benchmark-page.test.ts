@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { publishSection } from "../benchmark-page.mjs";
+import { publishSection } from "../../packages/config/benchmark-page.mjs";
 import { listFiles, readText } from "../checks/source-tree.mjs";
 import { root } from "./planted-tree.ts";
 

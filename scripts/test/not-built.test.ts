@@ -7,9 +7,8 @@ import { afterAll, describe, expect, it } from "vitest";
 const root = join(import.meta.dirname, "../..");
 const clone = mkdtempSync(join(tmpdir(), "mesh-clone-"));
 afterAll(() => rmSync(clone, { recursive: true, force: true }));
-cpSync(join(root, "scripts/not-built.mjs"), join(clone, "scripts/not-built.mjs"), {
-  recursive: true,
-});
+const explanation = "packages/config/not-built.mjs";
+cpSync(join(root, explanation), join(clone, explanation), { recursive: true });
 writeFileSync(join(clone, "package.json"), '{"type": "module"}');
 
 describe("a program of a clone", () => {

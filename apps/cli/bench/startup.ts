@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { cpus } from "node:os";
 import { join } from "node:path";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../../packages/config/benchmark-page.mjs";
 
 const RUNS = 50;
 const mesh = join(import.meta.dirname, "../bin/mesh.js");

@@ -6,8 +6,8 @@ require("node:module").enableCompileCache?.();
 const start = async () =>
   process.argv[2] === "cron" ? require("../dist/cron-main.cjs") : import("../dist/main.js");
 start().catch(async (error) => {
-  // Only a clone can be unbuilt; an installed package has no scripts folder.
+  // Only a clone can be unbuilt; an installed package has no workspaces beside it.
   if (/[\\/]node_modules[\\/]/.test(__filename)) throw error;
-  const { explainStart } = await import("../../../scripts/not-built.mjs");
+  const { explainStart } = await import("../../../packages/config/not-built.mjs");
   explainStart(error, { program: "mesh", app: "@mesh/cli" });
 });

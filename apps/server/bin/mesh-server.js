@@ -2,6 +2,6 @@
 await import("../dist/main.js").catch(async (error) => {
   // Only a clone can be unbuilt; an installed package has no scripts folder.
   if (import.meta.url.includes("/node_modules/")) throw error;
-  const { explainStart } = await import("../../../scripts/not-built.mjs");
+  const { explainStart } = await import("../../../packages/config/not-built.mjs");
   explainStart(error, { program: "mesh-server", app: "@mesh/server" });
 });

@@ -3,7 +3,7 @@
 import { cpus } from "node:os";
 import { createSchedule, decideSchedule, explainDecision } from "@mesh/concurrency";
 import { do_not_optimize } from "mitata";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 
 const MINUTE = 60_000;
 const now = Date.UTC(2026, 9, 13, 12);

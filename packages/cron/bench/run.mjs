@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { cpus } from "node:os";
 import { measure } from "mitata";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 import { engineZones, nextOccurrence, parseCron } from "../dist/index.js";
 import { bundleSizes } from "./bundles.mjs";
 import { peers } from "./peers.mjs";

@@ -12,7 +12,7 @@ import {
 import { parseManifestYaml } from "@mesh/declaration/yaml";
 import { do_not_optimize, measure } from "mitata";
 import { parseDocument } from "yaml";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 
 const read = (name) => readFileSync(new URL(name, import.meta.url), "utf8");
 const text = read("./kometa.mesh.yaml");

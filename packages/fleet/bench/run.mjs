@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 import { closeConnections, measure, measureBare } from "./http.mjs";
 
 const { MESH_BENCH_POSTGRES_URL: postgres } = process.env;

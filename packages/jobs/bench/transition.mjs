@@ -3,7 +3,7 @@
 import { cpus } from "node:os";
 import { createJob, parseJobState, transitionJob } from "@mesh/jobs";
 import { measure } from "mitata";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 
 const START = Date.UTC(2026, 9, 13, 9);
 const context = { jobId: "j1", namespace: "default", now: START };

@@ -2,7 +2,7 @@
 // Run by `npm run bench -w @mesh/placement`, which builds first.
 import { cpus } from "node:os";
 import { placeTasks } from "@mesh/placement";
-import { publishSection } from "../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../config/benchmark-page.mjs";
 
 const ZONES = ["ams", "ber", "par"];
 

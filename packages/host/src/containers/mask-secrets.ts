@@ -1,7 +1,7 @@
 /** Shorter values are removed only where they are a whole word, to keep the message readable. */
 const LEAST_INNER_LENGTH = 4;
 
-/** An error message or output with `$NAME` in place of each variable's value, or of a line of it. */
+/** A message or output with `$NAME` in place of each variable's value, or of a line of it. */
 export function withoutSecrets(
   message: string,
   variables: Readonly<Record<string, string>>,

@@ -1,7 +1,7 @@
 // The results pages: their sections in order, and the method that those share.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { publishSection } from "../../../../scripts/benchmark-page.mjs";
+import { publishSection } from "../../../config/benchmark-page.mjs";
 import type { Section } from "./measure.ts";
 import { ROOT } from "./options.ts";
 import { SQLITE_VERSIONS, VERSIONS } from "./peers.ts";

@@ -1,7 +1,7 @@
 // The page that the benchmarks of several packages share. Plain Node.js runs most of them.
 import { readFileSync, writeFileSync } from "node:fs";
 
-const PAGE = new URL("../docs/reference/benchmarks/index.md", import.meta.url);
+const PAGE = new URL("../../docs/reference/benchmarks/index.md", import.meta.url);
 
 /**
  * Replaces the section that has the same `##` heading as `text`, or appends it.
