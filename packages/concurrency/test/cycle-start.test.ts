@@ -1,4 +1,4 @@
-import { localTime, timetable } from "@mesh/cron";
+import { localTime, type TimingInput, timetable } from "@mesh/cron";
 import { describe, expect, it } from "vitest";
 import { checkSchedule, createSchedule } from "../src/index.ts";
 
@@ -6,7 +6,7 @@ const now = Date.parse("2027-01-01T00:00Z");
 const pay = { name: "pay", schedule: "0 9 * * *", everyDays: 14, timezone: "America/New_York" };
 const instantsIn = (help = "") => help.match(/\d{4}-\d\d-\d\dT[\d:]+(Z|[+-]\d\d:\d\d)/g) ?? [];
 
-function firstDay(spec) {
+function firstDay(spec: TimingInput & { timezone: string }) {
   const first = timetable(spec).first(now) as number;
   return localTime(first, { timeZone: spec.timezone }).local.slice(0, 10);
 }
