@@ -63,6 +63,11 @@ describe("a cycle from a midnight that is another local date", () => {
     expect(checkSchedule(spec)).toMatchObject([{ code: "timing.cycle-start" }]);
   });
 
+  it("is refused with its local date if the expression never matches", () => {
+    const [error] = checkSchedule({ ...pay, schedule: "0 9 * * 5", startAt: "2027-03-05T00:00Z" });
+    expect(error?.message).toContain("date of startAt, 2027-03-04 in America/New_York");
+  });
+
   it("keeps the days that it had", () => {
     const { spec } = createSchedule({ ...pay, startAt: "2027-03-05T00:00Z" }, { uid: "u", now });
     expect(firstDay(spec)).toBe("2027-03-18");
@@ -72,6 +77,7 @@ describe("a cycle from a midnight that is another local date", () => {
     { startAt: "2027-03-05T00:00Z", timezone: "Asia/Tokyo" },
     { startAt: "2027-03-05T00:00Z", timezone: undefined },
     { startAt: "2027-03-05T00:00Z", everyDays: undefined },
+    { startAt: "2027-03-05T00:00Z", everyDays: 1 },
     { startAt: new Date("2027-03-05T00:00+01:00"), timezone: "Europe/Berlin" },
   ])("%j gets no warning", (fields) => {
     expect(checkSchedule({ ...pay, ...fields })).toEqual([]);

@@ -4,7 +4,7 @@ import type { AboutView, CronJobView, DecisionView, RunView } from "@mesh/protoc
 import { runColumns } from "../output/columns.ts";
 import { printable } from "../output/paint.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
-import { bothTexts, localText, utcText } from "../output/times.ts";
+import { bothTexts, localText, utcText, withLocalBounds } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { containerFields } from "./container.ts";
 import { pauseText } from "./pause.ts";
@@ -25,7 +25,7 @@ export function cronJobLines(
   },
 ): readonly string[] {
   const { paint, reader } = context;
-  const { spec } = view.schedule;
+  const spec = withLocalBounds(view.schedule.spec);
   const cron = admitSchedule(spec.schedule, { dialect: spec.dialect });
   const both = (at: number | undefined) => (at === undefined ? undefined : bothTexts(at, reader));
   return [

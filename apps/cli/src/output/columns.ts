@@ -15,7 +15,7 @@ import { exitText, jobExitText } from "./exit-text.ts";
 import type { Colour } from "./paint.ts";
 import type { Column } from "./table.ts";
 import type { Clockface } from "./times.ts";
-import { fromNow, localText, utcText } from "./times.ts";
+import { fromNow, localText, utcText, withLocalBounds } from "./times.ts";
 
 /** What every table needs besides its rows: the instant it is printed, and the reader's clock. */
 export interface Reading {
@@ -47,7 +47,8 @@ export const cronJobColumns = ({
   { title: "NAME", text: ({ schedule }) => schedule.spec.name },
   {
     title: "SCHEDULE",
-    text: ({ schedule }) => describeTiming(schedule.spec, { keepExpression: true }),
+    text: ({ schedule }) =>
+      describeTiming(withLocalBounds(schedule.spec), { keepExpression: true }),
   },
   { title: "ZONE", text: ({ schedule }) => schedule.spec.timezone ?? "UTC" },
   { title: "POLICY", text: ({ schedule }) => schedule.spec.concurrencyPolicy ?? "Allow" },

@@ -1,5 +1,5 @@
-import type { ZoneSource } from "@mesh/cron";
-import { localTime } from "@mesh/cron";
+import type { Timing, ZoneSource } from "@mesh/cron";
+import { isTimeZone, localTime } from "@mesh/cron";
 import { isInstant } from "@mesh/input";
 import { formatDuration } from "@mesh/views";
 import { formatInTimeZone } from "date-fns-tz";
@@ -36,6 +36,22 @@ export function clockText(at: number, { timeZone, zones }: Clockface): string {
   const { local, offset } = localTime(at, { timeZone, zones });
   if (!wholeMinutes.test(offset)) return `${local.slice(11)} ${offset}`;
   return formatInTimeZone(at, offset, "HH:mm:ss xxx");
+}
+
+/**
+ * A stored timing, whose bounds are in UTC, with them in its own time zone. The local date of
+ * `startAt` is the one from which a cycle counts.
+ */
+export function withLocalBounds<T extends Timing>(timing: T): T {
+  const { timezone: timeZone = "UTC" } = timing;
+  if (timeZone === "UTC" || !isTimeZone(timeZone)) return timing;
+  const localBound = (bound: string | undefined): string | undefined => {
+    if (bound === undefined) return undefined;
+    const { local, offset } = localTime(Date.parse(bound), { timeZone });
+    const seconds = bound.slice(16, -1).replace(/(:00)?\.000$/, "");
+    return wholeMinutes.test(offset) ? local + seconds + offset : bound;
+  };
+  return { ...timing, startAt: localBound(timing.startAt), endAt: localBound(timing.endAt) };
 }
 
 /** Offsets before the standard zones may hold seconds, which date-fns-tz does not read. */

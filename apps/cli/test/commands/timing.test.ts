@@ -11,6 +11,11 @@ it("get shows each kind of timing", async () => {
     [{ everyWeeks: 2, startAt: "2027-01-01T00:00Z" }, "1 12 * * *, every 2 weeks, from 2027"],
     [{ excludedDates: ["2026-12-24"] }, "except on 2026-12-24"],
     [{ startAt: "2027-01-01T01:00+01:00" }, "from 2027-01-01T00:00Z"],
+    [
+      { everyDays: 14, timezone: "Asia/Tokyo", startAt: "2027-03-05T00:00+09:00" },
+      "every 14 days, from 2027-03-05T00:00+09:00",
+    ],
+    [{ timezone: "Asia/Tokyo", endAt: "2027-03-04T14:59:59Z" }, "until 2027-03-04T23:59:59+09:00"],
     [{ endAt: "2027-01-01T00:00Z" }, "until 2027-01-01T00:00Z"],
     [{ spreadSeconds: 600 }, "delayed by up to 10 minutes"],
   ] as const;

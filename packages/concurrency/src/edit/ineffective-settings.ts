@@ -50,9 +50,10 @@ function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagn
 /** A midnight such as `new Date("2027-03-05")` means its date, but a cycle uses the local date. */
 function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnostic | undefined {
   const { startAt = "", timezone: timeZone = "UTC" } = spec;
+  if (!hasCycle(spec) || (spec.everyWeeks ?? spec.everyDays) === 1) return undefined;
   const start = parseInstant(startAt);
   const written = parseInstant(startAt.trim().replace(NUMERIC_OFFSET, " Z"));
-  if (!hasCycle(spec) || !start.ok || !written.ok || written.value % DAY_MS !== 0) return undefined;
+  if (!start.ok || !written.ok || written.value % DAY_MS !== 0) return undefined;
   const textOf = (at: number): string => {
     const { local, offset } = localTime(at, { timeZone, zones });
     return local + offset;

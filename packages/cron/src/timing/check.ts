@@ -61,10 +61,15 @@ function checkOccurs(timing: Timing, after: Instant, zones: ZoneSource | undefin
   const withoutEnd = hasYears ? "schedule" : (selection ?? field);
   const cause = first === undefined ? withoutEnd : field;
   const [why, help] = NEVER[cause];
-  const found = quote(timing[cause]);
-  return [
-    problem("timing.never", `/${cause}`, `the schedule can never run: ${why}`, { found, help }),
-  ];
+  const date = cause === "everyDays" ? `, ${startDateOf(timing, zones)}` : "";
+  const message = `the schedule can never run: ${why}${date}`;
+  return [problem("timing.never", `/${cause}`, message, { found: quote(timing[cause]), help })];
+}
+
+function startDateOf(timing: Timing, zones: ZoneSource | undefined): string {
+  const timeZone = timeZoneOf(timing, undefined) ?? "UTC";
+  const { local } = localTime(boundOf(timing.startAt, "startAt") as Instant, { timeZone, zones });
+  return `${local.slice(0, 10)} in ${timeZone}`;
 }
 
 const NEVER = {

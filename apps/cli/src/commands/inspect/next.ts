@@ -17,7 +17,7 @@ import { parseCount, parseSeconds } from "../../input/instants.ts";
 import { examples } from "../../output/help.ts";
 import { printable } from "../../output/paint.ts";
 import { type Column, tableLines } from "../../output/table.ts";
-import { fromNow, localText } from "../../output/times.ts";
+import { fromNow, localText, withLocalBounds } from "../../output/times.ts";
 import { type Context, contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
@@ -209,7 +209,7 @@ function columnsOf(
       title: "FIRES",
       text: ({ namespace: of, schedule, count, countIsExact }) => {
         if (count === 1) return "once";
-        const words = describeTiming(specs.get(keyOf(of, schedule)) ?? {});
+        const words = describeTiming(withLocalBounds(specs.get(keyOf(of, schedule)) ?? {}));
         const times = `${countIsExact ? "" : "more than "}${count} times`;
         return `${words.charAt(0).toLowerCase()}${words.slice(1)}, ${times}`;
       },
