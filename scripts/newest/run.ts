@@ -63,7 +63,12 @@ async function installNewest(project: string, stacks: string): Promise<readonly 
   await run(...npmCommand([...install, ...tarballs]), { cwd: project, env });
   const versionOf = (name: string): string =>
     readManifest(join(project, "node_modules", name)).version;
-  return Object.keys(dependencies).map((name) => `${name} ${versionOf(name)}`);
+  const versions = Object.keys(dependencies).map((name) => [name, versionOf(name)] as const);
+  // `npm ls`, with which a test checks the peer ranges, takes a tag for an unmet dependency.
+  const tagged = versions.filter(([name]) => dependencies[name] === "latest");
+  const exact = { ...dependencies, ...Object.fromEntries(tagged) };
+  writeFileSync(join(stacks, "package.json"), JSON.stringify({ ...manifest, dependencies: exact }));
+  return versions.map((entry) => entry.join(" "));
 }
 
 /** Loads each entry with `import` and with `require`, and starts each command. */
