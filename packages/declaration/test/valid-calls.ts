@@ -247,6 +247,7 @@ const JOBS = {
   nextRetry: { policy, options: { failures: 1, now, createdAt: before, seed: "j" } },
   parseJobEvent: { event },
   parseJobState: { state: failed },
+  parseRetryAfter: { "header?": "Fri, 31 Dec 2027 23:59:59 GMT", now },
   pendingEffects: withState(),
   promoteJob: { state: waiting, at: now + 1000 },
   retryDelaySeconds: { "backoff?": backoff, options: { failures: 1, jobId: "j" } },

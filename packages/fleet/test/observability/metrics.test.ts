@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import packageFile from "../../package.json" with { type: "json" };
+import { listProblems } from "../../src/problems/list.ts";
 import {
   advanceWith,
   type Bench,
@@ -49,6 +50,9 @@ async function alarming(bench: Bench): Promise<readonly string[]> {
   return (await scrape(bench)).match(watched) ?? [];
 }
 
+const lateness = async (bench: Bench) =>
+  (await alarming(bench)).filter((series) => !series.startsWith("mesh_problems"));
+
 describe("a planned pause fires no sample alert", () => {
   const schedules = [
     { ...minutely, name: "all" },
@@ -69,12 +73,14 @@ describe("a planned pause fires no sample alert", () => {
   const all = (action: string, body?: object) => (bench: Bench) =>
     post(bench, `/v1/${action}-all`, body);
   const until = new Date(NOON + 6 * MINUTE).toISOString();
+  /** After a pause of all, these schedules have missed occurrences that never run. */
+  const dropping = ["deadline", "interval", "latest", "none"];
 
   it.each([
-    ["of all schedules, until they are resumed", all("suspend"), all("resume")],
-    ["of all schedules, which ends by itself", all("suspend", { until }), async () => undefined],
-    ["of each schedule", each("suspend"), each("resume")],
-  ])("%s", async (_, suspend, resume) => {
+    ["of all schedules, until they are resumed", all("suspend"), all("resume"), dropping],
+    ["of all schedules, which ends by itself", all("suspend", { until }), async () => {}, dropping],
+    ["of each schedule", each("suspend"), each("resume"), []],
+  ])("%s", async (_, suspend, resume, missed) => {
     const bench = await withHost();
     for (const schedule of schedules) await bench.mesh.createCronJob("default", schedule);
     await suspend(bench);
@@ -82,9 +88,14 @@ describe("a planned pause fires no sample alert", () => {
     expect(await alarming(bench)).toEqual([]);
     bench.clock.pass(SECOND);
     await resume(bench);
-    expect(await alarming(bench)).toEqual([]);
+    expect(await lateness(bench)).toEqual([]);
     await bench.settle();
-    expect(await alarming(bench)).toEqual([]);
+    expect(await lateness(bench)).toEqual([]);
+    // A scrape can repeat the previous one's problems, which are cached for some real time.
+    const problems = await listProblems(bench.fleet, { isFresh: true });
+    expect(problems.map(({ kind, schedule }) => `${kind} ${schedule}`).sort()).toEqual(
+      missed.map((name) => `missed ${name}`),
+    );
   });
 
   it("a schedule that is not evaluated afterwards is late from the pause's end", async () => {
