@@ -26,6 +26,12 @@ const COUNTS_RUNS =
   "Its steps and results are the same.";
 
 export const CHANGED_TESTS: readonly ChangedTest[] = [
+  {
+    path: "packages/declaration/test/wrong-arguments.test.ts",
+    title: "@mesh/jobs has a row for every function",
+    reason: "It pins the list of exports, which has gained parseRetryAfter.",
+  },
+  ...inScheduler(["test/simulator"], ["ended-schedule-blocks-sync is in the source"], EDITS_SOURCE),
   ...inScheduler(
     ["test/jobs/waits", "test/jobs/without-hooks", "system/waits-contract"],
     [

@@ -1,5 +1,5 @@
 // A checkout of a release in which today's code has replaced the release's own.
-import { cpSync, existsSync, readFileSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { ts } from "../checks/compiler.mjs";
 import { listFiles } from "../checks/source-tree.mjs";
@@ -9,6 +9,25 @@ import { allWorkspaces, root } from "../release/workspaces.ts";
 
 /** What a workspace ships, or builds that from. The rest stays as it was in the release. */
 const CODE = ["src", "schema", "dist", "package.json"];
+
+/**
+ * Edits to the release's test support, which fakes the scheduler's internal timers. Without them,
+ * no test on virtual time could run. An edit whose text a release lacks does not apply to it.
+ */
+const SUPPORT_EDITS: readonly (readonly [path: string, from: string, to: string])[] = [
+  ["test/support/sqlite.ts", "stores/sqlite/commits.ts", "model/real-timers.ts"],
+  ["test/support/virtual-time.ts", "stores/sqlite/commits.ts", "model/real-timers.ts"],
+  [
+    "test/support/virtual-time.ts",
+    "(realTimers, {",
+    "(realTimers, { now: () => performance.now(),",
+  ],
+  [
+    "simulator/process.ts",
+    "const promises = {",
+    "const promises = { scheduler: { yield: () => promises.setImmediate() },",
+  ],
+];
 
 /**
  * Fills an empty folder. A source file that has gone since the release stays, because a test's
@@ -22,6 +41,10 @@ export async function checkOutWithCurrentCode(release: string, checkout: string)
   await run("git", ["checkout", "--quiet", "--detach", release], { cwd: checkout });
   const [from, to] = [scopeOf(checkout), scopeOf(root)];
   if (from !== to) renameScope(checkout, listFiles(checkout), { from, to });
+  for (const [path, before, after] of SUPPORT_EDITS) {
+    const file = join(checkout, "packages/scheduler", path);
+    if (existsSync(file)) writeFileSync(file, readFileSync(file, "utf8").replace(before, after));
+  }
   symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
   for (const { folder } of allWorkspaces()) {
     const isPresent = (name: string): boolean => existsSync(join(root, folder, name));

@@ -6,9 +6,9 @@ const now = Date.parse("2027-01-01T00:00Z");
 const pay = { name: "pay", schedule: "0 9 * * *", everyDays: 14, timezone: "America/New_York" };
 const instantsIn = (help = "") => help.match(/\d{4}-\d\d-\d\dT[\d:]+(Z|[+-]\d\d:\d\d)/g) ?? [];
 
-function firstDay(spec: TimingInput & { timezone: string }) {
+function firstDay(spec: TimingInput) {
   const first = timetable(spec).first(now) as number;
-  return localTime(first, { timeZone: spec.timezone }).local.slice(0, 10);
+  return localTime(first, { timeZone: spec.timezone ?? "UTC" }).local.slice(0, 10);
 }
 
 describe("the help for a bound without an offset", () => {
