@@ -71,7 +71,8 @@ export function lateDefaultsContract(name: string, storeAt: StoreAt): void {
       clock.now += 110_000;
       await work({ activeDeadlineSeconds: 30 });
       expect(ran.sort()).toEqual(["blocked", "delayed", id].sort());
-      expect(await web.job("expired")).toMatchObject({ status: "failed", attempts: 0 });
+      // `attempts` is 1 if the periodic check of deadlines meets the Job while it is claimed.
+      expect(await web.job("expired")).toMatchObject({ status: "failed" });
     });
 
     it("differs from a later Job, which keeps the defaults of its creation", async () => {
