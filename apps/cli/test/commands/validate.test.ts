@@ -34,6 +34,33 @@ describe("mesh validate", () => {
     expect((await validate("--strict", path)).exitCode).toBe(2);
   });
 
+  const template = { jobTemplate: { image } };
+  const script = { type: "file", path: "/etc/mesh/site/a.sh", content: "true" };
+  const volumes = [{ source: "/etc/mesh/site", target: "/scripts" }];
+  const step = { type: "container", name: "setup", image, "run-once": true, volumes };
+  const directory = { type: "directory", path: "/etc/mesh/site" };
+  const cycle = { everyDays: 14, timezone: "America/Lima", startAt: "2027-03-05T00:00Z" };
+  it.each([
+    ["timing.cycle-start", { name: "pay", schedule: "0 9 * * *", ...cycle, ...template }],
+    [
+      "schedule.queue-drops-runs",
+      { name: "poll", everySeconds: 15, concurrencyPolicy: "Queue", ...template },
+    ],
+    ["run.before-file", { module: "site", version: 1, resources: [directory, step, script] }],
+  ])("prints %s, which fails --strict-all but not --strict", async (code, manifest) => {
+    const path = file("later.json", JSON.stringify(manifest));
+    const [strict, all] = [await validate("--strict", path), await validate("--strict-all", path)];
+    expect([strict.exitCode, all.exitCode]).toEqual([0, 2]);
+    expect(strict.err).toContain(`warning[${code}]`);
+    expect(all.err).toContain("error: 1 error");
+  });
+
+  it("counts the warnings of --strict under --strict-all too", async () => {
+    const ran = await validate("--strict-all", join(cases, "cronjob-with-warnings.yaml"));
+    expect(ran.exitCode).toBe(2);
+    expect(ran.err).toContain("error: 2 errors");
+  });
+
   it("refuses unknown fields with place and nearest name (R4)", async () => {
     const path = file(
       "typo.yaml",
