@@ -45,7 +45,7 @@ function guide(heading: string): readonly string[] {
 }
 
 /** Runs the operator's commands in Bash, and stops at the first that fails. */
-async function shell(script: string, input = ""): Promise<CommandResult> {
+async function shell(script: string, input?: string): Promise<CommandResult> {
   const functions = `sudo() { "$@"; }; mesh() { "${process.execPath}" "${meshCommand}" "$@"; }`;
   const env = { ...process.env, ...world.operator, DOCKER_HOST: `unix://${socket}`, NO_COLOR: "1" };
   const running = execute("bash", ["-ec", `${functions}\n${script}`], { cwd: root, env });
