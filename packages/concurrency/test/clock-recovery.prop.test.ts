@@ -63,10 +63,8 @@ describe("a clock that ran ahead (D9)", () => {
           fc.integer({ min: 1, max: 40 }),
           fc.boolean(),
           (spec, aheadMinutes, livedMinutes, isBusy) => {
-            // A year of minutes would be run one by one: that is what All asks for.
-            fc.pre(
-              aheadMinutes < 1000 || spec.missed !== "All" || spec.concurrencyPolicy === "Skip",
-            );
+            // Under All, a year of minutes takes up to 175 680 decisions, even if each only skips.
+            fc.pre(aheadMinutes < 1000 || spec.missed !== "All");
             const start = at("12:00");
             const state = schedule(spec, start);
             const runner: Runner = { state, ledger: [], memory: [], ran: [] };
@@ -82,11 +80,14 @@ describe("a clock that ran ahead (D9)", () => {
             );
             for (let i = 0; i <= 130; i += 1) poll(runner, back + i * MINUTE, false, keepsLedger);
             expect(new Set(runner.ran).size).toBe(runner.ran.length);
+            // Beyond 64 intervals the memory joins two, and gives up what lies between them.
+            const joined = keepsLedger ? [] : runner.memory.filter((one) => !one.countIsExact);
             const step =
               { "* * * * *": 1, "*/7 * * * *": 7, "0 * * * *": 60 }[spec.schedule ?? ""] ?? 1;
             for (let minute = back + MINUTE; minute <= back + 130 * MINUTE; minute += MINUTE) {
               const isOccurrence = new Date(minute).getUTCMinutes() % step === 0;
-              const isDone = before.has(minute) || skipped.has(minute);
+              const isJoined = joined.some((one) => one.firstAt < minute && minute < one.lastAt);
+              const isDone = before.has(minute) || skipped.has(minute) || isJoined;
               if (isOccurrence && !isDone) ok(runner.ran.includes(minute), `${minute} never ran`);
             }
           },
