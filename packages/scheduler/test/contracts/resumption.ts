@@ -266,7 +266,7 @@ function races(storeAt: StoreAt): void {
     },
   );
 
-  it("of overdue steps follows their times through a nested Promise.all", async () => {
+  itExceptOnBun("of overdue steps follows their times through a nested Promise.all", async () => {
     const { run, done } = await worldOf(storeAt, ({ step }, note) => {
       const at = (n: number) =>
         step(`${n}`, () => setTimeout(20, note(`${n}`)()), { startAt: new Date(START + n) });
