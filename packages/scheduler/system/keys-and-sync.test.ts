@@ -21,9 +21,10 @@ it("10 000 unchanged schedules take few statements, and no row is written or loc
   const query = vi.spyOn(pg.Client.prototype, "query");
   onTestFinished(() => query.mockRestore());
   expect(await scheduler.sync(list, owner)).toMatchObject({ unchanged: 10_000 });
-  // The others are the scheduler's periodic reads, whose number depends on how long this takes.
+  // The spy also sees periodic reads, and the update of statistics that the first call has started.
   const texts = query.mock.calls.map(([sent]) => JSON.stringify(sent));
-  expect(texts.filter((text) => text.includes(".schedules"))).toHaveLength(1);
+  const withoutStatistics = texts.filter((text) => !/analyze |pg_relation_size/.test(text));
+  expect(withoutStatistics.filter((text) => text.includes(".schedules"))).toHaveLength(1);
   expect(texts.length).toBeLessThan(100);
   expect((await admin.query(versions)).rows).toEqual(before);
   expect(await scheduler.sync([], owner)).toMatchObject({ removed: 10_000 });
