@@ -50,6 +50,9 @@ const call = fc.oneof(
 );
 type Call = typeof call extends fc.Arbitrary<infer T> ? T : never;
 
+/** These calls notice a request that repeats an id, until it is converted: see limits.md. */
+const SEE_REPEATED_IDS = ["send", "whyJob", "metrics", "attention"];
+
 const CODES: Record<string, string> = { P0002: "notFound", 55000: "conflict" };
 
 /** The value without what depends on the clock. */
@@ -97,7 +100,15 @@ async function openWorld(hasSql: boolean) {
       transaction.query("commit").then(() => transaction.release()),
     );
   };
+  /** A lookup converts the requests for its id. */
+  const convertRepeatedIds = async () => {
+    const { rows } = await admin.query(`select id from ${schema}.requests r where kind = 'job'
+      group by id
+      having count(*) > 1 or exists (select from ${schema}.jobs where id collate "C" = r.id)`);
+    for (const { id } of rows) await web.job(id);
+  };
   async function perform(one: Call, n: number): Promise<unknown> {
+    if (SEE_REPEATED_IDS.includes(one.name)) await convertRepeatedIds();
     const isSql = "way" in one && one.way === "sql";
     switch (one.name) {
       case "enqueue": {

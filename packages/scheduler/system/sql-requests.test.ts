@@ -110,6 +110,17 @@ describe("a message", () => {
     expect(await web.job(id)).toMatchObject({ unreadMessages: [{ name: "paid" }] });
   });
 
+  it("stays unread, and is reported, if a request repeats the id of a finished Job", async () => {
+    const { sql, newWorker, problems } = await sqlCallsFixture();
+    const web = newWorker({});
+    const { id } = await web.enqueue({ work: "order" });
+    await web.cancel(id);
+    await sql("select mesh.send(mesh.enqueue('order', null, $1), 'paid')", [{ id }]);
+    expect(await web.job(id)).toMatchObject({ unreadMessages: [{ name: "paid" }] });
+    await newWorker().runDue();
+    expect(problems).toMatchObject([{ jobId: id, message: expect.stringContaining('"paid"') }]);
+  });
+
   it("beyond the limit of unread ones raises an error, in both ways", async () => {
     const { sql, newWorker } = await sqlCallsFixture();
     const web = newWorker({});
@@ -164,9 +175,11 @@ it("a unique key as long as a file path is the same key in both ways", async () 
   const worker = newWorker();
   const unique = `/fotos/ü\\${randomBytes(2_000).toString("hex")}`;
   const id = await enqueue("mail", 1, { unique });
-  await enqueue("mail", 2, { unique });
+  const duplicate = await enqueue("mail", 2, { unique });
   expect((await worker.counts()).mail?.pending).toBe(1);
   expect(await worker.enqueue({ work: "mail", input: 3, unique })).toMatchObject({ id });
+  // The lookup converts the duplicate before the first Job can finish and free its key.
+  expect(await worker.job(duplicate)).toBeUndefined();
   await worker.runDue();
   expect(inputs).toEqual([1]);
 });
