@@ -175,13 +175,52 @@ it("a unique key as long as a file path is the same key in both ways", async () 
   const worker = newWorker();
   const unique = `/fotos/ü\\${randomBytes(2_000).toString("hex")}`;
   const id = await enqueue("mail", 1, { unique });
-  const duplicate = await enqueue("mail", 2, { unique });
+  await enqueue("mail", 2, { unique });
   expect((await worker.counts()).mail?.pending).toBe(1);
   expect(await worker.enqueue({ work: "mail", input: 3, unique })).toMatchObject({ id });
-  // The lookup converts the duplicate before the first Job can finish and free its key.
-  expect(await worker.job(duplicate)).toBeUndefined();
   await worker.runDue();
   expect(inputs).toEqual([1]);
+});
+
+describe("a repeated unique key", () => {
+  it("runs once, however many requests lie between its calls", async () => {
+    const { sql, count, newWorker, inputs } = await sqlCallsFixture();
+    await sql(`select count(mesh.enqueue('mail', to_jsonb(n), jsonb_build_object(
+      'unique', (n % 1500)::text))) from generate_series(0, 4499) n`);
+    await newWorker().start();
+    await expect.poll(() => count("requests"), WAIT).toBe(0);
+    await expect.poll(() => count("job_view where status <> 'succeeded'"), WAIT).toBe(0);
+    expect(inputs.length).toBe(1500);
+    expect(Math.max(...(inputs as number[]))).toBe(1499);
+  });
+
+  it("does not outlive the Job that a lookup has converted", async () => {
+    const { enqueue, newWorker, inputs } = await sqlCallsFixture();
+    const id = await enqueue("mail", "first", { unique: "a" });
+    await enqueue("mail", "duplicate", { unique: "a" });
+    await enqueue("mail", "other key", { unique: "b" });
+    await enqueue("mail", "other namespace", { unique: "a", namespace: "shop" });
+    const ofOtherHandler = await enqueue("approve", 600, { unique: "a" });
+    const worker = newWorker();
+    await worker.cancel(id);
+    await worker.runDue();
+    expect(inputs.sort()).toEqual(["other key", "other namespace"]);
+    expect(await worker.job(ofOtherHandler)).toBeDefined();
+  });
+
+  it("runs if the first call was invalid, or commits after the first Job", async () => {
+    const { sql, enqueue, begin, newWorker, inputs } = await sqlCallsFixture();
+    const invalid = await enqueue("mail", 1, { unique: "a", backoff: { misspelled: 1 } });
+    await enqueue("mail", 2, { unique: "a" });
+    const transaction = await begin();
+    await sql(`select mesh.enqueue('mail', '3', '{"unique": "a"}')`, [], transaction);
+    const worker = newWorker();
+    expect(await worker.job(invalid)).toMatchObject({ status: "failed" });
+    await worker.runDue();
+    await transaction.query("commit");
+    await worker.runDue();
+    expect(inputs).toEqual([2, 3]);
+  });
 });
 
 describe("an ordered group", () => {

@@ -16,6 +16,8 @@ import { isOwnRun, type OwnRun, ownRun } from "./transaction.ts";
 const PAGE_BYTES = 4 * 2 ** 20;
 /** The most requests that a lookup converts at a time. */
 const LOOKUP_ROWS = 1_000;
+/** The most duplicates that one conversion deletes, which keeps it within the statement timeout. */
+const DUPLICATE_ROWS = 100_000;
 /** A Job's log keeps this many lines about refused messages. */
 const KEPT_REFUSALS = 200;
 
@@ -39,6 +41,12 @@ export function postgresRequests(
   const announce = async ({ unsent }: OwnRun, within?: Run): Promise<void> => {
     for (const [topic, works] of unsent) await database.notify(topic, within, [...works]);
   };
+  const dropDuplicates = async (run: Run, converted: readonly StoredRequest[]): Promise<void> => {
+    const items = converted
+      .filter(({ options }) => JSON.parse(options).unique !== undefined)
+      .map(({ namespace, name, options }) => ({ namespace, name, options }));
+    if (items.length > 0) await run(sql.dropDuplicates, [JSON.stringify(items)]);
+  };
   /** Returns whether more are left. A caller can commit at any time, so the deletion comes last. */
   const convertLocked = async (
     run: OwnRun,
@@ -51,6 +59,7 @@ export function postgresRequests(
     await convert(locked, run);
     const items = locked.map(({ namespace, id, kind, seq }) => ({ namespace, id, kind, seq }));
     await run(sql.remove, [{ columns: REQUEST_KEY, items }]);
+    await dropDuplicates(run, locked);
     return locked.some(({ has_more }) => has_more);
   };
   const convertWithin = async (within: Run, scope: RequestScope, { convert }: Converter) => {
@@ -115,6 +124,7 @@ export function postgresRequests(
           const [first, ...taken] = await run(sql.take, [limit]);
           requests = (taken as unknown as StoredRequest[]).sort((a, b) => a.seq - b.seq);
           if (requests.length > 0) await convert(requests, run);
+          await dropDuplicates(run, requests);
           return { outcome: first?.outcome as RequestsLeft, run };
         });
         void announce(run);
@@ -157,6 +167,8 @@ function requestStatements({ table, rows }: SqlDatabase) {
 
     remove: `delete from ${requests} where (namespace, id, kind, seq) in (
       select i."namespace", i."id", i."kind", i."seq" from ${rows(REQUEST_KEY)} i)`,
+
+    dropDuplicates: `select ${routine("drop_duplicate_requests")}($1, ${DUPLICATE_ROWS})`,
 
     postpone: `select ${routine("postpone_requests")}($1, $2, $3) as is_done`,
 

@@ -6,7 +6,7 @@ import { JOB_INSERT, WORK } from "./job-rows.ts";
 import { where } from "./lists.ts";
 
 /** Raise this with any change of a routine. A test compares it with a hash of their text. */
-export const ROUTINES_VERSION = 10;
+export const ROUTINES_VERSION = 11;
 
 /** The installed name of a type, or of a function that is not a trigger's. */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;

@@ -110,6 +110,24 @@ begin
   end loop;
 end $$;
 
+-- Deletes the requests that repeat the unique key of a converted one, if an unfinished Job has that
+-- key. Their own page could come after that Job has finished, and they would then run.
+create or replace function mesh.drop_duplicate_requests(converted text, max_rows int)
+returns void language plpgsql :pinned_plans as $$
+begin
+  delete from mesh.requests where ctid = any(array(
+    select duplicate.ctid
+    from (select distinct name as handler, :request_key collate "C" as job_key
+        from json_to_recordset(converted::json) as request(namespace text, name text, options text)
+      ) keys,
+      lateral (select from mesh.jobs
+        where work = handler and unique_key = job_key and status in ('pending', 'running')
+        limit 1) holder,
+      lateral (select ctid from mesh.requests where name = handler and :request_key = job_key
+        for update skip locked) duplicate
+    limit max_rows));
+end $$;
+
 -- Lets all other requests go before those for one Job. False if a worker is taking requests.
 create or replace function mesh.postpone_requests(job_namespace text, job_id text, delay_ms int)
 returns boolean language plpgsql :pinned_plans as $$
