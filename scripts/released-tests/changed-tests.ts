@@ -1,126 +1,123 @@
-/** The release whose tests `npm run test:released` runs. */
-export const PREVIOUS_RELEASE = "531be66c";
+// The tests of the last two releases that fail on today's code, although no program breaks.
 
-/** Tests of the previous release that fail on today's code, although no program breaks. */
+/**
+ * Why a released test may fail. A count of runs, an order, a time and a field's value are
+ * behaviour, so a test that pins one can be listed only as a `wrongResult`.
+ *
+ * - `wording`: the test pins the text of a message.
+ * - `internalDetail`: it pins something that no program can observe.
+ * - `wrongResult`: it pins a result that an issue has reported as a defect.
+ */
+export type ChangeKind = "wording" | "internalDetail" | "wrongResult";
+
 export interface ChangedTest {
   /** From the root of the repository. */
   readonly path: string;
   /** A part of the title, which may be that of several tests or of their `describe`. */
   readonly title: string;
-  /** The wrong result that was corrected, or the wording or internal detail that the test pins. */
+  readonly kind: ChangeKind;
+  /** What the test pins. */
   readonly reason: string;
 }
 
-const inScheduler = (
+/** One entry for each title in each file. A file is named from `packages`, without its suffix. */
+const changed = (
+  kind: ChangeKind,
   files: readonly string[],
   titles: readonly string[],
   reason: string,
 ): readonly ChangedTest[] =>
   files.flatMap((file) =>
-    titles.map((title) => ({ path: `packages/scheduler/${file}.test.ts`, title, reason })),
+    titles.map((title) => ({ path: `packages/${file}.test.ts`, title, kind, reason })),
   );
 
 const EDITS_SOURCE = "It plants a defect by editing lines of the source that have changed.";
-const COUNTS_RUNS =
-  "It counts the runs of a handler, which now has one more at its first wait in a process. " +
-  "Its steps and results are the same.";
 
-export const CHANGED_TESTS: readonly ChangedTest[] = [
-  {
-    path: "packages/declaration/test/wrong-arguments.test.ts",
-    title: "@mesh/jobs has a row for every function",
-    reason: "It pins the list of exports, which has gained parseRetryAfter.",
-  },
-  ...inScheduler(["test/simulator"], ["ended-schedule-blocks-sync is in the source"], EDITS_SOURCE),
-  ...inScheduler(
-    ["test/jobs/waits", "test/jobs/without-hooks", "system/waits-contract"],
-    [
-      "wake their parent once, with the results in order",
-      "are created once, whatever list a later attempt passes",
-      "put their woken parent before one that has not started",
-      "fail their parent without a retry; retry then runs only those",
-      "count as succeeded after their own retry",
-      "are not enqueued by a catch block around a wait",
-      "arrive when sent after the call",
-      "time out from the first call, and keep that outcome",
-      "let the steps beside their wait run first",
-      "do not count as snoozes",
-    ],
-    COUNTS_RUNS,
-  ),
-  ...inScheduler(
-    ["test/jobs/resumption"],
-    [
-      "ends the loser with its Job, and runs its finally block",
-      "keeps the status of its response, and the suspension has a code",
-    ],
-    COUNTS_RUNS,
-  ),
-  ...inScheduler(
-    ["test/jobs/work-contracts", "system/waits-contract"],
-    ["carries a message, progress and a result between processes"],
-    COUNTS_RUNS,
-  ),
-  ...inScheduler(
-    ["test/jobs/resumption"],
-    ["a first wait in an unwatched run costs one more run"],
-    "It pins the event of that run, which now happens within the attempt and has none.",
-  ),
-  ...inScheduler(
-    ["test/jobs/resumption"],
-    ["a long stretch of code without calls is not examined"],
-    "A race of whole functions now gets its warning at the first wait.",
-  ),
-  ...inScheduler(
-    ["test/jobs/resumption"],
-    ["a wait is suspended without a warning behind"],
-    "It pins a guess from the path node_modules, which also delayed retries by a day.",
-  ),
-  ...inScheduler(["test/simulator"], ["sibling-step-repeats is in the source"], EDITS_SOURCE),
-  ...inScheduler(["test/simulator-waits"], ["the defect child-outcome-is-lost"], EDITS_SOURCE),
-  ...inScheduler(
-    ["system/sql-calls"],
-    ["is reported with its reason, and blocks no other"],
-    "It pins that a call with a huge integer is dropped. That integer now keeps its digits.",
-  ),
-  {
-    path: "packages/scheduler/system/failover.test.ts",
-    title: "a queued request that becomes a silent connection attempt frees its place",
-    reason: "It pins the closing of connection attempts, which also hit those of the application.",
-  },
-  ...inScheduler(
-    ["test/http/outage", "system/dashboard"],
+const SINCE_531BE66C: readonly ChangedTest[] = [
+  ...changed(
+    "wording",
+    ["scheduler/test/http/outage", "scheduler/system/dashboard"],
     ["links a failed Job and its waiting dependents both ways"],
     'It pins the cause "waiting for other Jobs", which contradicted the count of waiting Jobs.',
   ),
-  ...inScheduler(
-    ["test/jobs/permanent-error"],
+  ...changed(
+    "wording",
+    ["scheduler/test/jobs/permanent-error"],
     ["a Job fails because"],
     "It pins the message of job.failed, which now names the handler after the id.",
   ),
-  ...inScheduler(
-    ["test/flow/arguments"],
-    ["a Job with contradictory or invalid fields is refused"],
-    "It pins the refusal of a unique key of 201 characters, and its later rows find that Job.",
+  ...changed(
+    "internalDetail",
+    ["declaration/test/wrong-arguments"],
+    ["@mesh/jobs has a row for every function"],
+    "It pins the list of exports, which has gained parseRetryAfter.",
   ),
-  ...inScheduler(
-    ["test/validation/call-options"],
-    ["a value that JSON cannot represent is named: /of Order"],
-    "It pins the refusal of an instance of a class, which is now accepted.",
+  ...changed(
+    "internalDetail",
+    ["scheduler/test/simulator"],
+    ["ended-schedule-blocks-sync is in the source", "sibling-step-repeats is in the source"],
+    EDITS_SOURCE,
   ),
-  ...inScheduler(
-    ["test/runtime/passes"],
-    ["does not blame the policy for a schedule that no process has evaluated"],
-    'It pins "about to be decided" for an occurrence that is two days overdue.',
+  ...changed(
+    "internalDetail",
+    ["scheduler/test/simulator-waits"],
+    ["the defect child-outcome-is-lost"],
+    EDITS_SOURCE,
   ),
-  ...inScheduler(
-    ["system/waits-contract"],
-    ["ends the loser with its Job, and runs its finally block"],
-    COUNTS_RUNS,
-  ),
-  ...inScheduler(
-    ["system/schema-file"],
+  ...changed(
+    "internalDetail",
+    ["scheduler/system/schema-file"],
     ["schema.sql shows what the migrations create on PostgreSQL"],
     "It compares the schema with that release's file, which lacks the newer migration.",
   ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/resumption"],
+    ["a long stretch of code without calls is not examined"],
+    "It pins that a race of whole functions gets no warning at its first wait.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/resumption"],
+    ["a wait is suspended without a warning behind"],
+    "It pins a guess from the path node_modules, which also delayed retries by a day.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/system/sql-calls"],
+    ["is reported with its reason, and blocks no other"],
+    "It pins that a call with a huge integer is dropped. That integer now keeps its digits.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/system/failover"],
+    ["a queued request that becomes a silent connection attempt frees its place"],
+    "It pins the closing of connection attempts, which also hit those of the application.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/flow/arguments"],
+    ["a Job with contradictory or invalid fields is refused"],
+    "It pins the refusal of a unique key of 201 characters, and its later rows find that Job.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/validation/call-options"],
+    ["a value that JSON cannot represent is named: /of Order"],
+    "It pins the refusal of an instance of a class, which is now accepted.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/runtime/passes"],
+    ["does not blame the policy for a schedule that no process has evaluated"],
+    'It pins "about to be decided" for an occurrence that is two days overdue.',
+  ),
 ];
+
+const SINCE_6CCC9D0E: readonly ChangedTest[] = [];
+
+/** The releases whose tests `npm run test:released` runs, newest first, each with its list. */
+export const CHANGED_TESTS: ReadonlyMap<string, readonly ChangedTest[]> = new Map([
+  ["6ccc9d0e", SINCE_6CCC9D0E],
+  ["531be66c", SINCE_531BE66C],
+]);

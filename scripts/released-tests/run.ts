@@ -1,6 +1,6 @@
-// `npm run test:released`: runs the previous release's own tests of the pure packages and the
+// `npm run test:released`: runs the last two releases' own tests of the pure packages and the
 // scheduler against today's code. Arguments select the files whose path contains one of them, and
-// `--release COMMIT` names another release.
+// `--release COMMIT` names one release.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { capture, root, toolEntry } from "../child-process.mjs";
 import { readNightlyOnly } from "../nightly-only.ts";
 import { main } from "../release/command.ts";
 import { readResults } from "../results.mjs";
-import { CHANGED_TESTS, PREVIOUS_RELEASE } from "./changed-tests.ts";
+import { CHANGED_TESTS } from "./changed-tests.ts";
 import { checkOutWithCurrentCode, publicTestsOf } from "./checkout.ts";
 import { judge, type TestResult } from "./verdict.ts";
 
@@ -24,26 +24,35 @@ const UPGRADE_TESTS = "/system/upgrade/";
 await main(async () => {
   const { values, positionals: filters } = parseArgs({
     allowPositionals: true,
-    options: { release: { type: "string", default: PREVIOUS_RELEASE } },
+    options: { release: { type: "string" } },
   });
+  for (const release of values.release ? [values.release] : CHANGED_TESTS.keys()) {
+    console.log(`The tests of ${release}`);
+    const results = await runRelease(release, filters);
+    const { text, hasPassed } = judge(results, CHANGED_TESTS.get(release) ?? []);
+    console.log(`${text}\n`);
+    if (!hasPassed) process.exitCode = 1;
+  }
+});
+
+async function runRelease(
+  release: string,
+  filters: readonly string[],
+): Promise<readonly TestResult[]> {
   const checkout = mkdtempSync(join(tmpdir(), "mesh-released-tests-"));
   try {
-    await checkOutWithCurrentCode(values.release, checkout);
+    await checkOutWithCurrentCode(release, checkout);
     const results: TestResult[] = [];
     for (const name of PACKAGES) {
       for (const kind of KINDS) results.push(...(await runTests(checkout, name, kind, filters)));
     }
-    if (results.length === 0) {
-      throw new Error("no test is selected\nhelp: name a part of a path, such as scheduler/test");
-    }
-    const changed = values.release === PREVIOUS_RELEASE ? CHANGED_TESTS : [];
-    const { text, hasPassed } = judge(results, changed);
-    console.log(text);
-    process.exitCode = hasPassed ? 0 : 1;
+    if (results.length > 0) return results;
+    const help = "name a part of a path, such as scheduler/test, or select a release with --release";
+    throw new Error(`no test of ${release} is selected\nhelp: ${help}`);
   } finally {
     rmSync(checkout, { recursive: true, force: true });
   }
-});
+}
 
 async function runTests(
   checkout: string,

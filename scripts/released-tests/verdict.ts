@@ -9,8 +9,8 @@ export interface TestResult {
 }
 
 const HELP =
-  "help: fix the code; if it corrects a wrong result, list the test with that reason in " +
-  "scripts/released-tests/changed-tests.ts";
+  "help: fix the code; list the test in scripts/released-tests/changed-tests.ts only if it pins " +
+  "wording, an internal detail, or a wrong result that an issue has named";
 
 /** A run passes if each failure is listed, and each entry for a file that ran has a failure. */
 export function judge(
@@ -34,7 +34,7 @@ export function judge(
     `${withStatus("skipped").length} skipped`,
   ];
   const lines = [
-    ...used.map(({ path, title, reason }) => `  changed ${path}: ${title}\n       ${reason}`),
+    ...used.map((one) => `  changed ${one.path}: ${one.title}\n       ${one.kind}: ${one.reason}`),
     ...unlisted.map(({ path, title, cause = "" }) => `  FAIL ${path}: ${title}\n       ${cause}`),
     ...(unlisted.length > 0 ? [HELP] : []),
     ...unused.map(({ path, title }) => `  FAIL ${path}: "${title}" is listed, but does not fail`),

@@ -22,13 +22,13 @@ it("a release's test is selected unless it imports a value from an internal file
   );
 });
 
-const listed = { path: "a.test.ts", title: "takes a group", reason: "it took too many" };
+const listed = { path: "a.test.ts", title: "takes a group", kind: "wording", reason: "it is long" };
 const result = (status, path = "a.test.ts") => ({ path, title: "search takes a group", status });
 
 it.each([
   ["nothing fails", [result("passed")], [], true, "1 passed, 0 changed as listed, 0 failed"],
   ["a failure is not listed", [result("failed")], [], false, "FAIL a.test.ts: search takes"],
-  ["a failure is listed", [result("failed")], [listed], true, "it took too many"],
+  ["a failure is listed", [result("failed")], [listed], true, "wording: it is long"],
   ["it is listed for another file", [result("failed", "b.test.ts")], [listed], false, "1 failed"],
   ["a listed test passes", [result("passed")], [listed], false, "is listed, but does not fail"],
   ["a listed file did not run", [result("passed", "b.test.ts")], [listed], true, "0 failed"],
