@@ -6,6 +6,7 @@ import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts"
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
+import { releasedReplaysContract } from "../test/contracts/released-replays.ts";
 import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
 import {
   BASIC_STORES,
@@ -93,5 +94,12 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
   "the PostgreSQL dump of 531be66c, with stored errors and calls from SQL",
   () => {
     releasedErrorsContract(storeIn("531be66c"));
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of 6ccc9d0e, with lost values, rate limits and calls from SQL",
+  () => {
+    releasedReplaysContract(storeIn("6ccc9d0e"));
   },
 );

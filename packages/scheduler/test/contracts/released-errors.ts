@@ -1,53 +1,18 @@
-import { expect, it, onTestFinished } from "vitest";
-import { createScheduler } from "../../src/index.ts";
+import { expect, it } from "vitest";
 import { at, workOf } from "../fixtures/531be66c/handlers.ts";
 import { readStore } from "../fixtures/531be66c/read.ts";
 import { eventually } from "../support/time.ts";
-import { type ReleasedStore, releasedStoreContract } from "./released-store.ts";
+import { type ReleasedStore, releasedStoreContract, resumeReleased } from "./released-store.ts";
 
 const INVOICE = "invoiced by release";
 
 /** What must hold for the stored errors, races and calls from SQL of `531be66c/write.ts`. */
 export function releasedErrorsContract(released: ReleasedStore): void {
   const hasRequests = released.kind === "postgres";
-  releasedStoreContract(
-    released,
-    readStore,
-    hasRequests ? { refund: { ready: 1, delayed: 1 } } : {},
-  );
+  const requests = { count: 2, uncounted: { refund: { ready: 1, delayed: 1 } } };
+  releasedStoreContract(released, readStore, hasRequests ? requests : undefined);
 
-  async function setUp() {
-    const database = await released.create("released");
-    let now = at("11:30");
-    const problems: string[] = [];
-    onTestFinished(() => expect(problems).toEqual([]));
-    function connect() {
-      const scheduler = createScheduler({
-        store: database.store(() => now),
-        work: workOf("test"),
-        onEvent({ type, message }) {
-          if (/problem|worker.warning/.test(type)) problems.push(message);
-        },
-      });
-      onTestFinished(() => scheduler.stop());
-      return scheduler;
-    }
-    const scheduler = connect();
-    return {
-      database,
-      scheduler,
-      connect,
-      runAt(time: string) {
-        now = at(time);
-        return scheduler.runDue();
-      },
-      /** The Job's result if it has one, and otherwise its status. */
-      async outcome(id: string) {
-        const job = await scheduler.job(id);
-        return job?.result ?? job?.status;
-      },
-    };
-  }
+  const setUp = () => resumeReleased(released, workOf("test"));
 
   it("throws a stored error again with its class and fields, and repeats no step", async () => {
     const { scheduler, runAt, outcome } = await setUp();

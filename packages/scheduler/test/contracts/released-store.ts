@@ -1,7 +1,13 @@
 import { readFileSync } from "node:fs";
 import type { Backlog } from "@mesh/views";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
+import {
+  createScheduler,
+  type JobHandlers,
+  type Store,
+  type WorkContext,
+} from "../../src/index.ts";
+import { at } from "../fixtures/9348852/handlers.ts";
 import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { eventually } from "../support/time.ts";
 
@@ -76,18 +82,22 @@ const DUE_AFTER_PAUSE = [
   "queue-202603021100 1",
 ];
 
-/**
- * What must hold for every store that a release wrote. `read` is the reader of its scenario.
- * `requested` are the Jobs from SQL that the release did not count, by queue.
- */
+/** The Jobs from SQL that a release has left unconverted. */
+interface RequestedJobs {
+  readonly count: number;
+  /** Those that the release did not count, by queue. */
+  readonly uncounted?: Record<string, { ready: number; delayed: number }>;
+}
+
+/** What must hold for every store that a release wrote. `read` is the reader of its scenario. */
 export function releasedStoreContract(
   released: ReleasedStore,
   read: typeof readStore,
-  requested: Record<string, { ready: number; delayed: number }> = {},
+  requested: RequestedJobs = { count: 0 },
 ) {
   const { create } = released;
   const recorded = recordingOf(released);
-  for (const [queue, counts] of Object.entries(requested)) {
+  for (const [queue, counts] of Object.entries(requested.uncounted ?? {})) {
     Object.assign(recorded[`queue ${queue}`].counts, counts);
   }
 
@@ -110,8 +120,7 @@ export function releasedStoreContract(
     onTestFinished(() => scheduler.stop());
     const counts = Object.values(await scheduler.counts()).flatMap(Object.values);
     const stored = await store.listJobs({ limit: 1000 });
-    const added = Object.values(requested).flatMap(Object.values);
-    expect(counts.reduce((a, b) => a + b)).toBe(added.reduce((a, b) => a + b, stored.length));
+    expect(counts.reduce((a, b) => a + b)).toBe(stored.length + requested.count);
     const count = stored.filter(({ status }) => status === "failed").length;
     expect(await scheduler.retryMany({})).toEqual({ count });
   });
@@ -128,6 +137,40 @@ export function releasedStoreContract(
     expect(JSON.stringify(upgraded)).toContain("ledger");
     expect(await migrate(await create("empty"))).toEqual(upgraded);
   });
+}
+
+/** A scheduler on a copy of the release's store. A problem or warning fails the test. */
+export async function resumeReleased(released: ReleasedStore, work: JobHandlers) {
+  const database = await released.create("released");
+  let now = WRITTEN_AT;
+  const problems: string[] = [];
+  onTestFinished(() => expect(problems).toEqual([]));
+  function connect() {
+    const scheduler = createScheduler({
+      store: database.store(() => now),
+      work,
+      onEvent({ type, message }) {
+        if (/problem|worker.warning/.test(type)) problems.push(message);
+      },
+    });
+    onTestFinished(() => scheduler.stop());
+    return scheduler;
+  }
+  const scheduler = connect();
+  return {
+    database,
+    scheduler,
+    connect,
+    runAt(time: string) {
+      now = at(time);
+      return scheduler.runDue();
+    },
+    /** The Job's result if it has one, and otherwise its status. */
+    async outcome(id: string) {
+      const job = await scheduler.job(id);
+      return job?.result ?? job?.status;
+    },
+  };
 }
 
 /** What must hold for the schedules and plain Jobs of `e67ec33/write.ts`. */

@@ -7,6 +7,7 @@ import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedErrorsContract } from "../contracts/released-errors.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
+import { releasedReplaysContract } from "../contracts/released-replays.ts";
 import { releasedSharedQueuesContract } from "../contracts/released-shared-queues.ts";
 import {
   BASIC_STORES,
@@ -77,6 +78,10 @@ describe("the SQLite file of c91b7496, with children and messages", () => {
 
 describe("the SQLite file of 531be66c, with stored errors", () => {
   releasedErrorsContract(storeIn("531be66c"));
+});
+
+describe("the SQLite file of 6ccc9d0e, with lost values and rate limits", () => {
+  releasedReplaysContract(storeIn("6ccc9d0e"));
 });
 
 it("the manual's rollback restores the SQLite schema of 9348852", async () => {
