@@ -1,8 +1,17 @@
 import type { Store } from "@mesh/scheduler";
 import { expect, it } from "vitest";
 import { readAll } from "../fixtures/read.ts";
+import { POLL_AHEAD } from "../fixtures/scenario.ts";
 import type { Recording } from "../fixtures/unpack.ts";
-import { createVirtualClock, hostOf, IMAGE, MINUTE, refusalOf, startBench } from "./harness.ts";
+import {
+  createVirtualClock,
+  DAY,
+  hostOf,
+  IMAGE,
+  MINUTE,
+  refusalOf,
+  startBench,
+} from "./harness.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 const sortBy = <T>(items: readonly T[], key: (item: T) => string) =>
@@ -21,7 +30,8 @@ function comparable(views: Recording["views"]) {
     ).map((run) =>
       run.kind === "cronjob" && !jobIds.has(run.jobId ?? "") ? { ...run, jobId: "" } : run,
     ),
-    nodes: views.nodes.map(({ leaseExpiresAt: _, ...node }) => node),
+    // After a restore, a node is ahead only from its next poll on.
+    nodes: views.nodes.map(({ leaseExpiresAt: _, ahead: __, ...node }) => node),
     decisions: views.decisions.map(({ id: _, ...decision }) => decision),
   };
 }
@@ -99,6 +109,38 @@ export function releasedDataContract(
       await mesh.sendOutput({ node: "manual", pieces: [piece] });
       expect((await mesh.output(late)).map(({ text }) => text)).toEqual(["first\n", piece.text]);
       expect((await mesh.outputPage(late, { from: 2 })).isPending).toBeFalsy();
+    });
+  }
+
+  if (views.nodes.some(({ ahead }) => ahead)) {
+    it("sends no declaration to a node that is ahead, until it is synced", async () => {
+      const { mesh } = await open();
+      // Once the server's generation has passed the agent's, only the stored hold protects it.
+      for (const module of ["shop", "greeter"]) await mesh.assignModule(module, "ahead");
+      expect((await mesh.node("ahead")).generation).toBeGreaterThan(POLL_AHEAD.generation);
+      expect((await mesh.poll(POLL_AHEAD)).declaration).toBeUndefined();
+      await mesh.syncNode("ahead");
+      expect((await mesh.poll(POLL_AHEAD)).declaration?.modules).toHaveLength(2);
+    });
+
+    it("still asks a node to stop a step's run, and sends a step's secret", async () => {
+      const { mesh } = await open();
+      const status = { generation: 1, applied: true, current: true, problems: [] };
+      expect((await mesh.heartbeat({ node: "sweeping", status })).cancelRuns).toEqual(["sweep-1"]);
+      expect((await mesh.poll({ node: "sweeping" })).stepSecrets?.secrets).toMatchObject([
+        { name: "token", value: "fixture välue" },
+      ]);
+    });
+
+    it("keeps a CronJob's owner, and an applied Job beyond the retention", async () => {
+      const { mesh, clock, advance, jobOf } = await open();
+      const { pruned } = await mesh.pruneCronJobs("team", { owner: "ops", keep: [] });
+      expect(pruned).toEqual(["owned"]);
+      for (const name of ["forbid", "skip", "limited"]) await mesh.deleteCronJob("default", name);
+      clock.pass(400 * DAY);
+      await advance(MINUTE);
+      expect((await refusalOf(jobOf("claiming"))).status).toBe(404);
+      expect((await jobOf("applied")).status).toBe("succeeded");
     });
   }
 

@@ -8,18 +8,23 @@ import { fixture, recordingOf, unpackServer } from "../fixtures/unpack.ts";
 import { temporaryFolder } from "../support/harness.ts";
 import { releasedDataContract } from "../support/released-data-contract.ts";
 
-describe.each(["938587e", "e67ec33", "9348852", "2726143", "c91b7496", "531be66c"] as const)(
-  "a data folder of release %s",
-  (release) => {
-    releasedDataContract(recordingOf(release), async (now) => {
-      const dataDir = unpackServer(release, temporaryFolder());
-      await upgradeDataFolder(dataDir, now());
-      return sqliteStore(openDataFolder(dataDir), { now });
-    });
-  },
-);
+describe.each([
+  "938587e",
+  "e67ec33",
+  "9348852",
+  "2726143",
+  "c91b7496",
+  "531be66c",
+  "6ccc9d0e",
+] as const)("a data folder of release %s", (release) => {
+  releasedDataContract(recordingOf(release), async (now) => {
+    const dataDir = unpackServer(release, temporaryFolder());
+    await upgradeDataFolder(dataDir, now());
+    return sqliteStore(openDataFolder(dataDir), { now });
+  });
+});
 
-describe.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c"] as const)(
+describe.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", "6ccc9d0e"] as const)(
   "a backup of release %s",
   (release) => {
     releasedDataContract(recordingOf(release), async (now) => {
