@@ -63,22 +63,25 @@ const UPGRADES: Readonly<Record<string, (pool: pg.Pool) => Promise<number>>> = {
   migrationSql: async (pool) => Number((await outcomeOf(pool.query(migrationSql()))) !== "done"),
 };
 
-describe.each(["c91b7496", "531be66c", ROUTINES_ONLY])("an upgrade from %s", (origin) => {
-  it.each([
-    ["migrate", "a claim", "handlers", "jobs"],
-    ["a store's first use", "a claim", "handlers", "jobs"],
-    ["migrationSql", "a claim", "handlers", "jobs"],
-    ["migrationSql", "a result with a claim", "jobs", "handlers"],
-    ["migrationSql", "a count", "job_counts", "jobs"],
-    ["migrationSql", "a pass over dependencies", "dependencies", "jobs"],
-  ])("by %s lets %s finish, and needs one try", async (way, _, first, second) => {
-    const pool = await outdatedStore(origin);
-    const { outcome } = await startTransaction(pool, first, second);
-    expect([await UPGRADES[way]?.(pool), await outcome]).toEqual([0, "done"]);
-  });
-});
+describe.each(["c91b7496", "531be66c", "6ccc9d0e", ROUTINES_ONLY])(
+  "an upgrade from %s",
+  (origin) => {
+    it.each([
+      ["migrate", "a claim", "handlers", "jobs"],
+      ["a store's first use", "a claim", "handlers", "jobs"],
+      ["migrationSql", "a claim", "handlers", "jobs"],
+      ["migrationSql", "a result with a claim", "jobs", "handlers"],
+      ["migrationSql", "a count", "job_counts", "jobs"],
+      ["migrationSql", "a pass over dependencies", "dependencies", "jobs"],
+    ])("by %s lets %s finish, and needs one try", async (way, _, first, second) => {
+      const pool = await outdatedStore(origin);
+      const { outcome } = await startTransaction(pool, first, second);
+      expect([await UPGRADES[way]?.(pool), await outcome]).toEqual([0, "done"]);
+    });
+  },
+);
 
-it.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", ROUTINES_ONLY])(
+it.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", "6ccc9d0e", ROUTINES_ONLY])(
   "an upgrade from %s has locked every table that it alters beforehand",
   async (origin) => {
     const pool = await outdatedStore(origin);

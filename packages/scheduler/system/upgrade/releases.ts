@@ -16,7 +16,7 @@ type Program = "open-store" | "flow-service" | "idle-worker";
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
 /** The releases whose processes may share a database with those of the work tree. */
-export const ROLLING_RELEASES = ["c91b7496", "531be66c"] as const;
+export const ROLLING_RELEASES = ["c91b7496", "531be66c", "6ccc9d0e"] as const;
 
 /** Builds a release from the Git history, which a shallow clone lacks, and the work tree. */
 export async function buildReleases(commit: string, programs: readonly Program[] = []) {
