@@ -43,9 +43,7 @@ describe("nextRetry", () => {
     { cooldown: 5 },
     { baseMs: 100 },
     { seconds: 5 },
-    { maxDelay: 60, backoff: tenSeconds },
-    { maxTimeout: 60, backoff: tenSeconds },
-    { multiplier: 3, backoff: tenSeconds },
+    { delayMs: 1000, backoff: undefined },
   ])("refuses the misnamed delay in %j", (fields) => {
     const policy = { backoffLimit: 5, ...fields };
     expect(() => nextRetry(policy, first)).toThrow(`/${Object.keys(fields)[0]}`);
@@ -64,6 +62,17 @@ describe("nextRetry", () => {
   ])("leaves the fields of %j to the caller", (fields) => {
     const policy = { backoffLimit: 5, ...fields };
     expect(nextRetry(policy, first)).toEqual({ retry: true, at: 0, delaySeconds: 0 });
+  });
+
+  it.each([
+    { batchDelayMs: 900, url: "https://hooks.example/a" },
+    { delaySeconds: 5, queue: "mail" },
+    { maxDelay: 60 },
+    { priceMultiplier: 3 },
+    { retryAfterHeader: "Retry-After" },
+  ])("beside a backoff, leaves the fields of %j to the caller", (fields) => {
+    const policy = { backoffLimit: 5, backoff: tenSeconds, ...fields };
+    expect(nextRetry(policy, first)).toEqual({ retry: true, at: 10_000, delaySeconds: 10 });
   });
 
   it("does not compile with a misspelled field in a literal", () => {

@@ -48,7 +48,7 @@ const SPEC_FIELDS = ["name", "work", "image"];
 const DELAY_NAME =
   /delay|backoff|retry_?(after|wait|time|interval)|(min|max)_?(timeout|interval)|multiplier|jitter/;
 
-/** In a policy without a `backoff`, a name with one of these words is meant as the delay too. */
+/** A name with one of these words is meant as the delay too. */
 const DURATION_WORDS = [
   "base",
   "cooldown",
@@ -83,8 +83,8 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
  *
  * The policy may be a whole spec or template. Unlike in a Job, `backoffLimit` may be `Infinity` and
  * `activeDeadlineSeconds` may have a fraction. Throws a `TypeError` that names each invalid,
- * missing or misspelled field. Unless the policy has a `name`, `work` or `image`, that includes a
- * delay under another name, such as `delayMs`.
+ * missing or misspelled field. Unless the policy has a `backoff`, `name`, `work` or `image`, that
+ * includes a delay under another name, such as `delayMs`.
  */
 export function nextRetry<_Spec extends JobPolicy, InStub extends "failurePolicy" = never>(
   policy: Partial<JobPolicy> & { readonly failurePolicy?: undefined },
@@ -153,7 +153,7 @@ function findMisplaced(policy: object, known: readonly string[], problems: Diagn
   const hasBackoff = namesIn(policy).includes("backoff");
   for (const name of others) {
     const isDelay =
-      namesDelay(name) || (!hasBackoff && isDuration(name, Reflect.get(policy, name)));
+      !hasBackoff && (namesDelay(name) || isDuration(name, Reflect.get(policy, name)));
     if (isPolicyField(name) || (hasOwnFields && !isDelay)) continue;
     const unknown = unknownName(name, "", known);
     if (problems.some((misspelled) => misspelled.pointer === unknown.pointer)) continue;
