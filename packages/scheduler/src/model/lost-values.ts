@@ -45,27 +45,43 @@ export function describeLoss({ path, type }: Loss): string {
   if (type === "Observable") {
     return `Mesh does not subscribe to the Observable${where}: await lastValueFrom(observable)`;
   }
+  if (type.endsWith("Array"))
+    return `the ${type}${where} becomes an object of numbers: use an array, or bytes as Base64`;
   return `JSON cannot hold the ${type}${where}: use plain data, with bytes as Base64`;
 }
 
-/** The stored value, in which reading what was lost throws a `PermanentError`. */
+/**
+ * Changes the stored value, so that reading a member of what was lost, such as the `ok` of a
+ * `Response`, throws a `PermanentError`. The guards are not enumerable, so copying ignores them.
+ */
 export function withLossesGuarded(value: unknown, losses: readonly Loss[], what: string): unknown {
-  const root = { value };
-  for (const loss of losses.filter(({ isUsable }) => !isUsable).reverse()) {
-    const path = ["value", ...loss.path];
-    const name = path.pop() as string;
-    const holder: object = path.reduce((outer, key) => Reflect.get(outer, key), root);
-    const get = (copy: object, key: string | symbol): unknown => {
-      if (key in copy || !isUse(key)) return Reflect.get(copy, key);
+  for (const loss of losses.filter(({ isUsable }) => !isUsable)) {
+    const copy = loss.path.reduce((outer, key) => Reflect.get(outer, key), value as object);
+    const get = (): never => {
       throw new PermanentError(`${what} was not stored whole: ${describeLoss(loss)}`);
     };
-    Reflect.set(holder, name, new Proxy(Reflect.get(holder, name), { get }));
+    for (const key of membersOf(loss.type).filter((member) => !(member in copy))) {
+      const set = (next: unknown): void =>
+        void Object.defineProperty(copy, key, { value: next, writable: true, enumerable: true });
+      Object.defineProperty(copy, key, { get, set, configurable: true });
+    }
   }
-  return root.value;
+  return value;
 }
 
-/** Awaiting, printing or serializing a value reads some of its fields without using it. */
-const isUse = (key: string | symbol): boolean =>
-  typeof key === "symbol"
-    ? key === Symbol.iterator || key === Symbol.asyncIterator
-    : key !== "then" && key !== "toJSON";
+const ITERATORS: readonly PropertyKey[] = [Symbol.iterator, Symbol.asyncIterator];
+
+/** What a program would read of a value with this type, and its JSON lacks. */
+function membersOf(type: string): readonly PropertyKey[] {
+  // The JSON of a typed array has all its items, but `new Uint8Array(json)` would take none.
+  if (type.endsWith("Array")) return [Symbol.iterator];
+  let prototype: object | null | undefined = Reflect.get(globalThis, type)?.prototype;
+  if (!prototype) return ["next", ...ITERATORS];
+  const members: PropertyKey[] = type.endsWith("ArrayBuffer") ? [Symbol.iterator] : [];
+  for (; prototype; prototype = Object.getPrototypeOf(prototype))
+    members.push(...Reflect.ownKeys(prototype));
+  // Awaiting, printing or serializing a value reads some members without using it.
+  return members.filter((key) =>
+    typeof key === "symbol" ? ITERATORS.includes(key) : key !== "then" && key !== "toJSON",
+  );
+}

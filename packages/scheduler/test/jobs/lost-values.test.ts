@@ -1,3 +1,5 @@
+import { inspect } from "node:util";
+import { serialize } from "node:v8";
 import { describe, expect, it } from "vitest";
 import { schedulerOf } from "../support/one-handler.ts";
 
@@ -5,7 +7,6 @@ const DAY = { timeoutSeconds: 86_400 };
 
 describe.each<[string, () => object, string]>([
   ["ArrayBuffer", () => new ArrayBuffer(8), "byteLength"],
-  ["Uint8Array", () => new Uint8Array(8), "length"],
   ["DataView", () => new DataView(new ArrayBuffer(8)), "buffer"],
   ["Blob", () => new Blob(["a"]), "size"],
   ["Response", () => new Response("a"), "ok"],
@@ -23,6 +24,21 @@ describe.each<[string, () => object, string]>([
     expect((await test.job(id))?.logs).toMatchObject([{ text: expect.stringContaining(type) }]);
   });
 
+  it("can be copied, serialized and passed to another Job", async () => {
+    const { run } = schedulerOf(async ({ step, enqueue, input }) => {
+      if (input) return undefined;
+      const answer = await step("get", () => ({ data: { id: 7 }, lost: make() }));
+      await enqueue({ work: "a", input: answer });
+      // Libraries probe an object for its kind before they copy it.
+      const probes = ["length", "_isBuffer", "$$typeof", "toBSON"].map(
+        (key) => Object(answer.lost)[key],
+      );
+      const texts = [serialize(answer), inspect(answer), `${answer.lost}`, { ...answer.lost }];
+      return [structuredClone(answer), probes.filter(Boolean), texts.length];
+    });
+    expect((await run()).result).toEqual([{ data: { id: 7 }, lost: {} }, [], 4]);
+  });
+
   it.each([false, true])("fails the Job that reads it (after a wait: %s)", async (waits) => {
     const { run } = schedulerOf(async ({ step, receive }) => {
       const { files } = await step("download", () => ({ meta: {}, files: [{ body: make() }] }));
@@ -33,11 +49,25 @@ describe.each<[string, () => object, string]>([
   });
 });
 
-it("the bytes of a lost ArrayBuffer are never taken for none", async () => {
-  const { run } = schedulerOf(async ({ step }) => {
-    return new Uint8Array((await step("download", () => new ArrayBuffer(8))) as never).length;
+it.each([new ArrayBuffer(8), new Uint8Array(8), [1].values()])(
+  "the items of %s are never taken for none",
+  async (items) => {
+    const { run } = schedulerOf(async ({ step }) => {
+      return new Uint8Array((await step("download", () => items)) as never).length;
+    });
+    expect((await run()).message).toContain("was not stored whole");
+  },
+);
+
+it("a typed array keeps its JSON form, with a warning", async () => {
+  const { run, warnings } = schedulerOf(async ({ step }) => {
+    const json = Object(await step("embed", () => new Float32Array([0.5, 2])));
+    return [structuredClone(json), Object.values(json), json[2], json.length];
   });
-  expect((await run()).status).toBe("failed");
+  expect([(await run()).result, warnings()]).toEqual([
+    [{ 0: 0.5, 1: 2 }, [0.5, 2], null, null],
+    ["valueNotStored"],
+  ]);
 });
 
 it("an error in a result is reported, and its own fields stay readable", async () => {
