@@ -2,7 +2,13 @@
 // have the same class and fields. `thrown.ts` stores errors for people, as text.
 
 import { JobSpecError } from "@mesh/jobs";
-import { isPrivateField, OMITTED, withoutSecrets, withoutUrlSecrets } from "./credentials.ts";
+import {
+  isCredentialName,
+  isRequest,
+  OMITTED,
+  withoutSecrets,
+  withoutUrlSecrets,
+} from "./credentials.ts";
 import { ChildFailedError, PermanentError, StoreError } from "./errors.ts";
 
 export type ErrorClass = abstract new (...values: never[]) => unknown;
@@ -118,7 +124,7 @@ function encodeError(thrown: unknown, classes: ErrorClasses) {
     if (value === null || typeof value === "boolean") return value;
     if (typeof value === "string" && hidden > 0) return key === "method" ? value : OMITTED;
     if (typeof value === "string")
-      return TEXT_FIELDS.includes(key) ? withoutUrlSecrets(value) : withoutSecrets(value);
+      return TEXT_FIELDS.includes(key) ? withoutUrlSecrets(value) : withoutSecrets(value, key);
     if (typeof value === "number") return Number.isFinite(value) ? value : ["number", `${value}`];
     if (typeof value === "bigint") return ["bigint", `${value}`];
     const isCut = path.includes(value) || path.length > MAX_DEPTH || ++count > MAX_VALUES;
@@ -159,10 +165,14 @@ function lostClassOf(value: object, classes: ErrorClasses): LostClass | undefine
   return methods.length > 0 ? [name, methods] : undefined;
 }
 
-/** Handlers choose their path by a response's headers, and by strings such as `_tag` and `_id`. */
-function isPrivate(name: string, value: unknown): boolean {
-  if (typeof value === "string") return isPrivateField(name.replace(/^_+|.*rate-?limit-.*/i, ""));
-  return isPrivateField(name) && !(/^(response)?headers$/i.test(name) && !Array.isArray(value));
+/** Handlers choose their path by a response's headers, and by fields such as `_tag` and `_data`. */
+function isPrivate(field: string, value: unknown): boolean {
+  const name = field.replace(/^_+|.*rate-?limit-.*/i, "");
+  const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
+  // An instance in such a field is the internal state of a library, such as a socket.
+  if (isMap && field.startsWith("_") && classOf(value).name !== "Object") return true;
+  if (isMap && /^(response)?headers$/i.test(field)) return false;
+  return isCredentialName(name) || isRequest(name, value);
 }
 
 /**
