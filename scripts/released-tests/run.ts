@@ -47,7 +47,7 @@ async function runRelease(
       for (const kind of KINDS) results.push(...(await runTests(checkout, name, kind, filters)));
     }
     if (results.length > 0) return results;
-    const help = "name a part of a path, such as scheduler/test, or select a release with --release";
+    const help = "name a part of a path, such as scheduler/test, or one release with --release";
     throw new Error(`no test of ${release} is selected\nhelp: ${help}`);
   } finally {
     rmSync(checkout, { recursive: true, force: true });

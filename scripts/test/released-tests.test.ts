@@ -22,7 +22,12 @@ it("a release's test is selected unless it imports a value from an internal file
   );
 });
 
-const listed = { path: "a.test.ts", title: "takes a group", kind: "wording", reason: "it is long" };
+const listed = {
+  path: "a.test.ts",
+  title: "takes a group",
+  kind: "wording" as const,
+  reason: "it is long",
+};
 const result = (status, path = "a.test.ts") => ({ path, title: "search takes a group", status });
 
 it.each([

@@ -18,30 +18,16 @@ import { duringFailover } from "./attempt/outage.ts";
 import { reporterOf } from "./attempt/progress.ts";
 import type { RateLimit } from "./attempt/rate-limit.ts";
 import { encodeOrWarn } from "./attempt/warnings.ts";
-import {
-  type Calls,
-  callsOf,
-  enterWatched,
-  type Thrown,
-  type Unmet,
-  type Watch,
-} from "./calls/calls.ts";
+import { type Calls, callsOf, NOT_WATCHED, type Unmet, type Watcher } from "./calls/calls.ts";
 
 /** What an attempt's context is made of. */
 export interface AttemptSource extends AttemptHandle {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
   /** `runHandler` sets it. */
-  watch?: Watch;
-  readonly earlier?: EarlierRun;
+  watcher?: Watcher;
   /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
   readonly pause: (limit: RateLimit) => Promise<boolean>;
-}
-
-/** What a restarted handler keeps of its run before, in the same attempt. */
-interface EarlierRun {
-  readonly thrown: Thrown;
-  readonly logged: string[];
 }
 
 const SOURCE = Symbol("source");
@@ -182,8 +168,8 @@ export const recordOf = (context: JobContext): JobRecord =>
 
 /** Runs the user's own function of a context that `contextOf` made, with its awaits watched. */
 export function enterHandler(context: object, run: () => unknown): unknown {
-  const watch = (context as Partial<WithSource>)[SOURCE]?.watch;
-  return watch === undefined ? run() : enterWatched(watch, run);
+  const watcher = (context as Partial<WithSource>)[SOURCE]?.watcher;
+  return watcher === undefined ? run() : watcher.enter(run);
 }
 
 /** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
@@ -211,8 +197,6 @@ export interface Tools extends Omit<Functions, keyof HandlerCalls | keyof Calls>
     ending: AttemptEnding,
     failureOf: (error: unknown) => AttemptEnding,
   ): Promise<AttemptEnding>;
-  /** Set by `finish` if the handler must run again at once. */
-  restartWith?: EarlierRun;
 }
 
 export const NOT_COMMITTED =
@@ -224,7 +208,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
 
 function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
-  const reporter = reporterOf(handle, attemptNumber, handle.earlier?.logged);
+  const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` was called while the clock was stale. */
   let repeatSnooze: (() => void) | undefined;
@@ -232,14 +216,13 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
   let lastSnooze: Unmet | undefined;
   const host = {
     handle,
-    thrown: handle.earlier?.thrown,
     isCompleting: () => completing !== undefined,
     takeSnooze() {
       [snoozeUntil, repeatSnooze] = [undefined, undefined];
       return lastSnooze ?? { until: handle.runtime.store.now() };
     },
   };
-  const calls = callsOf(host, handle.watch as Watch);
+  const calls = callsOf(host, handle.watcher as Watcher);
   return {
     calls,
     progress: (value) => reporter.progress(parseNow(handle, "progress", value)),
@@ -274,16 +257,14 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
       // A middleware or the handler may have wrapped the error that a snoozed step threw.
       const hasFailed =
         ending.status !== "stopped" && ending.error !== SNOOZE && !calls.hasSnoozed();
-      const ended = await calls.close(
+      const { unmet = [], lateError } = await calls.close(
         hasFailed ? ending : undefined,
         () => snoozeUntil !== undefined,
       );
-      const { unmet = [], lateError, restartWith: thrown } = ended;
-      const logged = await reporter.close();
+      await reporter.close();
       const completion = await completing;
       if (lateError) return { ...failureOf(lateError), completion };
       if (hasFailed) return { ...ending, completion };
-      if (thrown && !completing && !handle.signal().aborted) this.restartWith = { thrown, logged };
       const all = snoozeUntil === undefined ? unmet : [lastSnooze as Unmet, ...unmet];
       const until = earliest(all.map((one) => one.until));
       const snooze = {
@@ -291,8 +272,10 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
         reason: all.find(({ reason }) => reason)?.reason,
         waits: all.flatMap(({ wait }) => wait ?? []),
       };
+      const keepsPlace = snooze.reason === NOT_WATCHED;
       // As a failure, it can never count as a late success.
-      if (until !== undefined) return { status: "failed", snoozeUntil: until, snooze, completion };
+      if (until !== undefined)
+        return { status: "failed", snoozeUntil: until, snooze, keepsPlace, completion };
       // Returning must not complete a Job whose writes were rolled back.
       return completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;
     },

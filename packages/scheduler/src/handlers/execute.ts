@@ -13,7 +13,7 @@ import { encodeResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
 import { encodeOrWarn, refuseObservable } from "./attempt/warnings.ts";
-import { nextTurn, watchOf } from "./calls/calls.ts";
+import { isUnwinding, nextTurn, watcherOf } from "./calls/calls.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
@@ -29,7 +29,7 @@ export function runHandler(
   const isOfDefinition = isDefinition(handler);
   const context = contextOf(source, isOfDefinition);
   const own = ownFunctions.get(handler);
-  source.watch = watchOf(own ?? handler, record);
+  source.watcher = watcherOf(own ?? handler, record);
   const call = (): unknown => (handler as Handler<unknown>)(context);
   const run = own ? call : () => enterHandler(context, call);
   const traced =
@@ -37,11 +37,9 @@ export function runHandler(
   // This also starts a lazy thenable, such as an ORM query, in the neutral context.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
   const report = (ending: AttemptEnding): void => {
-    source.watch?.watcher?.close();
-    const earlier = source.tools?.restartWith;
-    // The old context keeps its own tools, so what is left of its branches can start no call.
-    if (earlier) runHandler(handler, { ...source, tools: undefined, earlier }, onEnd);
-    else onEnd(ending);
+    source.watcher?.close();
+    source.hasSucceeded = ending.status === "stopped";
+    onEnd(ending);
   };
   const finish = (ending: AttemptEnding): unknown =>
     source.tools ? source.tools.finish(ending, failureOf).then(report) : report(ending);
@@ -55,7 +53,7 @@ export function runHandler(
     if (limit !== undefined) return endRefused(source, ending, limit).then(report);
     if (remoteClock?.isStale())
       return Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending));
-    if (!source.tools?.calls.isSuspended()) return finish(ending);
+    if (!source.tools?.calls.isSuspended() && !isUnwinding()) return finish(ending);
     return void nextTurn().then(() => finish(ending));
   };
   source.endAsSnoozed = () => end(failureOf(SNOOZE));

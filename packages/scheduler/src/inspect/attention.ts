@@ -2,6 +2,7 @@ import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
+import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import {
   byKeyText,
@@ -17,7 +18,6 @@ import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
-import { lastErrorOf, withoutKey } from "./error-pattern.ts";
 import { isoText, type Naming } from "./job-page.ts";
 import { mergedTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";

@@ -3,6 +3,7 @@ import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { JOB_FILTERS, type JobFilterField } from "@mesh/views";
 import type { When } from "../model/enqueued-job.ts";
+import { lastErrorOf } from "../model/error-pattern.ts";
 import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
@@ -19,7 +20,6 @@ import {
   satisfying,
 } from "../validation/input.ts";
 import { checkOrder, optionalInstantOf } from "../validation/instants.ts";
-import { lastErrorOf } from "./error-pattern.ts";
 
 /** Selects the Jobs that match every given field. */
 export interface JobsFilter {

@@ -1,5 +1,6 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
+import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -9,7 +10,6 @@ import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { cached } from "./cache.ts";
 import { readRelations } from "./dependents.ts";
-import { lastErrorOf } from "./error-pattern.ts";
 import { type DashboardFilter, formatCursor, type ResolvedFilter, selectionOf } from "./filter.ts";
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";

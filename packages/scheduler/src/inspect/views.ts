@@ -7,7 +7,6 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
-import { logOf } from "../handlers/attempt/progress.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
@@ -19,6 +18,7 @@ import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
+import { logOf } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";

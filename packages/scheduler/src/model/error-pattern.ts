@@ -1,5 +1,6 @@
 import { explainJobReason } from "@mesh/jobs";
-import type { WorkState } from "../model/job-state.ts";
+import type { WorkState } from "./job-state.ts";
+import { fieldOf, messageOf } from "./thrown.ts";
 
 const MAX_LENGTH = 300;
 
@@ -22,6 +23,20 @@ export function lastErrorOf(
   const reason = task?.failureReason ?? (task?.exitCode ? undefined : job?.reason);
   const line = reason ? explainJobReason(reason) : `exit code ${task?.exitCode ?? "unknown"}`;
   return { line, pattern: line };
+}
+
+/** Whether two thrown values differ at most in an id, a number or an address. Never throws. */
+export const isSameError = (a: unknown, b: unknown): boolean => signatureOf(a) === signatureOf(b);
+
+function signatureOf(error: unknown): string {
+  const status = [error, fieldOf(error, "response"), fieldOf(error, "cause")]
+    .map((holder) => fieldOf(holder, "status") ?? fieldOf(holder, "statusCode"))
+    .find((found) => typeof found === "number");
+  // The text of a 429 often names the request that was refused.
+  if (status === 429) return "429";
+  const code = fieldOf(error, "code");
+  const { pattern } = summarizeError(messageOf(error).replace(FRAMES, ""), "");
+  return `${status} ${typeof code === "string" || typeof code === "number" ? code : ""} ${pattern}`;
 }
 
 /** Replaces a schedule's key where it is a whole word. A number that is left is a status code. */

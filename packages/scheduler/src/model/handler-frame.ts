@@ -4,25 +4,31 @@
 const MAX_FRAMES = 200;
 
 /**
- * Calls `run` below that frame. An async trace ends at a promise with several reactions, so code
- * that shares one calls this again. The name is a property's, which minifiers keep.
+ * Each calls `run` below such a frame. An async trace ends at a promise with several reactions, so
+ * code that shares one calls this again. The names are those of properties, which minifiers keep.
  */
-export const { asMeshHandler } = {
+export const { asMeshHandler, asMeshStep } = {
   async asMeshHandler(run: () => unknown): Promise<unknown> {
+    return await run();
+  },
+  async asMeshStep(run: () => unknown): Promise<unknown> {
     return await run();
   },
 };
 
-const isHandlerFrame = (frame: NodeJS.CallSite): boolean =>
-  frame.getFunctionName() === "asMeshHandler";
-
 /** Whether a handler has called, or awaits, the running code. False if the trace does not tell. */
-export function isInHandler(): boolean {
-  // A listener runs in a scope of its own, and no handler waits for it.
-  const innermost = framesBelow(isInHandler, MAX_FRAMES).find(
-    (frame) => isHandlerFrame(frame) || frame.getFunctionName() === "runInAsyncScope",
-  );
-  return innermost !== undefined && isHandlerFrame(innermost);
+export const isInHandler = (): boolean => innermostFrame()?.startsWith("asMesh") === true;
+
+/** The same for the function of a step. */
+export const isInStep = (): boolean => innermostFrame() === "asMeshStep";
+
+/** A listener runs in a scope of its own, and no handler waits for it. */
+const FRAME_NAMES = ["asMeshHandler", "asMeshStep", "runInAsyncScope"];
+
+function innermostFrame(): string | undefined {
+  return framesBelow(innermostFrame, MAX_FRAMES)
+    .map((frame) => frame.getFunctionName() ?? "")
+    .find((name) => FRAME_NAMES.includes(name));
 }
 
 /** The callers of the running function `top`, innermost first. Empty if the engine hides them. */

@@ -1,9 +1,9 @@
 import type { RetryGroup, RetryGroups } from "@mesh/views";
-import { lastErrorOf } from "../inspect/error-pattern.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
 import { countRequeued, type Requeued } from "../inspect/requeued.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
+import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";

@@ -55,7 +55,6 @@ const startedRuntimes = /* @__PURE__ */ new Set<Runtime>();
 const byProvider = /* @__PURE__ */ new WeakMap<MeterProvider, Instruments & { meter: Meter }>();
 
 function telemetryOf({
-  context: contexts,
   trace,
   metrics,
   SpanKind,
@@ -75,9 +74,6 @@ function telemetryOf({
     },
     around(context, record, run, attempt = context) {
       if (!hasTraces() && !hasMetrics()) return run();
-      // A handler that is restarted stays in the span of its attempt.
-      const open = spans.get(attempt)?.span;
-      if (open) return contexts.with(trace.setSpan(contexts.active(), open), run);
       const { work } = record;
       const options = {
         kind: SpanKind.CONSUMER,

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { Dependency } from "@mesh/jobs";
+import { sumOf } from "../model/collections.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 
 // The part of a store that keeps what belongs to a Job beside its row. It is deleted with the Job.
@@ -11,6 +12,29 @@ export interface JobDataEntry {
   /** JSON. */
   readonly value: string;
   readonly at: Instant;
+}
+
+/** A line of a Job's log, as it is stored. */
+export interface StoredLine {
+  readonly at: Instant;
+  readonly attempt: number;
+  readonly text: string;
+}
+
+/** The newest lines, and how many came before them. */
+export interface StoredLog {
+  readonly lines: StoredLine[];
+  dropped: number;
+}
+
+/** The handler's own lines, and those about refused messages, which have an entry of their own. */
+export function logOf(entries: readonly JobDataEntry[]): StoredLog {
+  const logs = entries.flatMap(({ kind, value }): StoredLog[] =>
+    kind === "log" ? [JSON.parse(value)] : [],
+  );
+  const lines = logs.flatMap((log) => log.lines);
+  if (logs.length > 1) lines.sort((a, b) => a.at - b.at);
+  return { lines, dropped: sumOf(logs, ({ dropped }) => dropped) };
 }
 
 /** The Job with this key waits for the Job `afterId` of its namespace. */

@@ -346,7 +346,7 @@ function races(storeAt: StoreAt): void {
       await run();
       await send(1, "paid");
       expect((await run())?.result).toBe("paid");
-      await expect.poll(() => done).toEqual(["finally at 0", "finally at 0", "finally at 1"]);
+      await expect.poll(() => done).toEqual(["finally at 0", "finally at 1"]);
     },
   );
 

@@ -29,14 +29,11 @@ async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, limits = 
   const clock = { now: START };
   const [calls, events]: [unknown[], SchedulerEvent[]] = [[], []];
   const broken = new Set<unknown>(["bad"]);
-  const signals = new Set<AbortSignal>();
   const work: JobHandlers = {
     parent: {
       ...limits,
       handler(context) {
-        // The restart at a first wait is no new claim of the Job, and keeps its signal.
-        if (!signals.has(context.signal)) calls.push(context.runId);
-        signals.add(context.signal);
+        calls.push(context.runId);
         return handler(context);
       },
     },
@@ -335,19 +332,17 @@ function refusals(storeAt: StoreAt): void {
 function messages(storeAt: StoreAt): void {
   it.each(["before", "during", "after"])("arrive when sent %s the call", async (when) => {
     const send = async (at: string) => at === when && world.scheduler.send("p", "approval", "yes");
-    const world = await worldOf(storeAt, ({ receive, id }) =>
+    const world = await worldOf(storeAt, ({ receive }) =>
       receive("approval", DAY).catch(async () => {
-        if (id === "p") await send("during");
+        await send("during");
         await world.store.waits?.dismiss(await world.store.waits.notices(9));
       }),
     );
-    // Another Job has the restart of the first wait.
-    await world.scheduler.enqueue({ work: "parent", priority: 1 });
     await send("before");
     await world.run();
     await send("after");
     expect(await world.run()).toMatchObject({ status: "succeeded", result: "yes" });
-    expect(world.calls.slice(1)).toHaveLength(when === "before" ? 1 : 2);
+    expect(world.calls).toHaveLength(when === "before" ? 1 : 2);
   });
 
   it("time out from the first call, and keep that outcome", async () => {

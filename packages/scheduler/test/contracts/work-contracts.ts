@@ -9,7 +9,6 @@ import {
 } from "../../src/index.ts";
 import type { WorkByName } from "../../src/model/handler-context.ts";
 import { START } from "../support/exchange.ts";
-import { RESTARTS } from "../support/runtime.ts";
 import type { StoreAt } from "./flow.ts";
 
 const refund = defineWork({
@@ -82,7 +81,7 @@ export function workContracts(name: string, storeAt: StoreAt): void {
       }
       const job = await web.job("r", { work: refund });
       expect([job?.progress, job?.result]).toEqual([{ done: 1 }, { cents: 250 }]);
-      expect(seen).toEqual(Array(2 + RESTARTS).fill(new Date(5)));
+      expect(seen).toEqual([new Date(5), new Date(5)]);
     });
 
     it.each([{ work: refund }, { work: "refund" }, {}])(

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { lastErrorOf } from "../../src/inspect/error-pattern.ts";
+import { lastErrorOf } from "../../src/model/error-pattern.ts";
 import { messageOf } from "../../src/model/thrown.ts";
 
 it.each([

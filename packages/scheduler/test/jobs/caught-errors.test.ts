@@ -52,6 +52,11 @@ describe("a stored error", () => {
     { headers: new Map([["x-api-key", "s3cret"]]) },
     { url: "https://a.example/?key=s3cret", urls: ["postgres://me:s3cret@db"] },
     { url: new URL("https://me:s3cret@a.example/?key=s3cret") },
+    { request: "https://a.example/hooks/s3cret", options: { hostname: "a", path: "/s3cret" } },
+    { accessToken: "s3cret", client_secret: "s3cret", APIKEY: "s3cret", authHeader: "s3cret" },
+    { passwordHash: "s3cret", AWS_SECRET_ACCESS_KEY: "s3cret", tokens: { refresh: "s3cret" } },
+    { link: "/a?page=7&X-Amz-Signature=s3cret&subscription-key=s3cret#access_token=s3cret" },
+    { link: "/login?next=/a?sig=s3cret&code=s3cret0123456789abcdef" },
     { cmd: "mysql -ps3cret", spawnargs: ["s3cret"], _password: "s3cret" },
   ])("holds no credential of %o", async (fields) => {
     const cause = Object.assign(new Error("status 502"), fields);
@@ -78,6 +83,19 @@ describe("a stored error", () => {
       "[omitted]",
       [expect.stringContaining("omits url")],
     ]);
+  });
+
+  it.each<object>([
+    { authorizationId: "auth_17", authorizationUrl: "https://bank.example/3ds?step=2" },
+    { tokenType: "card", secretName: "db", credentialId: "c1", headerName: "Price" },
+    { tokenizer: "cl100k", secretary: "Ada", cookieConsent: "denied", passwordPolicy: "long" },
+    { url: "https://a.example/orders?page=7&code=DE&pageToken=abc", nextPageToken: "abc" },
+    { options: ["card", "invoice"], request: { orderId: "o1" }, config: { plan: "pro" } },
+    { response: { _data: { reason: "limit" }, _links: { next: "/a?page=2" } } },
+    { filter: "is:open -label:bug", hint: "run again with --force" },
+  ])("keeps the ordinary fields of %o", async (fields) => {
+    const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));
+    expect([{ ...copy }, warnings]).toEqual([fields, []]);
   });
 
   it("holds no credential of a URL in its message", async () => {
@@ -182,6 +200,38 @@ describe("a handler that turns a step's error into a RateLimitError calls that s
       return paidBy;
     });
     expect([(await run()).result, test.now.getTime() / 60_000, warnings()]).toEqual(expected);
+  });
+});
+
+describe("a handler that collects failures and then throws a RateLimitError", () => {
+  const http = (status: number, message = "failed") =>
+    Object.assign(new Error(message), { status });
+  const axios = (status: number) => Object.assign(new Error("failed"), { response: { status } });
+
+  /** Each error is that of one step, which fails until the first pause. Returns what ran again. */
+  async function repeatsOf(errors: readonly unknown[]) {
+    const repeated: number[] = [];
+    const { test, run } = schedulerOf(async ({ step }) => {
+      for (const [index, error] of errors.entries()) {
+        const send = () =>
+          test.now.getTime() > 0 ? repeated.push(index) : error && Promise.reject(error);
+        await step("send", send, { key: `${index}` }).catch(() => {});
+      }
+      if (test.now.getTime() === 0) throw refusal();
+    });
+    await run();
+    return [repeated, test.now.getTime() / 60_000];
+  }
+
+  it.each<[string, unknown[], number[]]>([
+    ["every 429", [null, http(429, "a"), http(429, "b"), http(429, "c")], [1, 2, 3]],
+    ["errors that differ in a number", [1, 2, 3].map((n) => new Error(`wait ${n} s`)), [0, 1, 2]],
+    ["no other status", [http(402), http(429), http(429)], [1, 2]],
+    ["no other status of a response", [axios(402), axios(429)], [1]],
+    ["no other message", [new Error("declined"), new Error("slow down")], [1]],
+    ["no failure that a success has followed", [http(429), null, http(429)], [2]],
+  ])("repeats %s after one pause", async (_, errors, expected) => {
+    expect(await repeatsOf(errors)).toEqual([expected, 1]);
   });
 });
 

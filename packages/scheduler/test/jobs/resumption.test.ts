@@ -7,7 +7,7 @@ import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
 import { resumptionContract } from "../contracts/resumption.ts";
 import { schedulerOf } from "../support/one-handler.ts";
-import { itExceptOnBun, RESTARTS } from "../support/runtime.ts";
+import { itExceptOnBun } from "../support/runtime.ts";
 
 resumptionContract("memory", memoryStore);
 describe("with async hooks on", () => {
@@ -30,33 +30,6 @@ it.each([
     await Promise.all(waits);
   });
   expect((await run()).status).toBe(status);
-});
-
-itExceptOnBun("a first wait in a process adds no event, and stops no branch", async () => {
-  const asked: number[] = [];
-  const { test, run } = schedulerOf(async ({ step, receive }) => {
-    const ask = () => step("ask", () => asked.push(test.now.getTime()));
-    await Promise.all([setTimeout(30).then(ask), receive("answer", DAY).then(String)]);
-  });
-  expect([(await run()).status, asked]).toEqual(["succeeded", [0]]);
-  await run();
-  expect(test.events.filter(({ type }) => type === "job.snoozed")).toHaveLength(2);
-});
-
-it("a first wait in a process repeats no step that fails beside it", async () => {
-  let charges = 0;
-  const charge = () => setTimeout(20).then(() => Promise.reject(new Error(`${++charges}`)));
-  const { run } = schedulerOf(({ step, receive }) =>
-    Promise.all([step("card", charge).catch(String), receive("answer", DAY)]),
-  );
-  expect((await run()).result).toEqual(["Error: 1", null]);
-});
-
-it("a first wait in a process with a timeout of 0 gets its message", async () => {
-  const { test } = schedulerOf(({ receive }) => receive("a", { timeoutSeconds: 0 }));
-  const { id } = await test.enqueue({ work: "a" });
-  await test.send(id, "a", 1);
-  expect((await test.waitFor(id)).result).toBe(1);
 });
 
 it.each([
@@ -143,7 +116,7 @@ it("a replayed error keeps the status of its response, and the suspension has a 
     await receive("answer", DAY).catch(({ code }) => codes.push(code));
     return caught.response.status;
   });
-  expect([(await run()).result, codes]).toEqual([402, Array(1 + RESTARTS).fill("snoozed")]);
+  expect([(await run()).result, codes]).toEqual([402, ["snoozed"]]);
 });
 
 it("an error is replayed without the handler's edits", async () => {

@@ -21,6 +21,8 @@ export interface AttemptHandle {
   endAsSnoozed?: () => void;
   /** Set once this run has stored the outcome of a step or a wait. */
   hasProgressed?: boolean;
+  /** Set once the attempt has ended with success. */
+  hasSucceeded?: boolean;
 }
 
 /** What `snooze` returns. A step that returns it is left unfinished, and throws it. */

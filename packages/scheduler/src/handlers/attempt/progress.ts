@@ -1,11 +1,10 @@
-import { type Instant, quote } from "@mesh/input";
-import { sumOf } from "../../model/collections.ts";
+import { quote } from "@mesh/input";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { errorOf } from "../../model/values.ts";
 import { partsOf } from "../../stores/custom/fallbacks.ts";
-import type { JobDataEntry } from "../../stores/job-data.ts";
+import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { encodeOrWarn } from "./warnings.ts";
 
@@ -14,31 +13,15 @@ const MAX_PROGRESS_BYTES = 4 * 1024;
 const MAX_LINES = 200;
 const MAX_LINE_LENGTH = 1_000;
 
-/** A line of a Job's log, as it is stored. */
-export interface StoredLine {
-  readonly at: Instant;
-  readonly attempt: number;
-  readonly text: string;
-}
-
-/** The newest lines, and how many came before them. */
-export interface StoredLog {
-  readonly lines: StoredLine[];
-  dropped: number;
-}
-
-/**
- * The progress and log of one attempt. The first call is written at once, later ones in batches.
- */
+/** The progress and log of one attempt. The first call is written at once, others in batches. */
 export interface Reporter extends Pick<JobContext, "progress" | "log"> {
   /** Logs the line unless the Job's log has it already. */
   logOnce(text: string): void;
-  /** Writes what is left, ignores later calls, and returns the logged lines. It never rejects. */
-  close(): Promise<string[]>;
+  /** Writes what is left, and ignores later calls. It never rejects. */
+  close(): Promise<void>;
 }
 
-/** `logged` are the lines of the run before a restart, which this run does not store again. */
-export function reporterOf(handle: AttemptHandle, number: number, logged: string[] = []): Reporter {
+export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   const { attempt } = handle;
   const { store } = handle.runtime;
   const data = partsOf(store).jobData;
@@ -99,7 +82,6 @@ export function reporterOf(handle: AttemptHandle, number: number, logged: string
       if (typeof text !== "string")
         throw typeError("invalidArgument", `log takes a string, found ${quote(text)}`);
       const kept = text.length > MAX_LINE_LENGTH ? `${text.slice(0, MAX_LINE_LENGTH - 1)}…` : text;
-      if (logged.includes(kept)) return void logged.splice(logged.indexOf(kept), 1);
       if (own.lines.push({ at: store.now(), attempt: number, text: kept }) > MAX_LINES) {
         own.lines.shift();
         own.dropped += 1;
@@ -109,21 +91,13 @@ export function reporterOf(handle: AttemptHandle, number: number, logged: string
     logOnce(text) {
       if (!warnings.has(text)) this.log(text);
       warnings.add(text);
+      // No later attempt writes the log of a Job that has succeeded.
+      if (isClosed && handle.hasSucceeded) void this.close();
     },
     close() {
       isClosed = true;
       clearTimeout(timer);
-      return writing.then(write).then(() => own.lines.map(({ text }) => text));
+      return writing.then(write);
     },
   };
-}
-
-/** The handler's own lines, and those about refused messages, which have an entry of their own. */
-export function logOf(entries: readonly JobDataEntry[]): StoredLog {
-  const logs = entries.flatMap(({ kind, value }): StoredLog[] =>
-    kind === "log" ? [JSON.parse(value)] : [],
-  );
-  const lines = logs.flatMap((log) => log.lines);
-  if (logs.length > 1) lines.sort((a, b) => a.at - b.at);
-  return { lines, dropped: sumOf(logs, ({ dropped }) => dropped) };
 }

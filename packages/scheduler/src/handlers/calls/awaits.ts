@@ -49,7 +49,7 @@ export interface PlainAwait {
   readonly isRaced: boolean;
 }
 
-/** The pending plain awaits. An incomplete graph omits uncertain ones, which a restart will see. */
+/** The pending plain awaits. An incomplete graph leaves uncertain ones to the next run. */
 export const plainAwaitsIn = ({ pending, isComplete }: Graph): readonly PlainAwait[] =>
   [...pending.keys()]
     .filter((node) => node.kind === "plain" && !isWrapping(node) && (isComplete || node.isCertain))

@@ -3,6 +3,7 @@
 // are left, it suspends the handler. See docs/internals/waits.md.
 
 import type { Instant } from "@mesh/input";
+import { readJob } from "../../model/job-state.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
@@ -31,6 +32,8 @@ const PLAIN_MS = { raced: 1_000, awaited: 10_000 };
 export const MAX_ABANDONED_MS = 600_000;
 /** How often conditions are checked while another branch works. */
 const POLL_MS = 500;
+/** The reason of the snooze after which any worker watches the handler from its first line. */
+export const NOT_WATCHED = "the handler runs again before its first wait";
 
 export const newLoop = (isFirstRun: boolean): Loop => ({
   handed: new Set(),
@@ -129,7 +132,7 @@ function awaitHandlerEnd(run: CallState): boolean {
   if (quietMs(run) < MAX_UNWINDING_MS) return true;
   const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
   const fix = 'rethrow an error with the code "snoozed"';
-  if (!run.loop.mustRestart) warn(run.handle, "suspensionCaught", `${what}: ${fix}`);
+  if (!mayLackBranch(run)) warn(run.handle, "suspensionCaught", `${what}: ${fix}`);
   run.handle.endAsSnoozed?.();
   return false;
 }
@@ -274,12 +277,13 @@ async function persistWaits(run: CallState): Promise<void> {
     ends.set(race, at);
     return at;
   };
+  // A run that was not watched may have missed a race, and stored a wrong end.
+  const wasWatched = readJob(run.handle.attempt.record).job.snooze?.reason !== NOT_WATCHED;
+  const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
   for (const item of pendingOf(run, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;
     const races = racesOf(item.node).filter(({ kind }) => kind === "race");
     const endsAt = useOf(item.node) === "dropped" ? DROPPED : Math.min(until, ...races.map(endOf));
-    // The run before a restart may have missed a race, and stored a wrong end.
-    const isKnown = !run.thrown && (loop.last === undefined || loop.last.isReplayed === true);
     await persist?.(endsAt, isKnown).catch((error) => throwFrom(run, item, error));
   }
 }
@@ -308,11 +312,9 @@ function suspendIfIdle(run: CallState): void {
 }
 
 function suspend(run: CallState, unmet: readonly Unmet[]): false {
-  const { loop, handle } = run;
-  loop.mustRestart = mayLackBranch(run);
-  // If this worker stops instead of restarting the handler, another one must run it at once.
-  loop.suspendedFor = loop.mustRestart ? [{ until: handle.runtime.store.now() }] : unmet;
-  if (!loop.mustRestart) warnOfRacingBranches(run);
+  const atOnce = { until: run.handle.runtime.store.now(), reason: NOT_WATCHED };
+  run.loop.suspendedFor = mayLackBranch(run) ? [atOnce] : unmet;
+  if (!mayLackBranch(run)) warnOfRacingBranches(run);
   interruptAll(run);
   return false;
 }

@@ -3,15 +3,13 @@
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { awaitsCall } from "./awaits.ts";
 import type { Call, Condition, Ready, Unmet } from "./call.ts";
-import type { Failures, Thrown } from "./failures.ts";
+import type { Failures } from "./failures.ts";
 import type { Journal, Position } from "./journal.ts";
 import type { Node, Scope, Watcher } from "./promise-graph.ts";
 
 /** What the calls need of their attempt. */
 export interface CallHost {
   readonly handle: AttemptHandle;
-  /** After a restart, what the steps of the run before have thrown. */
-  readonly thrown?: Thrown | undefined;
   /** Whether the attempt has called `complete`. */
   isCompleting(): boolean;
   /** Withdraws the snooze that a step has returned, and returns it as a condition's result. */
@@ -42,6 +40,8 @@ export interface Outcomes {
   readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
   readonly made: Map<string, { readonly item: PendingCall; readonly promise: Promise<unknown> }>;
+  /** The errors of invalid calls, and of calls that nothing awaited when they failed. */
+  readonly unused: { readonly error: unknown; readonly node?: Node }[];
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
@@ -72,8 +72,6 @@ export interface Loop {
   hasWaitedInFull?: boolean;
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];
-  /** Whether the handler must run again at once, watched from its first line. */
-  mustRestart?: boolean;
   /** Present once the waits have thrown the snooze: whether each running step awaited a call. */
   interrupted?: Map<PendingCall, ReturnType<typeof awaitsCall>>;
   /** How long ago the condition that was met last had been met. */

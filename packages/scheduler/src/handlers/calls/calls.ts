@@ -1,50 +1,46 @@
 // The entry of this folder: the steps, children and messages of one run of a handler.
 
+import { quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import type { HandlerContext } from "../../model/handler-context.ts";
 import { readJob } from "../../model/job-state.ts";
-import { inScope } from "../../model/neutral-context.ts";
 import type { JobRecord } from "../../model/records.ts";
+import { headlineOf } from "../../model/thrown.ts";
 import { waitAtMost } from "../../runtime/clock.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { rateLimitOf } from "../attempt/rate-limit.ts";
 import { warn } from "../attempt/warnings.ts";
+import { isRace } from "./awaits.ts";
 import type { Call, Unmet } from "./call.ts";
-import { changed, interruptAll, MAX_ABANDONED_MS, newLoop } from "./call-loop.ts";
+import { changed, interruptAll, MAX_ABANDONED_MS, NOT_WATCHED, newLoop } from "./call-loop.ts";
 import { type CallHost, type CallState, isStopping, pendingOf } from "./call-state.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
-import type { Thrown } from "./failures.ts";
 import { begin } from "./perform.ts";
 import type { Watcher } from "./promise-graph.ts";
 import { receiveCall, receiverOf } from "./receive.ts";
 import { stepCall } from "./steps.ts";
 import { followUnwinding, handled, markHandled } from "./unwinding.ts";
-import { UNWATCHED, watchWithHooks } from "./with-hooks.ts";
+import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
+export { NOT_WATCHED } from "./call-loop.ts";
 export { BOOKKEEPING, LABEL_LENGTH, labelOf } from "./journal.ts";
-export { nextTurn } from "./unwinding.ts";
-export type { Thrown, Unmet };
+export { isUnwinding, nextTurn } from "./unwinding.ts";
+export type { Unmet, Watcher };
 
 /** A handler that catches this many suspensions and goes on is in an endless loop. */
 const MAX_CAUGHT_SNOOZES = 200;
+const AFTER_RETURN = "a step or a wait was called after the handler had returned: await it";
 
-/** The users' functions that have been suspended in this process. This only saves a restart. */
-const waiting = /* @__PURE__ */ new WeakSet<object>();
+/** By the users' functions. Hooks slow the whole process, so only a wait keeps them on for long. */
+const allowances = /* @__PURE__ */ new WeakMap<object, Allowance>();
 
-/** Hooks slow the whole process, so a run has no watcher until it is known to make calls. */
-export interface Watch {
-  /** The user's own function. */
-  readonly handler: object;
-  watcher?: Watcher;
-  /** False while only middleware runs, whose timers and the like are no branches of the handler. */
-  hasEntered?: boolean;
-}
-
-export function watchOf(handler: object, record: JobRecord): Watch {
-  const watch: Watch = { handler };
-  if (waiting.has(handler) || hasWaited(record)) watcherOf(watch, true);
-  return watch;
+/** Watches one run of `handler`, which is the user's own function. */
+export function watcherOf(handler: object, record: JobRecord): Watcher {
+  const allowance = allowances.get(handler) ?? { promises: 10_000 };
+  allowances.set(handler, allowance);
+  if (hasWaited(record)) allowance.promises = Infinity;
+  return watchWithHooks(allowance) ?? watchWithoutHooks();
 }
 
 /** The handler's own snooze is counted, and that of a rate limit has a reason. */
@@ -52,18 +48,8 @@ function hasWaited(record: JobRecord): boolean {
   if (record.history === undefined) return false;
   const state = readJob(record);
   const { waits, count, reason } = state.job.snooze ?? {};
-  return waits !== undefined || (currentTask(state).snoozedAt !== undefined && !count && !reason);
-}
-
-function watcherOf(watch: Watch, isFromStart: boolean): Watcher {
-  watch.watcher ??= watchWithHooks(isFromStart, () => !!watch.hasEntered) ?? watchWithoutHooks();
-  return watch.watcher;
-}
-
-/** Runs the user's own function. */
-export function enterWatched(watch: Watch, run: () => unknown): unknown {
-  watch.hasEntered = true;
-  return watch.watcher ? watch.watcher.enter(run) : inScope(UNWATCHED, run);
+  const isDelayed = currentTask(state).snoozedAt !== undefined && !count && !reason;
+  return waits !== undefined || isDelayed || reason === NOT_WATCHED;
 }
 
 /** How the calls of a run have ended. */
@@ -72,8 +58,6 @@ export interface CallsEnding {
   readonly unmet?: readonly Unmet[] | undefined;
   /** Fails the attempt, however the handler has ended. */
   readonly lateError?: unknown;
-  /** Present if the handler must run again at once, with these errors from its steps. */
-  readonly restartWith?: Thrown | undefined;
 }
 
 export interface Calls extends Pick<HandlerContext, "step" | "children" | "receive"> {
@@ -90,44 +74,43 @@ export interface Calls extends Pick<HandlerContext, "step" | "children" | "recei
   ): Promise<CallsEnding>;
 }
 
-export function callsOf(host: CallHost, watch: Watch): Calls {
+export function callsOf(host: CallHost, watcher: Watcher): Calls {
   const { handle } = host;
   const run: CallState = {
     ...host,
-    // A handler that only logs or reports progress has calls too, and must get no watcher.
-    get watcher() {
-      return watcherOf(watch, false);
-    },
-    outcomes: { pending: new Map(), made: new Map(), lastOrder: 0, lastResult: 0 },
-    loop: newLoop(handle.attempt.record.history === undefined && host.thrown === undefined),
+    watcher,
+    outcomes: { pending: new Map(), made: new Map(), unused: [], lastOrder: 0, lastResult: 0 },
+    loop: newLoop(handle.attempt.record.history === undefined),
     phase: "running",
   };
   const { outcomes, loop } = run;
   const [childCalls, receiver] = [childCallsOf(handle), receiverOf(handle)];
   let refusals = 0;
   const refuse = (): Promise<never> => {
-    markHandled(run.watcher.graph);
-    followUnwinding(run.watcher.graph);
+    markHandled(watcher.graph);
+    if (!watcher.graph.isComplete || run.phase === "closed") followUnwinding();
     if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(SNOOZE));
     handle.endAsSnoozed?.();
     return new Promise(() => {});
   };
-  /** A handler may await a wait much later, so the error of an invalid one is not unhandled. */
-  const make = (isWait: boolean, create: () => Call): Promise<never> => {
+  const make = (create: () => Call): Promise<never> => {
+    if (handle.hasSucceeded) warn(handle, "stepNotAwaited", AFTER_RETURN);
     if (loop.interrupted) return refuse();
     try {
       return begin(run, create()) as Promise<never>;
     } catch (error) {
-      return isWait ? handled(Promise.reject(error)) : Promise.reject(error);
+      outcomes.unused.push({ error });
+      followUnwinding();
+      return handled(Promise.reject(error));
     }
   };
   const untilIdle = (phase: CallState["phase"]): Promise<void> =>
     new Promise((onIdle) => changed(Object.assign(run, { phase, onIdle })));
   return {
-    step: (name, body, options) => make(false, () => stepCall(host, name, body, options)),
+    step: (name, body, options) => make(() => stepCall(host, name, body, options)),
     children: (name, jobs, options) =>
-      make(true, () => childrenCall(childCalls, name, jobs as never, options)),
-    receive: (name, options) => make(true, () => receiveCall(receiver, name, options)),
+      make(() => childrenCall(childCalls, name, jobs as never, options)),
+    receive: (name, options) => make(() => receiveCall(receiver, name, options)),
     isSuspended: () => loop.interrupted !== undefined,
     refuse,
     hasSnoozed: () => outcomes.hasSnoozed || loop.suspendedFor !== undefined,
@@ -148,19 +131,19 @@ export function callsOf(host: CallHost, watch: Watch): Calls {
       // After a rate limit, the next run shows whether the handler catches a late error.
       const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
       const lateError = hasCaughtStop ? failure?.error : uncaught;
-      const { suspendedFor: unmet, mustRestart } = loop;
-      if (watch.watcher?.graph.hasPlainWinner) warnOfPlainWinner(run);
+      const unmet = loop.suspendedFor;
+      if (watcher.graph.hasPlainWinner) warnOfPlainWinner(run);
+      if (!failure && !unmet && !isSnoozed()) warnOfUnawaited(run);
       if (pendingOf(run).some(({ call, condition }) => call.mayWait || condition))
         interruptAll(run);
-      if (unmet) waiting.add(watch.handler);
       try {
         if (isRefused) await failures?.saveAtRateLimit(failure?.error, lastOrder);
-        else if (unmet && !mustRestart) await failures?.saveAtSuspension();
-        else if (mustRestart || (failure && isStopped)) await failures?.save();
+        else if (unmet) await failures?.saveAtSuspension();
+        else if (failure && isStopped) await failures?.save();
       } catch (error) {
         return { lateError: lateError ?? error };
       }
-      return { unmet, lateError, restartWith: mustRestart ? failures?.thrown : undefined };
+      return { unmet, lateError };
     },
   };
 }
@@ -170,4 +153,15 @@ function warnOfPlainWinner({ outcomes, loop, handle }: CallState): void {
     return;
   const what = "code outside any step has decided a race, which may end differently after a wait";
   warn(handle, "raceOfBranches", `${what}: race only steps, children and receive`, "plain");
+}
+
+/** The Job does not wait for these steps, because an unwatched run cannot tell them from losers. */
+function warnOfUnawaited(run: CallState): void {
+  const report = (what: string): void => warn(run.handle, "stepNotAwaited", what);
+  for (const { call, node } of pendingOf(run)) {
+    if (call.mayWait || [...node.users].some(({ into }) => into && isRace(into))) continue;
+    report(`the step ${quote(call.name)} had not ended when the handler returned: await it`);
+  }
+  for (const { error } of run.outcomes.unused.filter(({ node }) => !node?.isUsed))
+    report(`the handler has ignored the failure of a call: ${headlineOf(error).message}`);
 }

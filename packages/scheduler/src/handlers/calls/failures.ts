@@ -2,6 +2,7 @@
 // and hold until the handler itself fails or snoozes, because such a handler wants another try.
 
 import { quote } from "@mesh/input";
+import { isSameError } from "../../model/error-pattern.ts";
 import {
   copyError,
   decodeError,
@@ -45,12 +46,8 @@ interface Failure extends ErrorCopy {
   readonly isOuter?: boolean;
 }
 
-/** The values that the calls of a run have thrown, by their orders. */
-export type Thrown = ReadonlyMap<number, unknown>;
-
 export interface Failures {
   readonly lastOrder: number;
-  readonly thrown: Thrown;
   /** The error that this call got in an earlier run. Ask once for each call. */
   replay(call: Call): Replayed | undefined;
   /** Whether the handler has yet to make a call that had failed before this order. */
@@ -92,12 +89,13 @@ function readFailures(handle: AttemptHandle, journal: Journal) {
   return { segments, stale, all, recent };
 }
 
-export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Thrown): Failures {
+export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
   const listed = handle.runtime.definitions?.definitionOf(handle.attempt.record.work)?.errors;
   const classes = () => errorClasses({ RetryAfterError }, listed);
   const { segments, stale, all, recent } = readFailures(handle, journal);
   const unasked = new Map(all.map((one) => [`${one.repeat} ${one.stored}`, one]));
-  const thrown = new Map(earlier);
+  /** The values that the calls of this run have thrown, by their orders. */
+  const thrown = new Map<number, unknown>();
   const repeats = new Map<string, number>();
   const unsaved: Failure[] = [];
   let added = 0;
@@ -134,9 +132,15 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
       if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
     }
   };
+  /** The orders of the consecutive failures that end with this one, and have the same error. */
+  const seriesUpTo = (last: number): number[] => {
+    const orders: number[] = [];
+    for (let at = last; thrown.has(at) && isSameError(thrown.get(at), thrown.get(last)); at -= 1)
+      orders.push(at);
+    return orders;
+  };
   return {
     lastOrder: all.reduce((last, one) => Math.max(last, orderOf(one)), 0),
-    thrown,
     replay({ stored }) {
       const repeat = (repeats.get(stored) ?? -1) + 1;
       repeats.set(stored, repeat);
@@ -156,7 +160,7 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
         return undefined;
       }
       const { position } = failure;
-      if (!thrown.has(position.order)) restore(failure);
+      restore(failure);
       const read = () => Promise.reject(thrown.get(position.order));
       return thrown.has(position.order) ? { position, read } : undefined;
     },
@@ -190,14 +194,15 @@ export function failuresOf(handle: AttemptHandle, journal: Journal, earlier?: Th
       // The handler has made the error itself, perhaps of a failure that no call has followed.
       if (recent.length === 0) return;
       const fields = { isProvisional: true, failures: [] } as const;
-      const [cause = lastOrder] = ordersOf((value) => value === fieldOf(error, "cause"));
-      if (thrown.has(cause)) return write({ ...fields, forgotten: [cause] });
+      const cause = ordersOf((value) => value === fieldOf(error, "cause")).slice(0, 1);
+      const forgotten = cause.length > 0 ? cause : seriesUpTo(lastOrder);
+      if (forgotten.length > 0) return write({ ...fields, forgotten });
       const refusals = segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1;
       if (refusals < MAX_REFUSALS) return write({ ...fields, refusedAt: lastOrder });
       const flaw = "runs again, because its error may be why the handler keeps throwing a";
       const newest = recent.at(-1) as Failure;
       warnOf(newest, `${flaw} RateLimitError: throw that inside a step`);
-      return write({ ...fields, forgotten: [orderOf(newest)] });
+      return write({ ...fields, forgotten: [orderOf(newest), ...seriesUpTo(orderOf(newest))] });
     },
   };
 }

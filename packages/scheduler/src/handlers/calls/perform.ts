@@ -2,8 +2,10 @@
 
 import { quote } from "@mesh/input";
 import { isPermanentError, PermanentError } from "../../model/errors.ts";
-import { asMeshHandler } from "../../model/handler-frame.ts";
+import { asMeshStep, isInStep } from "../../model/handler-frame.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
+import { realTimers } from "../../model/real-timers.ts";
+import { fieldOf } from "../../model/thrown.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { callsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import type { Call, CallControl, Condition, Ready } from "./call.ts";
@@ -17,7 +19,7 @@ import {
 } from "./call-state.ts";
 import { failuresOf } from "./failures.ts";
 import { type Journal, loadJournal, type Position, roundOf } from "./journal.ts";
-import { newScope } from "./promise-graph.ts";
+import { newNode, newScope } from "./promise-graph.ts";
 import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./unwinding.ts";
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
@@ -41,10 +43,16 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   const executor = (...functions: Settle): void => {
     settle = functions;
   };
-  const promise = unseen(() => new Promise(executor));
-  if (call.mayWait) void handled(promise);
-  const isNested = run.watcher.currentScope()?.isStep === true;
-  const node = run.watcher.add(call, promise);
+  const promise = handled(unseen(() => new Promise(executor)));
+  const { watcher } = run;
+  const steps = pendingOf(run, "running").flatMap(({ scope }) => scope ?? []);
+  const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
+  if (call.mayWait && watcher.open()) {
+    // A step that began unwatched may contain this wait, or await a function that does.
+    const since = isNested && steps.length === 1 ? -Infinity : realTimers.now();
+    for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
+  }
+  const node = watcher.add(call, promise);
   const item: PendingCall = { call, node, isNested, state: "opening" };
   pending.set(call, item);
   made.set(call.stored, { item, promise });
@@ -87,7 +95,10 @@ async function perform(
       // The handler may try a failed step again.
       outcomes.made.delete(call.stored);
       if (isOwn) outcomes.failures?.add(item, position, error);
-      if (isCutShort) followUnwinding(run.watcher.graph);
+      if (!item.node.isUsed && !isCutShort) outcomes.unused.push({ error, node: item.node });
+      const isOver = run.phase === "closed" || fieldOf(error, "code") === "leaseLost";
+      const isMarked = run.watcher.graph.isComplete && !outcomes.signal?.aborted;
+      if (isCutShort ? !isMarked : isOver) followUnwinding();
       reject(error);
     };
   }
@@ -124,9 +135,9 @@ async function resultOf(run: CallState, item: PendingCall): Promise<unknown> {
   return ready.run(controlOf(run, item));
 }
 
-async function load({ handle, thrown, outcomes }: CallState): Promise<Journal> {
+async function load({ handle, outcomes }: CallState): Promise<Journal> {
   outcomes.journal = await loadJournal(handle);
-  outcomes.failures = failuresOf(handle, outcomes.journal, thrown);
+  outcomes.failures = failuresOf(handle, outcomes.journal);
   outcomes.lastOrder = Math.max(outcomes.journal.lastOrder, outcomes.failures.lastOrder);
   return outcomes.journal;
 }
@@ -177,7 +188,7 @@ function controlOf(run: CallState, item: PendingCall): CallControl {
     },
     async enter(body) {
       item.scope = newScope(run.watcher.graph, true);
-      const value = await run.watcher.enter(() => asMeshHandler(body), item.scope);
+      const value = await run.watcher.enter(() => asMeshStep(body), item.scope);
       // What a step returns after it has caught the suspension is not its result.
       return hasGotSuspension(run, item) ? SNOOZE : value;
     },

@@ -28,6 +28,8 @@ export interface Node {
   /** False if the kind was inferred without a stack, or the promise may not be the handler's. */
   isCertain: boolean;
   isSettled: boolean;
+  /** Set once the promise has had a reaction. */
+  isUsed?: true;
 }
 
 /** The handler, or the function of one step. */
@@ -41,7 +43,7 @@ export interface Scope {
 }
 
 export interface Graph {
-  /** False if the graph begins at the handler's first call, and so may lack a branch. */
+  /** False if a part of the run was not watched, so that the graph may lack a branch. */
   readonly isComplete: boolean;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
   /** The combinators that have settled before all of their members. */
@@ -56,6 +58,8 @@ export interface Watcher {
   /** Runs the handler, or with `scope` the function of a step. */
   enter<T>(run: () => T, scope?: Scope): T;
   currentScope(): Scope | undefined;
+  /** Watches this run from now on, and later ones throughout. True if it was not being watched. */
+  open(): boolean;
   /** Adds the promise of a call, which the running code has just made. */
   add(call: Call, promise: Promise<unknown>): Node;
   close(): void;
@@ -84,6 +88,7 @@ export function link(reaction: Node, source: Node): void {
   reaction.source = source;
   reaction.call = source.call;
   source.users.add(reaction);
+  source.isUsed = true;
   const isPlain = source.kind === "plain" && source.isCertain && !source.wraps;
   if (scope?.isStep && source.scope !== scope && !isPlain)
     scope.blockers.set(reaction, realTimers.now());

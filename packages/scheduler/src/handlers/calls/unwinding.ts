@@ -1,8 +1,8 @@
-// A suspension rejects each function that awaits a wait. The handler may not await such a function
-// yet, and Node.js ends the process for an unhandled rejection, so its promise gets a handler here.
+// A suspension, an abort or a refused call rejects each function that awaits the call. Nothing may
+// await that function, and an unhandled rejection ends the process, so it gets a handler here.
 
-import * as v8 from "node:v8";
 import { running, unseen } from "../../model/neutral-context.ts";
+import { tryHooks } from "../../model/promise-hooks.ts";
 import { realTimers, nextTurn as realTurn } from "../../model/real-timers.ts";
 import type { Graph } from "./promise-graph.ts";
 
@@ -23,14 +23,14 @@ export function markHandled({ pending }: Graph): void {
 /** The pending reactions that a thrown suspension has led to, such as an `await` in `finally`. */
 const followed = /* @__PURE__ */ new Set<object>();
 const turns = /* @__PURE__ */ new WeakSet<object>();
-/** The promises that were made since the last suspension was thrown. */
+/** The promises without a parent that were made since the last suspension was thrown. */
 let newer = /* @__PURE__ */ new WeakSet<object>();
 /** While the microtasks of a suspension run, the older promises that they have settled. */
 let older: Promise<unknown>[] | undefined;
 let stopHooks: (() => void) | undefined;
 let timer: ReturnType<typeof setTimeout> | undefined;
 
-/** Whether the running code follows from a suspension that was thrown in an incomplete graph. */
+/** Whether the running code follows from a throw that `followUnwinding` was told of. */
 export const isUnwinding = (): boolean => older !== undefined;
 
 /** Resolves in the next turn of the event loop. What follows it is no part of an unwinding. */
@@ -41,23 +41,22 @@ export function nextTurn(): Promise<void> {
 }
 
 /**
- * Call this before a suspension is thrown. An incomplete graph lacks the functions that began
- * before it, so hooks find their promises as those settle.
+ * Call this before Mesh throws into functions that `markHandled` has not covered, for example
+ * because the graph is incomplete. Hooks find their promises as those settle.
  */
-export function followUnwinding({ isComplete }: Graph): void {
-  if (isComplete) return;
+export function followUnwinding(): void {
   newer = new WeakSet();
-  stopHooks ??= v8.promiseHooks.createHook({
+  stopHooks ??= tryHooks({
     init(promise, parent) {
-      newer.add(promise);
-      if (older && parent && !turns.has(parent) && !running.isUnseen) followed.add(promise);
+      if (!parent || running.isUnseen) newer.add(promise);
+      else if (older && !turns.has(parent)) followed.add(promise);
     },
     before: (promise) => void (followed.delete(promise) && collect()),
     settled(promise) {
       followed.delete(promise);
       if (!newer.has(promise)) older?.push(promise);
     },
-  }) as () => void;
+  });
   realTimers.clearTimeout(timer);
   timer = realTimers.setTimeout(stop, MAX_UNWINDING_MS).unref();
   collect();

@@ -1,9 +1,8 @@
 // Builds the promise graph from V8's promise hooks. V8 reports each new promise with the one that
 // it follows, and the stack says whether an `await`, a `then` or a combinator has made it.
 
-import * as v8 from "node:v8";
-import { framesBelow } from "../../model/handler-frame.ts";
 import { inScope, running, unseen } from "../../model/neutral-context.ts";
+import { hasUsableHooks, makersOf, tryHooks } from "../../model/promise-hooks.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { isBranch, isRace, useOf } from "./awaits.ts";
 import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
@@ -12,19 +11,24 @@ import { link, newNode, newScope, unlink } from "./promise-graph.ts";
 const COMBINATOR = /^(race|any|all|allSettled)$/;
 /** Reading a stack is slow, so that pauses after this many promises while no call is needed. */
 const MAX_STRETCH = 2_000;
+const CHARGED_TOGETHER = 100;
+/** What a run costs at least, so that the allowance lasts for a limited number of runs. */
+const LEAST_PER_RUN = 500;
 
-/** The scope of an unwatched handler until its first `await`. */
-export const UNWATCHED: object = {};
+/** For how many more promises of the process a handler is watched. A wait makes it infinite. */
+export interface Allowance {
+  promises: number;
+}
 
 interface HookedGraph extends Graph {
   isOpen: boolean;
+  readonly allowance: Allowance;
   root?: Scope;
   /**
    * The scope of the code after a call in a branch that began unwatched. No hook reports where that
    * code ends, so some promises in this scope may belong to others.
    */
   presumed?: Scope;
-  readonly calls: Set<Node>;
   /** The newest combinators, which their members follow. */
   recent: Node[];
   reactions: number;
@@ -52,32 +56,23 @@ interface HookedNode extends Node {
 /** A promise has its node, or only its scope, as a field: a `WeakMap` is several times slower. */
 const TAG = /* @__PURE__ */ Symbol("mesh");
 type Tagged = Promise<unknown> & { [TAG]?: HookedNode | Scope | undefined };
-let hasKnownStacks = false;
-let openGraphs = 0;
+const openGraphs = /* @__PURE__ */ new Set<HookedGraph>();
+let promisesSeen = 0;
 let stopHooks: (() => void) | undefined;
 /** The reaction whose callback is running. */
 let current: HookedNode | undefined;
 
-/** Undefined if the runtime has no usable promise hooks. */
-export function watchWithHooks(
-  isComplete: boolean,
-  isInHandler: () => boolean,
-): Watcher | undefined {
-  try {
-    hasKnownStacks ||= probeStacks();
-    if (!hasKnownStacks) return undefined;
-    if (openGraphs === 0) stopHooks = v8.promiseHooks.createHook(HOOKS) as () => void;
-  } catch {
-    return undefined;
-  }
-  openGraphs += 1;
+/** The hooks are on while the allowance lasts. Undefined if the runtime has no usable hooks. */
+export function watchWithHooks(allowance: Allowance): Watcher | undefined {
+  if (!hasUsableHooks()) return undefined;
+  const left = allowance.promises - LEAST_PER_RUN;
   const graph: HookedGraph = {
-    isComplete,
+    isComplete: allowance.promises > 0,
     pending: new Map(),
     decided: [],
     hasPlainWinner: false,
-    isOpen: true,
-    calls: new Set(),
+    isOpen: false,
+    allowance,
     recent: [],
     reactions: 0,
     endedCalls: 0,
@@ -87,52 +82,77 @@ export function watchWithHooks(
   };
   graph.root = newScope(graph, false);
   graph.presumed = newScope(graph, false);
+  if (graph.isComplete) startWatching(graph);
+  let isClosed = false;
   const currentScope = (): Scope | undefined =>
     (running.scope as Scope | undefined)?.graph === graph ? (running.scope as Scope) : undefined;
   return {
     graph,
     enter: (run, scope) => inScope(scope ?? graph.root, run),
     currentScope,
+    open() {
+      allowance.promises = Infinity;
+      return !isClosed && !graph.isOpen && startWatching(graph);
+    },
     add(call, promise: Tagged) {
       const node = Object.assign(newNode("call", graph, undefined, promise), { call, graph });
       promise[TAG] = node;
-      graph.calls.add(node);
+      Object.setPrototypeOf(promise, CALL_PROMISE);
+      if (!graph.isOpen) return node;
       graph.stacksLeft = MAX_STRETCH;
       const scope = currentScope();
       if (scope) scope.isDetailed ||= call.mayWait;
       // The call's own first microtask ends this scope at the latest.
-      else if (!isComplete && graph.isOpen && isInHandler())
-        running.scope = running.scope === UNWATCHED ? graph.root : graph.presumed;
+      else if (!graph.isComplete) running.scope = graph.presumed;
       return node;
     },
     close() {
-      const isLast = graph.isOpen && --openGraphs === 0;
-      graph.isOpen = false;
-      graph.pending.clear();
-      if (!isLast) return;
-      stopHooks?.();
-      after();
+      isClosed = true;
+      if (allowance.promises !== Infinity) allowance.promises = Math.min(allowance.promises, left);
+      stopWatching(graph);
     },
   };
 }
 
-/** Whether the stacks in a hook are as this file expects. Throws if the runtime has no hooks. */
-function probeStacks(): boolean {
-  let maker: string | null | undefined;
-  const probe = (): void => {
-    maker ??= makersOf(probe)[0]?.getFunctionName();
-  };
-  const stop = v8.promiseHooks.createHook({ init: probe });
-  void Promise.race([]);
-  stop();
-  return maker === "race";
+function startWatching(graph: HookedGraph): true {
+  if (openGraphs.size === 0) stopHooks = tryHooks(HOOKS);
+  openGraphs.add(graph);
+  graph.isOpen = true;
+  graph.pending.clear();
+  return true;
 }
 
-/** With other hooks on, as for an `AsyncLocalStorage`, Node.js adds a frame of its own. */
-const makersOf = (hook: (...values: never[]) => void): readonly NodeJS.CallSite[] =>
-  framesBelow(hook, 7).filter(
-    (frame) => !frame.isAsync() && frame.getFileName() !== "node:internal/promise_hooks",
-  );
+function stopWatching(graph: HookedGraph): void {
+  graph.isOpen = false;
+  graph.pending.clear();
+  if (!openGraphs.delete(graph) || openGraphs.size > 0) return;
+  stopHooks?.();
+  after();
+}
+
+/** Concurrent runs of a handler share its allowance, which is charged once. */
+function charge(): void {
+  for (const one of new Set([...openGraphs].map(({ allowance }) => allowance)))
+    one.promises -= CHARGED_TOGETHER;
+  for (const graph of [...openGraphs].filter(({ allowance }) => allowance.promises <= 0)) {
+    stopWatching(graph);
+    Object.assign(graph, { isComplete: false, decided: [], recent: [] });
+  }
+}
+
+/** While the hooks are off, a call's promise notes its own use: each one reads `constructor`. */
+const CALL_PROMISE: object = /* @__PURE__ */ Object.create(Promise.prototype, {
+  constructor: { get: noteUse },
+});
+
+function noteUse(this: Tagged): PromiseConstructor {
+  const node = nodeIn(this[TAG]);
+  if (node === undefined || node.graph.isOpen || running.isUnseen) return Promise;
+  const callers = makersOf(noteUse, 2).map((frame) => frame.getFunctionName());
+  const into = /\b(race|any)\b/.test(`${callers}`) ? newNode("race", node.graph) : undefined;
+  link(Object.assign(newNode("await", node.graph), { into }), node);
+  return Promise;
+}
 
 const siteOf = (frame: NodeJS.CallSite | undefined): string =>
   `${frame?.getFileName()}:${frame?.getLineNumber()}:${frame?.getColumnNumber()}`;
@@ -144,6 +164,8 @@ const HOOKS = { init, before, after, settled };
 
 function init(promise: Tagged, parent: Tagged | undefined): void {
   if (running.isUnseen) return;
+  // Between two microtasks, no code has a scope that would outlast the hooks.
+  if (++promisesSeen % CHARGED_TOGETHER === 0) unseen(() => Promise.resolve().then(charge));
   const scope = running.scope as Scope | undefined;
   const tag = parent?.[TAG];
   const known = nodeIn(tag);
@@ -151,10 +173,7 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   const source = known?.graph.isOpen && known.graph === (scope ?? known).graph ? known : undefined;
   const graph = (source ?? scope)?.graph as HookedGraph | undefined;
   if (!graph?.isOpen) return;
-  // Between the calls of a handler that may never wait, promises get a scope but no node.
-  const isBetweenCalls = !graph.isComplete && graph.calls.size === 0 && !current?.wrapper;
-  const isDetailed =
-    !isBetweenCalls && (scope?.isDetailed !== false || (source && source.scope !== scope));
+  const isDetailed = scope?.isDetailed !== false || (source && source.scope !== scope);
   // An incomplete graph cannot tell whether such a promise is that of a function which waits.
   const mayBlock = !graph.isComplete && scope?.isStep && parent && (!tag || tag === graph.root);
   promise[TAG] = scope;
@@ -188,9 +207,12 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   }
 }
 
+const pendingCalls = ({ pending }: Graph): readonly Node[] =>
+  [...pending.keys()].filter(({ kind }) => kind === "call");
+
 /** Beside a call that is needed, each promise may be another branch's await. */
 function needsStack(graph: HookedGraph): boolean {
-  if (--graph.stacksLeft === 0 && [...graph.calls].some((call) => useOf(call) !== "dropped"))
+  if (--graph.stacksLeft === 0 && pendingCalls(graph).some((call) => useOf(call) !== "dropped"))
     graph.stacksLeft = MAX_STRETCH;
   return graph.stacksLeft > 0;
 }
@@ -275,7 +297,7 @@ function settled(promise: Tagged): void {
   node.isSettled = true;
   graph.pending.delete(node);
   endReaction(node);
-  if (graph.calls.delete(node)) {
+  if (node.kind === "call") {
     graph.endedCalls += 1;
     Object.assign(graph, { isAfterPlain: false, isHandingOver: true });
     realTimers.nextTick(() => Object.assign(graph, { isHandingOver: false }));
@@ -283,7 +305,7 @@ function settled(promise: Tagged): void {
   if (!members?.some(({ source }) => source)) return;
   graph.decided.push(node);
   if (!isRace(node) || !graph.isAfterPlain || node.scope?.isStep) return;
-  const mayHaveCalls = node.endedCalls !== graph.endedCalls || graph.calls.size > 0;
+  const mayHaveCalls = node.endedCalls !== graph.endedCalls || pendingCalls(graph).length > 0;
   graph.hasPlainWinner ||= members.some(({ call }) => call) || (mayHaveCalls && isBranch(node));
 }
 

@@ -8,15 +8,16 @@ import { running, unseen } from "../../model/neutral-context.ts";
 import type { Combinator, Graph, Node, Scope, Watcher } from "./promise-graph.ts";
 import { link, newNode, unlink } from "./promise-graph.ts";
 
-const steps = /* @__PURE__ */ new AsyncLocalStorage<Scope | undefined>();
+const steps = /* @__PURE__ */ new AsyncLocalStorage<Scope>();
 const combinators = /* @__PURE__ */ new WeakMap<object, Node>();
 
 export function watchWithoutHooks(): Watcher {
   const graph: Graph = { isComplete: true, pending: new Map(), decided: [], hasPlainWinner: false };
   return {
     graph,
-    enter: (run, scope) => steps.run(scope, run),
+    enter: (run, scope) => (scope ? steps.run(scope, run) : run()),
     currentScope: () => steps.getStore(),
+    open: () => false,
     add(call, promise) {
       const node = Object.assign(newNode("call", graph), { call });
       void observed(promise, node);

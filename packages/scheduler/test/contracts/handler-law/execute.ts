@@ -11,6 +11,7 @@ import {
 } from "../../../src/index.ts";
 import { createTestScheduler, memoryStore, type TestScheduler } from "../../../src/testing.ts";
 import { START } from "../../support/exchange.ts";
+import { useUpAllowance } from "../../support/one-handler.ts";
 import type { StoreAt } from "../flow.ts";
 import { type EffectOptions, type Effects, effectsOf, type Host, show } from "./effects.ts";
 import type { History } from "./oracle.ts";
@@ -44,8 +45,6 @@ export interface Execution extends History {
 
 /** More runs of one handler than this are an endless loop. */
 const MAX_RESUMPTIONS = 500;
-/** The input of an earlier Job, in which the process sees the handler wait. */
-const WARM_UP = "warm-up";
 /** The methods of a store before which a worker can be interrupted. */
 const WRITES = ["writeStep", "markRead", "watch"];
 let serial = 0;
@@ -81,12 +80,12 @@ export async function execute(program: Program, deploy: Deploy): Promise<Executi
     if (at > fromAt && driver.now() < toAt) await driver.skipTo(Math.min(at, toAt));
     if (at > toAt) await driver.runUntil(at);
   };
-  if (program.hasWaited) {
-    const earlier = await calls.enqueue({ work: "parent", input: WARM_UP });
+  if (program.earlierJob) {
+    const earlier = await calls.enqueue({ work: "parent", input: program.earlierJob });
     await driver.runUntil(origin);
     await calls.cancel(earlier.id);
   }
-  await calls.enqueue({ work: "parent", id, delaySeconds: STARTS_AT, backoffLimit: 0 });
+  await calls.enqueue({ work: "parent", id, input: [], delaySeconds: STARTS_AT, backoffLimit: 0 });
   for (const { name, value, at } of messagesOf(program)) {
     await advance(at);
     if (await isFinished()) break;
@@ -203,25 +202,52 @@ function connectionTo<T extends object>(
   return Object.fromEntries(fields);
 }
 
+/** Changes an input or an error, and throws if it shows the change of another run. */
+function change(value: { changedInRun?: number }, run: number): void {
+  value.changedInRun ??= run;
+  if (value.changedInRun !== run) throw new PermanentError("an earlier run has changed this value");
+}
+
+function errorsIn(value: unknown): object[] {
+  if (value instanceof Error) return [value];
+  return typeof value === "object" && value ? Object.values(value).flatMap(errorsIn) : [];
+}
+
 /** The handler of the program and those of its children. */
 function workOf(program: Program, { effect, got }: Effects, host: Host) {
   let lastEnd: { readonly at?: number; readonly error?: string } = {};
   let resumptions = 0;
-  const globals = { effect, setImmediate, setTimeout, PermanentError, ChildFailedError };
-  const source = `return async ({ step, receive, children }, at, got) => {\n${sourceOf(program)}\n};`;
+  const globals = { setImmediate, setTimeout, PermanentError, ChildFailedError };
+  const source = `return async ({ step, receive, children }, at, got, effect) => {\n${sourceOf(program)}\n};`;
   const body = compileFunction(source, Object.keys(globals))(...Object.values(globals));
   // A process knows a handler by its function, so a new function stands for a new process.
   const newHandler =
     () =>
     async (context: HandlerContext): Promise<unknown> => {
-      if (context.input === WARM_UP) return context.receive("nothing", { timeoutSeconds: 1 });
+      if (context.input === "waited") return context.receive("nothing", { timeoutSeconds: 1 });
+      if (context.input === "usedUpAllowance") return useUpAllowance();
+      const run = ++resumptions;
+      let events = 0;
+      const count = () => events++ === program.allowanceEndsAfter && useUpAllowance();
+      const counted: typeof effect = (...given) => {
+        const body = effect(...given);
+        return () => {
+          count();
+          return body();
+        };
+      };
+      count();
       const at = (seconds: number) => new Date(Number(context.enqueuedAt) + seconds * 1000);
       // A branch can outlive its worker, and what it then gets has no effect.
-      const note = (value: unknown) =>
-        context.signal.aborted && !host.ending() ? value : got(value);
+      const note = (value: unknown) => {
+        count();
+        for (const error of errorsIn(value)) change(error, run);
+        return context.signal.aborted && !host.ending() ? value : got(value);
+      };
       try {
-        if (++resumptions > MAX_RESUMPTIONS) throw new PermanentError("resumed without end");
-        const result = show(await body(context, at, note));
+        change(context.input as object, run);
+        if (run > MAX_RESUMPTIONS) throw new PermanentError("resumed without end");
+        const result = show(await body(context, at, note, counted));
         lastEnd = { at: host.now() };
         return result;
       } catch (error) {

@@ -66,7 +66,8 @@ const STOPPED_IN_PLAIN_AWAIT: Program = {
     },
   ],
   interruptions: [{ kind: "stop", after: 0 }],
-  hasWaited: true,
+  earlierJob: "waited",
+  allowanceEndsAfter: null,
   changesProcess: false,
 };
 
@@ -108,12 +109,12 @@ function explain(actual: Execution, allowed: readonly AllowedHistory[]): string 
 
 /** Makes fast-check print a counterexample as JavaScript. */
 function printable(program: Program) {
-  const { outage, hasWaited, changesProcess, interruptions } = program;
+  const { outage, body: _, ...circumstances } = program;
   const text = (): string =>
     [
       `\n// The Job starts at ${STARTS_AT} seconds.`,
       ...(outage ? [`// No worker runs from ${outage.from} to ${outage.to}.`] : []),
-      `// ${JSON.stringify({ hasWaited, changesProcess, interruptions })}`,
+      `// ${JSON.stringify(circumstances)}`,
       ...messagesOf(program).map(({ name, value, at }) => `// ${at}: send("${name}", "${value}")`),
       `${sourceOf(program)}\n`,
     ].join("\n");

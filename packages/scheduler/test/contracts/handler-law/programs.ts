@@ -12,8 +12,10 @@ export interface Program {
   /** No worker runs in this stretch. */
   readonly outage?: { readonly from: number; readonly to: number };
   readonly interruptions: readonly Interruption[];
-  /** Whether the process of the first run has seen the handler wait in an earlier Job. */
-  readonly hasWaited: boolean;
+  /** What an earlier Job of the handler has done in the process of the first run. */
+  readonly earlierJob: "waited" | "usedUpAllowance" | null;
+  /** In each run, the allowance is used up after this many outcomes and starts of steps. */
+  readonly allowanceEndsAfter: number | null;
   /** Whether each later worker is a new process. */
   readonly changesProcess: boolean;
 }
@@ -218,7 +220,8 @@ function block(depth: number, maxLength: number): fc.Arbitrary<Block> {
 
 const circumstances = {
   interruptions: is([]),
-  hasWaited: fc.boolean(),
+  earlierJob: fc.constantFrom(null, "waited" as const, "usedUpAllowance" as const),
+  allowanceEndsAfter: fc.option(fc.nat(3), { freq: 2 }),
   changesProcess: fc.boolean(),
 };
 
