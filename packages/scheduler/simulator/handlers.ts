@@ -90,18 +90,13 @@ const wrapErrors: Middleware = (_, next) =>
 const isRefusal = (error: unknown): error is RateLimitError =>
   (error as Error).name === "RateLimitError";
 
-/** At its first wait in a process, a handler runs again in the same start, with the same signal. */
-const runsBySignal = new WeakMap<AbortSignal, Attempt>();
-
 async function attempt(context: HandlerContext<Input>, host: Host): Promise<unknown> {
   const { journal, now } = host;
   const { work, runId, idempotencyKey: job, input, signal } = context;
-  const firstRun = runsBySignal.get(signal);
-  if (firstRun) journal.attempts.splice(journal.attempts.indexOf(firstRun), 1);
   const { length } = journal.attempts.filter((one) => one.job === job && !one.isWaiting);
   let behaviour: Behaviour = {};
   const entry: Attempt = {
-    from: firstRun?.from ?? now(),
+    from: now(),
     to: Infinity,
     process: host.id,
     number: context.attempt,
@@ -114,7 +109,6 @@ async function attempt(context: HandlerContext<Input>, host: Host): Promise<unkn
     call: input.call,
   };
   journal.attempts.push(entry);
-  runsBySignal.set(signal, entry);
   const onAbort = (): void => {
     if (entry.outcome !== undefined) return;
     entry.abortedAt = now();

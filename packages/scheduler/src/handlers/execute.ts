@@ -13,7 +13,7 @@ import { encodeResult } from "./attempt/contracts.ts";
 import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
 import { encodeOrWarn, refuseObservable } from "./attempt/warnings.ts";
-import { isUnwinding, nextTurn, watcherOf } from "./calls/calls.ts";
+import { nextTurn, watcherOf } from "./calls/calls.ts";
 import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
@@ -53,7 +53,7 @@ export function runHandler(
     if (limit !== undefined) return endRefused(source, ending, limit).then(report);
     if (remoteClock?.isStale())
       return Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending));
-    if (!source.tools?.calls.isSuspended() && !isUnwinding()) return finish(ending);
+    if (!source.tools?.calls.isSuspended()) return finish(ending);
     return void nextTurn().then(() => finish(ending));
   };
   source.endAsSnoozed = () => end(failureOf(SNOOZE));

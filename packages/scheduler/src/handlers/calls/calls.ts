@@ -25,7 +25,7 @@ import { watchWithoutHooks } from "./without-hooks.ts";
 
 export { NOT_WATCHED } from "./call-loop.ts";
 export { BOOKKEEPING, LABEL_LENGTH, labelOf } from "./journal.ts";
-export { isUnwinding, nextTurn } from "./unwinding.ts";
+export { nextTurn } from "./unwinding.ts";
 export type { Unmet, Watcher };
 
 /** A handler that catches this many suspensions and goes on is in an endless loop. */
