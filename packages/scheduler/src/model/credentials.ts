@@ -2,34 +2,41 @@
 
 export const OMITTED = "[omitted]";
 
+const MENTIONS_CREDENTIAL =
+  /header|cookie|authoriz|passw|secret|token|credential|(api|access|private).?key/i;
 const CREDENTIAL =
-  "headers?|cookies?|authorization|passw(or)?d|secrets?|tokens?|credentials?|" +
-  "(api|access|private).?keys?";
+  "headers?|cookies?|authorization|passw(or)?d|passphrase|secrets?|tokens?|credentials?|" +
+  "(api|app|auth|access|private).?keys?";
 /** What can follow such a word in the name of the credential itself, as in `passwordHash`. */
-const FORM = "value|string|text|data|json|raw|base64|hex|pem|hash|key|jar|confirm(ation)?|\\d+";
+const FORM =
+  "value|string|text|data|json|raw|plain|base|hex|pem|hash|key|jar|confirm(ation)?|" +
+  "live|test|prod|old|new|v?\\d";
 const CREDENTIAL_NAME = /* @__PURE__ */ new RegExp(`(${CREDENTIAL})([\\W_]?(${FORM}))*$`, "i");
 /** A position in a list, or the identity of a request. */
-const PLAIN_TOKEN =
-  /(page|next|pagination|continuation|cursor|sync|delta|skip|idempotency).?token$/i;
+const PLAIN_NAME =
+  /(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$/i;
 /** The names of headers, such as X-Auth. */
 const HEADER_NAME = /^x-.*\b(auth|key|session|signature|token)\b/i;
 const REQUEST_NAME = /^(config|options|req|request)$/i;
-const REQUEST_FIELDS = ["headers", "url", "uri", "method", "host", "hostname", "agent", "body"];
-const PARAMETER_NAME = /^(.*[-_.])?(key|sig|hmac|auth|jwt|pass|pwd|appid|session|sid)$|signature$/i;
+const REQUEST_FIELDS = "headers url uri baseURL host hostname agent body variables key".split(" ");
+const PARAMETER_NAME = /^(.*[-_.])?(key|sig|hmac|auth|jwt|appid|session(.?id)?|sid|assertion)$/i;
 
 /** Whether the text of an uncaught error leaves the field out. No program acts on that text. */
 export const isPrivateField = (name: string): boolean =>
+  name.startsWith("_") ||
   REQUEST_NAME.test(name) ||
-  /^_|header|cookie|authoriz|passw|secret|token|credential|(api|access|private).?key/i.test(name) ||
+  MENTIONS_CREDENTIAL.test(name) ||
   isCredentialName(name);
 
 /** True for `accessToken`, and false for `authorizationId`, which only mentions a credential. */
 export const isCredentialName = (name: string): boolean =>
-  /^(auth|spawnargs)$/i.test(name) ||
+  /^(auth|pass|pwd|spawnargs)$/i.test(name) ||
   HEADER_NAME.test(name) ||
-  (CREDENTIAL_NAME.test(name) && !PLAIN_TOKEN.test(name));
+  // The name of an environment variable often ends in its purpose, as in GITHUB_TOKEN_CI.
+  (/^[A-Z\d_]+$/.test(name) && MENTIONS_CREDENTIAL.test(name)) ||
+  (CREDENTIAL_NAME.test(name) && !PLAIN_NAME.test(name));
 
-/** Whether the field holds a client's request, or the URL of one. */
+/** Whether the field holds a client's request or its options, or the URL of a request. */
 export function isRequest(name: string, value: unknown): boolean {
   if (!REQUEST_NAME.test(name)) return false;
   if (typeof value === "string") return value.includes("/");
@@ -42,17 +49,24 @@ export const mayHoldSecret = (text: string): boolean => /\/\/.*@|\?.*=|\s-/.test
 /** The value of a field without the credentials of a URL, and without the options of a command. */
 export function withoutSecrets(text: string, field: string): string {
   const masked = withoutUrlSecrets(text).replace(/\/\/[^\s/"]*@/g, `//${OMITTED}@`);
-  return /(cmd|command)$/i.test(field) ? masked.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : masked;
+  const isCommand = /cmd|command|shortMessage/i.test(field);
+  return isCommand ? masked.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : masked;
 }
 
 /** The message without the password of a URL, or the parameters that are credentials. */
 export const withoutUrlSecrets = (message: string): string =>
   message
     .replace(/(?<=\/\/[^\s/":@]*:)[^\s/"]*(?=@)/g, OMITTED)
-    .replace(/([?&#]([\w.-]+)=)([^\s&"#?]+)/g, (parameter, start, name, value) =>
-      isSecretParameter(name, value) ? start + OMITTED : parameter,
+    .replace(/([?&#;]([\w.%[\]-]{1,100})=)([^\s&"#?;]+)/g, (parameter, start, name, value) =>
+      isSecretParameter(name.replace(/(\]|%5D)$/i, ""), value) ? start + OMITTED : parameter,
     );
 
-/** A long `code` is that of OAuth or of an Azure function, and a short one that of a country. */
-const isSecretParameter = (name: string, value: string): boolean =>
-  isCredentialName(name) || PARAMETER_NAME.test(name) || (name === "code" && value.length >= 16);
+function isSecretParameter(name: string, value: string): boolean {
+  if (isCredentialName(name) || /signature$/i.test(name)) return true;
+  if (PARAMETER_NAME.test(name) && !PLAIN_NAME.test(name)) return true;
+  // A long `code` is that of OAuth or of an Azure function, and a short one that of a country.
+  if (name === "code") return value.length >= 16;
+  // The value can be an encoded URL with parameters of its own.
+  const inner = value.replace(/%3F|%26/gi, "&").replace(/%3D/gi, "=");
+  return inner !== value && withoutUrlSecrets(inner) !== inner;
+}

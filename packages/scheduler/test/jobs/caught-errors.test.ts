@@ -57,6 +57,11 @@ describe("a stored error", () => {
     { passwordHash: "s3cret", AWS_SECRET_ACCESS_KEY: "s3cret", tokens: { refresh: "s3cret" } },
     { link: "/a?page=7&X-Amz-Signature=s3cret&subscription-key=s3cret#access_token=s3cret" },
     { link: "/login?next=/a?sig=s3cret&code=s3cret0123456789abcdef" },
+    { config: { user: "me", pass: "s3cret" }, options: { key: "s3cret", passphrase: "s3cret" } },
+    { request: { query: "login", variables: { pin: "s3cret" } }, dsn: "Server=a;Password=s3cret" },
+    { SECRET_KEY_BASE: "s3cret", GITHUB_TOKEN_CI: "s3cret", apiKeyLive: "s3cret" },
+    { link: "/a?user[password]=s3cret&amp;token=s3cret&to=%2Fb%3Fauthkey%3Ds3cret" },
+    { shortMessage: "Command failed: mysql -ps3cret", commandLine: "mysql -ps3cret" },
     { cmd: "mysql -ps3cret", spawnargs: ["s3cret"], _password: "s3cret" },
   ])("holds no credential of %o", async (fields) => {
     const cause = Object.assign(new Error("status 502"), fields);
@@ -92,6 +97,7 @@ describe("a stored error", () => {
     { url: "https://a.example/orders?page=7&code=DE&pageToken=abc", nextPageToken: "abc" },
     { options: ["card", "invoice"], request: { orderId: "o1" }, config: { plan: "pro" } },
     { response: { _data: { reason: "limit" }, _links: { next: "/a?page=2" } } },
+    { url: "/a?sort_key=name&idempotency_key=7", [`token_${"1".repeat(60)}_id`]: "t1" },
     { filter: "is:open -label:bug", hint: "run again with --force" },
   ])("keeps the ordinary fields of %o", async (fields) => {
     const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));

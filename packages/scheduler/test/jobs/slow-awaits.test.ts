@@ -2,7 +2,7 @@
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { RateLimitError } from "../../src/index.ts";
-import { schedulerOf } from "../support/one-handler.ts";
+import { schedulerOf, unwatchedSchedulerOf } from "../support/one-handler.ts";
 import { isBun } from "../support/runtime.ts";
 
 const DAY = { timeoutSeconds: 86_400 };
@@ -55,6 +55,17 @@ describe.skipIf(isBun).concurrent("after ten seconds", () => {
       Promise.all([step("charge", () => connection.then(() => ++charges)), receive("a", DAY)]),
     );
     expect([(await run()).result, charges]).toEqual([[1, null], 1]);
+  });
+
+  it("a step that began unwatched and fails beside the first wait runs once", async () => {
+    let charges = 0;
+    const decline = () => setTimeout(11_000, ++charges).then(() => Promise.reject("declined"));
+    const { run } = await unwatchedSchedulerOf(async ({ step, receive }) => {
+      const charge = step("charge", decline).catch(String);
+      await setTimeout(20);
+      return Promise.all([charge, receive("a", DAY)]);
+    });
+    expect([(await run()).result, charges]).toEqual([["declined", null], 1]);
   });
 
   it("an interrupted Job goes on without a step that a deploy has removed", async () => {

@@ -20,7 +20,7 @@ const DIRECT: [string, string, Body][] = [
   ["fails after its Job", NOT_ENDED, (step, slow) => step("audit", () => slow().then(fail))],
   ["has a catch", NOT_ENDED, (step, slow) => step("audit", slow).catch(() => {})],
   ["fails before the handler ends", `${IGNORED}: Error: the audit`, (step) => step("audit", fail)],
-  ["is invalid", IGNORED, (step) => step("audit", undefined as never)],
+  ["is invalid", "needs a function", (step) => step("audit", undefined as never)],
 ];
 
 const IN_FUNCTIONS: [string, string, Body][] = [
@@ -35,6 +35,11 @@ const IN_FUNCTIONS: [string, string, Body][] = [
     "repeats its name in forEach",
     "is used twice",
     (step) => [1, 2].forEach(async () => void (await step("audit", () => {}))),
+  ],
+  [
+    "returns what cannot be stored",
+    "its result was not stored",
+    (step) => step("audit", () => new Map()).then(String),
   ],
   [
     "is called after its Job",

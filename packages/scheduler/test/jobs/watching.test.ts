@@ -60,7 +60,7 @@ describe.skipIf(isBun)("a handler that does not wait", () => {
     expect([Number(first) > 3_000, Number(first) <= 10_000, second]).toEqual([true, true, 0]);
   });
 
-  it("captures no stack after the allowance, also if it snoozes", async () => {
+  it("captures no stack after the allowance while it only logs and snoozes", async () => {
     let captures = 0;
     const { run } = await unwatchedSchedulerOf(async ({ log, snooze, snoozes }) => {
       const spy = vi.spyOn(Error, "captureStackTrace");
@@ -119,6 +119,18 @@ describe.skipIf(isBun)("a first wait", () => {
   it("after the allowance costs one resumption, in the first Job only", async () => {
     expect(await firstWait(unwatched)).toEqual({ counts: [2, 3], snoozes: 3 });
     expect(await firstWait(watched, useUpAllowance)).toEqual({ counts: [2, 3], snoozes: 3 });
+  });
+
+  it("lets a step end whose nested step has used up the allowance", async () => {
+    let charges = 0;
+    const { run } = schedulerOf(({ step, receive }) => {
+      const charge = step("charge", async () => {
+        await step("prepare", () => setTimeout(1).then(useUpAllowance));
+        return setTimeout(100, ++charges);
+      });
+      return Promise.all([charge, setTimeout(50).then(() => receive("answer", DAY))]);
+    });
+    expect([(await run()).result, charges]).toEqual([[1, null], 1]);
   });
 
   it("after the allowance is resumed by any process, ahead of later Jobs", async () => {

@@ -17,7 +17,7 @@ const MAX_LINE_LENGTH = 1_000;
 export interface Reporter extends Pick<JobContext, "progress" | "log"> {
   /** Logs the line unless the Job's log has it already. */
   logOnce(text: string): void;
-  /** Writes what is left, and ignores later calls. It never rejects. */
+  /** Writes what is left, and ignores the handler's later calls. It never rejects. */
   close(): Promise<void>;
 }
 

@@ -40,8 +40,8 @@ export interface Outcomes {
   readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
   readonly made: Map<string, { readonly item: PendingCall; readonly promise: Promise<unknown> }>;
-  /** The errors of invalid calls, and of calls that nothing awaited when they failed. */
-  readonly unused: { readonly error: unknown; readonly node?: Node }[];
+  /** The errors of calls that nothing awaited when they failed, and without a node Mesh's own. */
+  readonly unused: { readonly error: unknown; readonly node?: Node | undefined }[];
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;

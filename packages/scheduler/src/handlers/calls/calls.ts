@@ -23,16 +23,15 @@ import { followUnwinding, handled, markHandled } from "./unwinding.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
-export { NOT_WATCHED } from "./call-loop.ts";
 export { BOOKKEEPING, LABEL_LENGTH, labelOf } from "./journal.ts";
 export { nextTurn } from "./unwinding.ts";
-export type { Unmet, Watcher };
+export { NOT_WATCHED, type Unmet, type Watcher };
 
 /** A handler that catches this many suspensions and goes on is in an endless loop. */
 const MAX_CAUGHT_SNOOZES = 200;
 const AFTER_RETURN = "a step or a wait was called after the handler had returned: await it";
 
-/** By the users' functions. Hooks slow the whole process, so only a wait keeps them on for long. */
+/** The allowance of each handler. Hooks slow the whole process, so only a wait keeps them on. */
 const allowances = /* @__PURE__ */ new WeakMap<object, Allowance>();
 
 /** Watches one run of `handler`, which is the user's own function. */
@@ -162,6 +161,9 @@ function warnOfUnawaited(run: CallState): void {
     if (call.mayWait || [...node.users].some(({ into }) => into && isRace(into))) continue;
     report(`the step ${quote(call.name)} had not ended when the handler returned: await it`);
   }
-  for (const { error } of run.outcomes.unused.filter(({ node }) => !node?.isUsed))
-    report(`the handler has ignored the failure of a call: ${headlineOf(error).message}`);
+  for (const { error, node } of run.outcomes.unused) {
+    const { message } = headlineOf(error);
+    if (!node) run.handle.tools?.logOnce(`the handler went on after a refused call: ${message}`);
+    else if (!node.isUsed) report(`the handler has ignored the failure of a call: ${message}`);
+  }
 }

@@ -2,14 +2,13 @@
 
 import { quote } from "@mesh/input";
 import { isPermanentError, PermanentError } from "../../model/errors.ts";
-import { asMeshStep, isInStep } from "../../model/handler-frame.ts";
+import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts";
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import { fieldOf } from "../../model/thrown.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
 import { callsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import type { Call, CallControl, Condition, Ready } from "./call.ts";
-import { afterNextPoll, changed, throwFrom } from "./call-loop.ts";
+import { afterNextPoll, changed, MAX_ABANDONED_MS, throwFrom } from "./call-loop.ts";
 import {
   type CallState,
   isStopping,
@@ -49,7 +48,8 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
   if (call.mayWait && watcher.open()) {
     // A step that began unwatched may contain this wait, or await a function that does.
-    const since = isNested && steps.length === 1 ? -Infinity : realTimers.now();
+    const graceMs = !isNested && isInHandler() ? MAX_ABANDONED_MS : 0;
+    const since = isNested && steps.length === 1 ? -Infinity : realTimers.now() + graceMs;
     for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
   }
   const node = watcher.add(call, promise);
@@ -82,6 +82,7 @@ async function perform(
     }
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
     const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
+    const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
     const position = end(run, item);
     outcomes.hasSnoozed ||= error === SNOOZE;
     const isUnawaited =
@@ -95,10 +96,10 @@ async function perform(
       // The handler may try a failed step again.
       outcomes.made.delete(call.stored);
       if (isOwn) outcomes.failures?.add(item, position, error);
-      if (!item.node.isUsed && !isCutShort) outcomes.unused.push({ error, node: item.node });
-      const isOver = run.phase === "closed" || fieldOf(error, "code") === "leaseLost";
+      if (!isCutShort && (wasNotStored || !item.node.isUsed))
+        outcomes.unused.push({ error, node: wasNotStored ? undefined : item.node });
       const isMarked = run.watcher.graph.isComplete && !outcomes.signal?.aborted;
-      if (isCutShort ? !isMarked : isOver) followUnwinding();
+      if (isCutShort ? !isMarked : wasNotStored || run.phase === "closed") followUnwinding();
       reject(error);
     };
   }

@@ -1,5 +1,5 @@
-// A suspension, an abort or a refused call rejects each function that awaits the call. Nothing may
-// await that function, and an unhandled rejection ends the process, so it gets a handler here.
+// A suspension, an abort or a refused call rejects each function that awaits the call. A rejection
+// that nothing awaits would end the process, so the promise of such a function gets a handler here.
 
 import { running, unseen } from "../../model/neutral-context.ts";
 import { tryHooks } from "../../model/promise-hooks.ts";

@@ -11,7 +11,7 @@ import { link, newNode, newScope, unlink } from "./promise-graph.ts";
 const COMBINATOR = /^(race|any|all|allSettled)$/;
 /** Reading a stack is slow, so that pauses after this many promises while no call is needed. */
 const MAX_STRETCH = 2_000;
-const CHARGED_TOGETHER = 100;
+const PROMISES_PER_CHARGE = 100;
 /** What a run costs at least, so that the allowance lasts for a limited number of runs. */
 const LEAST_PER_RUN = 500;
 
@@ -133,8 +133,10 @@ function stopWatching(graph: HookedGraph): void {
 /** Concurrent runs of a handler share its allowance, which is charged once. */
 function charge(): void {
   for (const one of new Set([...openGraphs].map(({ allowance }) => allowance)))
-    one.promises -= CHARGED_TOGETHER;
+    one.promises -= PROMISES_PER_CHARGE;
   for (const graph of [...openGraphs].filter(({ allowance }) => allowance.promises <= 0)) {
+    // No hook would report the end of what a step awaits.
+    for (const { scope } of graph.pending.keys()) scope?.blockers.clear();
     stopWatching(graph);
     Object.assign(graph, { isComplete: false, decided: [], recent: [] });
   }
@@ -164,8 +166,8 @@ const HOOKS = { init, before, after, settled };
 
 function init(promise: Tagged, parent: Tagged | undefined): void {
   if (running.isUnseen) return;
-  // Between two microtasks, no code has a scope that would outlast the hooks.
-  if (++promisesSeen % CHARGED_TOGETHER === 0) unseen(() => Promise.resolve().then(charge));
+  // The charge gets its own microtask, because a running scope would outlast stopped hooks.
+  if (++promisesSeen % PROMISES_PER_CHARGE === 0) unseen(() => Promise.resolve().then(charge));
   const scope = running.scope as Scope | undefined;
   const tag = parent?.[TAG];
   const known = nodeIn(tag);
