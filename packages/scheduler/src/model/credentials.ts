@@ -1,5 +1,7 @@
 // Which parts of an error may be credentials. Neither a caught nor an uncaught error stores them.
 
+import { isPlainMap } from "@mesh/input";
+
 export const OMITTED = "[omitted]";
 
 const MENTIONS_CREDENTIAL =
@@ -17,7 +19,7 @@ const PLAIN_NAME =
   /(page|next|pagination|continuation|cursor|sync|skip|sort|partition|idempotency).?(token|key)$/i;
 /** The names of headers, such as X-Auth. */
 const HEADER_NAME = /^x-.*\b(auth|key|session|signature|token)\b/i;
-const REQUEST_NAME = /^(config|options|req|request)$/i;
+const REQUEST_NAME = /^(config|req|request|(request)?options)$/i;
 const REQUEST_FIELDS = "headers url uri baseURL host hostname agent body variables key".split(" ");
 const PARAMETER_NAME = /^(.*[-_.])?(key|sig|hmac|auth|jwt|appid|session(.?id)?|sid|assertion)$/i;
 
@@ -40,7 +42,8 @@ export const isCredentialName = (name: string): boolean =>
 export function isRequest(name: string, value: unknown): boolean {
   if (!REQUEST_NAME.test(name)) return false;
   if (typeof value === "string") return value.includes("/");
-  return REQUEST_FIELDS.some((field) => field in Object(value));
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  return !isPlainMap(value) || REQUEST_FIELDS.some((field) => field in value);
 }
 
 /** Whether a short string may be a URL with credentials or a query, or a command with options. */

@@ -28,10 +28,14 @@ export function lastErrorOf(
 /** Whether two thrown values differ at most in an id, a number or an address. Never throws. */
 export const isSameError = (a: unknown, b: unknown): boolean => signatureOf(a) === signatureOf(b);
 
-function signatureOf(error: unknown): string {
-  const status = [error, fieldOf(error, "response"), fieldOf(error, "cause")]
+/** The HTTP status of a thrown value, in the places where clients put it. */
+export const statusOf = (error: unknown): number | undefined =>
+  [error, fieldOf(error, "response"), fieldOf(error, "cause")]
     .map((holder) => fieldOf(holder, "status") ?? fieldOf(holder, "statusCode"))
     .find((found) => typeof found === "number");
+
+function signatureOf(error: unknown): string {
+  const status = statusOf(error);
   // The text of a 429 often names the request that was refused.
   if (status === 429) return "429";
   const code = fieldOf(error, "code");

@@ -45,36 +45,39 @@ export function describeLoss({ path, type }: Loss): string {
   if (type === "Observable") {
     return `Mesh does not subscribe to the Observable${where}: await lastValueFrom(observable)`;
   }
-  if (type.endsWith("Array"))
+  if (isTypedArray({ type }))
     return `the ${type}${where} becomes an object of numbers: use an array, or bytes as Base64`;
   return `JSON cannot hold the ${type}${where}: use plain data, with bytes as Base64`;
 }
 
 /**
  * Changes the stored value, so that reading a member of what was lost, such as the `ok` of a
- * `Response`, throws a `PermanentError`. The guards are not enumerable, so copying ignores them.
+ * `Response`, throws a `PermanentError`. The guard is a prototype, which no copy looks at.
  */
 export function withLossesGuarded(value: unknown, losses: readonly Loss[], what: string): unknown {
   for (const loss of losses.filter(({ isUsable }) => !isUsable)) {
     const copy = loss.path.reduce((outer, key) => Reflect.get(outer, key), value as object);
-    const get = (): never => {
+    if (isTypedArray(loss)) {
+      // Its JSON has all the items. Without a length, `Buffer.from` and the like would take none.
+      Object.defineProperty(copy, "length", { value: Object.keys(copy).length, writable: true });
+      continue;
+    }
+    const members = membersOf(loss.type);
+    const get = (base: object, key: PropertyKey, own: object): unknown => {
+      if (key in base || !members.includes(key)) return Reflect.get(base, key, own);
       throw new PermanentError(`${what} was not stored whole: ${describeLoss(loss)}`);
     };
-    for (const key of membersOf(loss.type).filter((member) => !(member in copy))) {
-      const set = (next: unknown): void =>
-        void Object.defineProperty(copy, key, { value: next, writable: true, enumerable: true });
-      Object.defineProperty(copy, key, { get, set, configurable: true });
-    }
+    Object.setPrototypeOf(copy, new Proxy(Object.prototype, { get }));
   }
   return value;
 }
+
+const isTypedArray = ({ type }: Pick<Loss, "type">): boolean => type.endsWith("Array");
 
 const ITERATORS: readonly PropertyKey[] = [Symbol.iterator, Symbol.asyncIterator];
 
 /** What a program would read of a value with this type, and its JSON lacks. */
 function membersOf(type: string): readonly PropertyKey[] {
-  // The JSON of a typed array has all its items, but `new Uint8Array(json)` would take none.
-  if (type.endsWith("Array")) return [Symbol.iterator];
   let prototype: object | null | undefined = Reflect.get(globalThis, type)?.prototype;
   if (!prototype) return ["next", ...ITERATORS];
   const members: PropertyKey[] = type.endsWith("ArrayBuffer") ? [Symbol.iterator] : [];

@@ -262,7 +262,8 @@ function emptyInstance(name: string, fields: readonly Field[], classes: ErrorCla
 
 /** The own fields, and what a getter or an unknown class provides of an error's usual ones. */
 function fieldsOf(value: object, className: string) {
-  const usual = className === "Object" ? [] : ["name", "message", "code"];
+  // The `headers` of a response of Node.js are a getter that no loop finds.
+  const usual = className === "Object" ? ["headers"] : ["name", "message", "code", "headers"];
   const keys = new Set([...Reflect.ownKeys(value), ...usual.filter((key) => key in value)]);
   // The fields of a `Response` are enumerable getters of its class.
   for (const key in value) keys.add(key);

@@ -1,3 +1,5 @@
+import { IncomingMessage } from "node:http";
+import { Socket } from "node:net";
 import { describe, expect, it } from "vitest";
 import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
 import { memoryStore } from "../../src/testing.ts";
@@ -62,6 +64,9 @@ describe("a stored error", () => {
     { SECRET_KEY_BASE: "s3cret", GITHUB_TOKEN_CI: "s3cret", apiKeyLive: "s3cret" },
     { link: "/a?user[password]=s3cret&amp;token=s3cret&to=%2Fb%3Fauthkey%3Ds3cret" },
     { shortMessage: "Command failed: mysql -ps3cret", commandLine: "mysql -ps3cret" },
+    {
+      request: Object.assign(new EventTarget(), { _requestOptions: { ca: "s3cret" }, x: "s3cret" }),
+    },
     { cmd: "mysql -ps3cret", spawnargs: ["s3cret"], _password: "s3cret" },
   ])("holds no credential of %o", async (fields) => {
     const cause = Object.assign(new Error("status 502"), fields);
@@ -102,6 +107,13 @@ describe("a stored error", () => {
   ])("keeps the ordinary fields of %o", async (fields) => {
     const { copy, warnings } = await replayOf(Object.assign(new Error("no"), fields));
     expect([{ ...copy }, warnings]).toEqual([fields, []]);
+  });
+
+  it("keeps the headers of a response of Node.js", async () => {
+    const response = new IncomingMessage(new Socket());
+    response.headers = { "retry-after": "7", "set-cookie": ["s3cret"] };
+    const { copy, stored } = await replayOf(Object.assign(new Error("no"), { response }));
+    expect([copy.response.headers["retry-after"], stored.includes("s3cret")]).toEqual(["7", false]);
   });
 
   it("holds no credential of a URL in its message", async () => {
@@ -238,6 +250,32 @@ describe("a handler that collects failures and then throws a RateLimitError", ()
     ["no failure that a success has followed", [http(429), null, http(429)], [2]],
   ])("repeats %s after one pause", async (_, errors, expected) => {
     expect(await repeatsOf(errors)).toEqual([expected, 1]);
+  });
+
+  /** Sends until no step is refused. Item 9 is never found. Returns the number of pauses. */
+  async function pausesOf(items: readonly number[], hasCause: boolean) {
+    let pauses = 0;
+    const { run } = schedulerOf(async ({ step }) => {
+      const refused: unknown[] = [];
+      for (const item of items) {
+        const send = () =>
+          (item === 9 || pauses === 0) && Promise.reject(http(item === 9 ? 404 : 429));
+        await step("send", send, { key: `${item}` }).catch(
+          (error) => error.status === 429 && refused.push(error),
+        );
+      }
+      if (refused.length > 0 && ++pauses < 20) throw refusal(hasCause ? refused[0] : undefined);
+    });
+    await run();
+    return pauses;
+  }
+
+  it("repeats the refused steps around the cause after one pause", async () => {
+    expect(await pausesOf([1, 2, 3, 4], true)).toBe(1);
+  });
+
+  it("repeats them after five pauses if another error always follows", async () => {
+    expect(await pausesOf([1, 2, 9], false)).toBe(5);
   });
 });
 

@@ -33,6 +33,8 @@ describe.each<[string, () => object, string]>([
       const probes = ["length", "_isBuffer", "$$typeof", "toBSON"].map(
         (key) => Object(answer.lost)[key],
       );
+      for (const key of Reflect.ownKeys(answer.lost)) Object.freeze(Object(answer.lost)[key]);
+      if (Symbol.iterator in answer.lost) throw new Error("a serializer would iterate it");
       const texts = [serialize(answer), inspect(answer), `${answer.lost}`, { ...answer.lost }];
       return [structuredClone(answer), probes.filter(Boolean), texts.length];
     });
@@ -49,7 +51,7 @@ describe.each<[string, () => object, string]>([
   });
 });
 
-it.each([new ArrayBuffer(8), new Uint8Array(8), [1].values()])(
+it.each([new ArrayBuffer(8), new Headers(), [1].values()])(
   "the items of %s are never taken for none",
   async (items) => {
     const { run } = schedulerOf(async ({ step }) => {
@@ -62,10 +64,10 @@ it.each([new ArrayBuffer(8), new Uint8Array(8), [1].values()])(
 it("a typed array keeps its JSON form, with a warning", async () => {
   const { run, warnings } = schedulerOf(async ({ step }) => {
     const json = Object(await step("embed", () => new Float32Array([0.5, 2])));
-    return [structuredClone(json), Object.values(json), json[2], json.length];
+    return [structuredClone(json), Object.values(json), [...new Float32Array(json)]];
   });
   expect([(await run()).result, warnings()]).toEqual([
-    [{ 0: 0.5, 1: 2 }, [0.5, 2], null, null],
+    [{ 0: 0.5, 1: 2 }, [0.5, 2], [0.5, 2]],
     ["valueNotStored"],
   ]);
 });

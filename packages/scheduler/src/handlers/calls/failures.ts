@@ -2,7 +2,7 @@
 // and hold until the handler itself fails or snoozes, because such a handler wants another try.
 
 import { quote } from "@mesh/input";
-import { isSameError } from "../../model/error-pattern.ts";
+import { isSameError, statusOf } from "../../model/error-pattern.ts";
 import {
   copyError,
   decodeError,
@@ -21,7 +21,7 @@ import { isCurrentRound, roundOf, storedName } from "./journal.ts";
 
 /** The failures that one run stores. A handler can repeat a failed step without end. */
 const MAX_FAILURES = 1_000;
-/** After this many rate limits at one point, the newest stored error counts as their cause. */
+/** After this many rate limits at one point, earlier stored errors count as their cause too. */
 const MAX_REFUSALS = 5;
 const ADVICE = "catch an expected failure inside the step, and return it as a result";
 
@@ -32,7 +32,7 @@ interface Segment extends Round {
   readonly isProvisional?: true;
   /** The orders of earlier failures that have caused a rate limit, so their steps run again. */
   readonly forgotten?: readonly number[];
-  /** The order of the last outcome before a rate limit whose cause is unknown. */
+  /** The order of the last outcome before a rate limit that no step has thrown. */
   readonly refusedAt?: number;
 }
 
@@ -132,12 +132,12 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
       if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
     }
   };
-  /** The orders of the consecutive failures that end with this one, and have the same error. */
-  const seriesUpTo = (last: number): number[] => {
-    const orders: number[] = [];
-    for (let at = last; thrown.has(at) && isSameError(thrown.get(at), thrown.get(last)); at -= 1)
-      orders.push(at);
-    return orders;
+  /** The orders of this failure and of its neighbours, as far as they have the same error. */
+  const seriesOf = (order: number): number[] => {
+    const isSame = (at: number) => thrown.has(at) && isSameError(thrown.get(at), thrown.get(order));
+    const orders = new Set<number>();
+    for (const step of [-1, 1]) for (let at = order; isSame(at); at += step) orders.add(at);
+    return [...orders];
   };
   return {
     lastOrder: all.reduce((last, one) => Math.max(last, orderOf(one)), 0),
@@ -193,16 +193,16 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
       }
       // The handler has made the error itself, perhaps of a failure that no call has followed.
       if (recent.length === 0) return;
-      const fields = { isProvisional: true, failures: [] } as const;
-      const cause = ordersOf((value) => value === fieldOf(error, "cause")).slice(0, 1);
-      const forgotten = cause.length > 0 ? cause : seriesUpTo(lastOrder);
-      if (forgotten.length > 0) return write({ ...fields, forgotten });
-      const refusals = segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1;
-      if (refusals < MAX_REFUSALS) return write({ ...fields, refusedAt: lastOrder });
-      const flaw = "runs again, because its error may be why the handler keeps throwing a";
-      const newest = recent.at(-1) as Failure;
-      warnOf(newest, `${flaw} RateLimitError: throw that inside a step`);
-      return write({ ...fields, forgotten: [orderOf(newest), ...seriesUpTo(orderOf(newest))] });
+      const [cause = lastOrder] = ordersOf((value) => value === fieldOf(error, "cause"));
+      const forgotten = seriesOf(cause);
+      if (segments.filter(({ refusedAt }) => refusedAt === lastOrder).length + 1 >= MAX_REFUSALS) {
+        const newest = recent.at(-1) as Failure;
+        const flaw = "runs again, because its error may be why the handler keeps throwing a";
+        if (!thrown.has(cause)) warnOf(newest, `${flaw} RateLimitError: throw that inside a step`);
+        if (!thrown.has(cause)) forgotten.push(orderOf(newest), ...seriesOf(orderOf(newest)));
+        forgotten.push(...recent.map(orderOf).filter((at) => statusOf(thrown.get(at)) === 429));
+      }
+      return write({ isProvisional: true, failures: [], forgotten, refusedAt: lastOrder });
     },
   };
 }
