@@ -18,4 +18,4 @@ export {
 export { mergeDefaults } from "./policy/defaults.ts";
 export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { ruleFor } from "./policy/retry.ts";
-export { freezeSuspicion, isLossTimeout } from "./queries/lost-attempts.ts";
+export { freezeSuspicion, isLossTimeout, placeInQueue } from "./queries/lost-attempts.ts";

@@ -1,4 +1,5 @@
 import { postgresStore } from "../src/postgres.ts";
+import { interruptedJobsContract } from "../test/contracts/interrupted-jobs.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
@@ -12,3 +13,4 @@ const storeAt = (now: () => number) => {
 waitsContract("PostgreSQL", storeAt);
 resumptionContract("PostgreSQL", storeAt);
 workContracts("PostgreSQL", storeAt);
+interruptedJobsContract("PostgreSQL", storeAt);

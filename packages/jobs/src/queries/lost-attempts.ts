@@ -56,6 +56,19 @@ export function crashIsolationMs(state: JobState<JobPolicy>): number {
   return Math.max(leastMs, 2 * Math.max(1, ...lost.map(durationOf)));
 }
 
+/**
+ * The due time that gives an interrupted Job its place in the queue back. After two lost attempts
+ * in a row it is the time of the second loss, so that a Job that kills its workers lets others run.
+ */
+export function placeInQueue(state: JobState<JobPolicy>, startAt: Instant = 0): Instant {
+  const { job, tasks } = state;
+  const [current, previous] = [currentTask(state), tasks.at(-2)];
+  const inherits = current.notBefore === undefined && isLost(previous) && !isLost(tasks.at(-3));
+  const { snoozedAt, notBefore, restartCount, createdAt } = inherits ? previous : current;
+  if (snoozedAt !== undefined) return job.createdAt;
+  return notBefore ?? (restartCount === 0 ? Math.max(createdAt, startAt) : createdAt);
+}
+
 /** How long a suspect runs alone at most, so that a long Job does not block its worker. */
 const FREEZE_ISOLATION_MS = 60_000;
 

@@ -9,7 +9,7 @@ import { sleep } from "../model/real-timers.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 import { byKeyText, keyText } from "../model/records.ts";
 import { errorOf } from "../model/values.ts";
-import { inFirstPlace } from "../model/waits.ts";
+import { keepingPlace } from "../model/waits.ts";
 import {
   type Advance,
   advanceByAll,
@@ -132,7 +132,7 @@ function advance(items: readonly Item[], retention: Retention): Advanced {
   const { steps, write } = advanceByAll(record, state, events, retention);
   const returned = items.find((item, i) => item.pending.result && steps[i]?.outcome === "advanced");
   const keepsPlace = items.find(({ pending }) => pending.keepsPlace)?.pending.event;
-  const placed = keepsPlace ? inFirstPlace(write, keepsPlace.at) : write;
+  const placed = keepsPlace ? keepingPlace(write, keepsPlace.at) : write;
   const refused = withRefusals(
     placed,
     items.find(({ pending }) => pending.refusals)?.pending.refusals,
@@ -264,7 +264,7 @@ export type AttemptEnding = TaskEnding & {
   readonly result?: string | undefined;
   readonly snoozeUntil?: Instant | undefined;
   readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
-  /** With a snooze that is over at once: the Job goes back to its place in the queue. */
+  /** If the Job is due again at once, it goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
   /** With the snooze of a `RateLimitError`: the Job's refusals, including this one. */
   readonly refusals?: Refusals | undefined;

@@ -17,7 +17,8 @@ export const LOST = {
   status: "failed",
   reason: "nodeLost",
   message: "its lease expired: the process died, blocked its event loop or lost the database",
-} as const satisfies TaskEnding;
+  keepsPlace: true,
+} as const satisfies TaskEnding & { readonly keepsPlace: true };
 
 const TIMED_OUT = {
   status: "failed",

@@ -1,6 +1,7 @@
 import { type Instant, quote } from "@mesh/input";
 import type { JobWaitFor, Snooze } from "@mesh/jobs";
-import { storedState } from "./job-state.ts";
+import { placeInQueue } from "@mesh/jobs/deadlines";
+import { factsOf, readJob, storedState } from "./job-state.ts";
 import { delayOf, dueAtOf } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
 import { promotion } from "./writes.ts";
@@ -40,10 +41,14 @@ export function wakeUp(job: JobRecord, now: Instant): JobWrite {
   return { before: job, next: { ...next, dueAt: Math.min(job.createdAt, now) } };
 }
 
-/** The write with that place for its Job, if it leaves the Job queued. */
-export function inFirstPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
-  if (write?.next === undefined || dueAtOf(write.next) === undefined) return write;
-  return { ...write, next: { ...write.next, dueAt: Math.min(write.next.createdAt, now) } };
+/** The due time with which a Job that was interrupted goes before those that came after it. */
+export const placeOf = (job: JobRecord, now: Instant): Instant =>
+  Math.min(placeInQueue(readJob(job), factsOf(job).startAt), now);
+
+/** The write with that place for its Job, if it leaves the Job due. */
+export function keepingPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
+  if (write?.next === undefined || (dueAtOf(write.next) ?? Infinity) > now) return write;
+  return { ...write, next: { ...write.next, dueAt: placeOf(write.next, now) } };
 }
 
 /** The calls of a parent begin with this, unlike those of an earlier Job with its id. */

@@ -14,6 +14,7 @@ import { jobEvent } from "../model/events.ts";
 import { flowOf, readJob, taskAt } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { headlineOf, messageOf } from "../model/thrown.ts";
+import { placeOf } from "../model/waits.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { batched } from "../runtime/batcher.ts";
 import { sleep } from "../runtime/clock.ts";
@@ -167,7 +168,7 @@ export async function releaseClaims(
   const writes = attempts.flatMap(({ record }) =>
     record.claimedAt === undefined
       ? []
-      : [{ before: record, next: withoutClaim(record, record.claimedAt) }],
+      : [{ before: record, next: withoutClaim(record, placeOf(record, record.claimedAt)) }],
   );
   const written = await runtime.store.saveJobs(writes).catch(() => []);
   return written.length === attempts.length;
