@@ -9,6 +9,8 @@ const MINIMUMS: Readonly<Record<string, number>> = {
   "progress: snooze": 3,
   "progress: wake-up": 5,
   "progress: after a fault": 5,
+  children: 1,
+  "children: retried": 5,
   overtaking: 50,
   priorities: 50,
   turns: 50,

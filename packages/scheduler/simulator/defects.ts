@@ -87,6 +87,13 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "handlers/calls/children",
     "if (child !== undefined) return outcomeOf(child);",
   ),
+  "retention-repeats-grandchildren": inScheduler(
+    "stores/needed-outcomes",
+    "a.status <> 'cancelled' or a.parent_id is null",
+    "true",
+  ),
+  "cleanup-repeats-children": inScheduler("stores/sql/jobs", "entryOfDeleted(before)", "undefined"),
+  "cleanup-repeats-grandchildren": inScheduler("manage/rewrite", "reopenable.size === 0", "true"),
   "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
   "notifications-are-ignored": inScheduler("service/background", "worker.wake(works, ticket);"),

@@ -74,7 +74,14 @@ export function serviceOf({ work, queues, middleware, zones, keepDays }: Release
     zones: zones && engineZones(),
     queues,
     keepDays,
-    onEvent: (event) => void host.journal.events.push(event),
+    onEvent(event) {
+      const { events, attempts } = host.journal;
+      events.push(event);
+      if (event.type !== "job.succeeded") return;
+      const runId = runIdOf(`${event.namespace}`, `${event.jobId}`);
+      const last = attempts.findLast((one) => one.runId === runId && one.outcome === "returned");
+      if (last !== undefined) last.hasSucceeded = true;
+    },
   } satisfies Partial<SchedulerOptions>;
 }
 

@@ -49,6 +49,8 @@ export interface Attempt extends Span {
   readonly call?: string | undefined;
   /** For each wait that has returned: outcomes, the index of a `send` call, or "timeout". */
   found?: unknown[];
+  /** An event has reported that its Job succeeded with it. */
+  hasSucceeded?: boolean;
   /** It has not got past its waits. */
   isWaiting?: boolean;
 }

@@ -4,7 +4,7 @@ import { failing, lifeOf, mixed, repetitive } from "./compose.ts";
 import { quotas, recoveries, streams } from "./ordinary.ts";
 import type { Scenario } from "./scenario.ts";
 import { tours } from "./tour.ts";
-import { trees } from "./trees.ts";
+import { retriedTrees, trees } from "./trees.ts";
 
 // A seed decides the kind of its scenario and whether workers rotate, and chance does the rest.
 // The seeds go through all kinds in a cycle, and CI runs the first cycle.
@@ -26,6 +26,7 @@ export const KINDS = {
   stream: [2, streams],
   recovery: [2, recoveries],
   quota: [2, quotas],
+  "retried trees": [4, retriedTrees],
 } satisfies Record<string, readonly [seeds: number, fc.Arbitrary<Scenario>]>;
 
 const CYCLE = Object.entries(KINDS).flatMap(([kind, [seeds, scenarios]]) =>

@@ -1,6 +1,15 @@
 import fc from "fast-check";
+import type { EnqueuedJob } from "../src/index.ts";
 import { behaviour, callsOf, fault, jobFields, one, release, some, work } from "./generators.ts";
-import { type Action, type Input, MACHINES, type Scenario, type Wait } from "./scenario.ts";
+import {
+  type Action,
+  type Input,
+  MACHINES,
+  type Method,
+  type Scenario,
+  type Step,
+  type Wait,
+} from "./scenario.ts";
 
 // Scenarios whose Jobs wait for children and messages, while operators and faults interfere.
 
@@ -50,3 +59,59 @@ export const trees: fc.Arbitrary<Scenario> = fc
       ),
     }),
   );
+
+/** Succeeds at once, fails once after a second, or runs until a failure elsewhere cancels it. */
+const leaf = one<Input[]>(
+  { calls: [] },
+  { calls: [] },
+  { calls: [{ ms: 1_000, end: "permanent" }] },
+  { calls: [{ ms: 8_000 }] },
+);
+
+/** `b` is the handler of the levels between the root and the leaves, so that filters can pick them. */
+function treeOf(depth: number): fc.Arbitrary<Input> {
+  const jobOf = (name: string, input: fc.Arbitrary<Input>) =>
+    some({ work: one(name), input, ttlSecondsAfterFinished: one(0, 10) }, 0.3, ["work", "input"]);
+  const child: fc.Arbitrary<EnqueuedJob> =
+    depth === 1 ? jobOf("a", leaf) : fc.oneof(jobOf("a", leaf), jobOf("b", treeOf(depth - 1)));
+  const children = fc.array(child, { minLength: 2, maxLength: 3 });
+  const wait = fc.record<Wait>({ children, onFailure: one("Fail", "Fail", "Fail", "Continue") });
+  return wait.map((only) => ({ calls: [], waits: [only] }));
+}
+
+const callAfter = (afterMs: number, method: Method, ...args: unknown[]): Step => ({
+  afterMs,
+  machine: 0,
+  action: { kind: "call", method, args },
+});
+
+const interference = fc.oneof(
+  {
+    weight: 5,
+    arbitrary: one(
+      callAfter(200, "cancelMany", { work: "b" }),
+      callAfter(2_000, "deleteMany", { status: "succeeded" }),
+      callAfter(2_000, "deleteMany", { status: "cancelled" }),
+      callAfter(2_000, "deleteMany", { work: "b" }),
+      callAfter(2_000, "retryMany", { work: "b" }),
+    ),
+  },
+  { weight: 1, arbitrary: fault.map((action): Step => ({ afterMs: 500, machine: 1, action })) },
+);
+
+/** Trees that fail, and are retried after cancellations, cleanups and the end of their retention. */
+export const retriedTrees: fc.Arbitrary<Scenario> = fc
+  .record({
+    seed: fc.noShrink(fc.nat()),
+    roots: fc.array(treeOf(3), { minLength: 2, maxLength: 3 }),
+    rounds: fc.array(fc.array(interference, { minLength: 1, maxLength: 4 }), {
+      minLength: 2,
+      maxLength: 3,
+    }),
+  })
+  .map(({ seed, roots, rounds }) => {
+    const enqueues = roots.map((input) => callAfter(0, "enqueue", { work: "a", input }, {}));
+    const retries = roots.map((_, i) => callAfter(i === 0 ? 15_000 : 0, "retry", `#${i}`, {}));
+    const steps = [...enqueues, ...rounds.flatMap((round) => [...round, ...retries])];
+    return { seed, machines: 2, release: { work: { a: {}, b: {} } }, steps };
+  });

@@ -64,6 +64,7 @@ function* orphans(journal: Journal, judged: Tally): Iterable<string> {
 /** A child is created once, and its parent gets its true outcome, whatever its TTL. */
 function* children(journal: Journal, judged: Tally): Iterable<string> {
   const own = journal.attempts.filter(({ call }) => call !== undefined);
+  yield* repeatedChildren(journal, judged);
   const mayBeGone = wasCalled(journal, "delete", "deleteMany");
   for (const [first, next] of pairs(own, ({ call, tag }) => `${call} ${tag}`)) {
     if (first.runId !== next.runId) yield `${first.runId} was created again as ${next.runId}`;
@@ -80,6 +81,21 @@ function* children(journal: Journal, judged: Tally): Iterable<string> {
         if (isFalse || isLost) yield `${runId} got the outcome ${JSON.stringify(outcome)}`;
       }
     }
+  }
+}
+
+/** A retry repeats no child that has succeeded, at any depth, whatever was deleted meanwhile. */
+function* repeatedChildren(journal: Journal, judged: Tally): Iterable<string> {
+  if (wasCalled(journal, "rerun")) return;
+  const retries = journal.calls.filter(({ method }) => method.startsWith("retry"));
+  // A tag is a child's path from the request of its root, which the runs of a schedule lack.
+  const own = journal.attempts.filter(({ call, tag }) => call && !tag.startsWith("/"));
+  for (const { runId, tag, to } of own.filter(({ hasSucceeded }) => hasSucceeded)) {
+    const retry = retries.find(({ from }) => from > to);
+    if (retry === undefined) continue;
+    judged("retried");
+    if (own.some((other) => other.tag === tag && other.from > retry.from))
+      yield `${runId} had succeeded, and ran again after a retry`;
   }
 }
 

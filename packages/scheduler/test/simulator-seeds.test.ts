@@ -74,6 +74,9 @@ describe("CI's seeds find a defect", () => {
     ["every-member-claims", 27, "quiet"],
     ["refusal-shortens-pause", 31, "refusals"],
     ["prefetch-ignores-refusal", 31, "refusals"],
+    ["retention-repeats-grandchildren", 33, "children"],
+    ["cleanup-repeats-children", 34, "children"],
+    ["cleanup-repeats-grandchildren", 33, "children"],
   ];
 
   it.each(findings)("%s in seed %i, by the law %s", async (name, seed, law) => {

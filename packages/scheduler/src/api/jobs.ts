@@ -230,7 +230,8 @@ export interface ManageCalls {
 export interface DeleteCalls {
   /**
    * Deletes a finished Job, which frees its id. Returns false if it has not finished. Rejects with
-   * the code `conflict` for a child whose parent is unfinished.
+   * the code `conflict` for a child whose parent is unfinished, and for one with children of its
+   * own that the retry of an ancestor would reopen.
    */
   delete(
     jobId: string,

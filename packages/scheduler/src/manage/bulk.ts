@@ -13,15 +13,16 @@ import { isDue } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { hasFailed } from "../stores/child-summaries.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
-  awaitedChildren,
   deletion,
   MAX_ROUNDS,
   rewriteJobs,
+  sparedChildren,
   type WriteOf,
   writesOf,
 } from "./rewrite.ts";
@@ -162,10 +163,24 @@ function promoting(runtime: Runtime, filter: BulkFilter): Change {
 
 function deleting(runtime: Runtime, filter: BulkFilter): Change {
   const remove = rewriting(runtime, filter, deletion);
-  return async (records) => remove(await withoutAwaited(runtime.store, records));
+  const counted = new Set<string>();
+  return async (records) => {
+    let count = 0;
+    let left = await withoutAwaited(runtime.store, records);
+    // The deletion of a Job can free those below it.
+    while (left.length > 0) {
+      const spared = await sparedChildren(runtime.store, left, { counted });
+      const free = left.filter((record) => !spared.has(record));
+      if (free.length === 0) break;
+      count += await remove(free);
+      if (filter.dryRun) for (const job of free.filter(hasFailed)) counted.add(keyText(job));
+      left = [...spared.keys()];
+    }
+    return count;
+  };
 }
 
-/** Leaves out children of unfinished parents, and failed Jobs for whose retry others wait. */
+/** Leaves out the failed Jobs for whose retry others wait. */
 async function withoutAwaited(
   store: Store,
   records: readonly JobRecord[],
@@ -173,7 +188,6 @@ async function withoutAwaited(
   const failed = records.filter(({ status }) => status === "failed");
   const edges = (failed.length > 0 && (await store.jobData?.dependents?.(failed, 1))) || [];
   const awaited = new Set(edges.map(({ namespace, afterId: id }) => keyText({ namespace, id })));
-  for (const child of await awaitedChildren(store, records)) awaited.add(keyText(child));
   return records.filter((record) => !awaited.has(keyText(record)));
 }
 

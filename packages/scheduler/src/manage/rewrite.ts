@@ -1,10 +1,19 @@
 import { isStateError } from "@mesh/jobs";
 import { rangeError } from "../model/errors.ts";
-import { parentOf } from "../model/job-state.ts";
+import { isChild, parentOf } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import { byKeyText, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import {
+  byKeyText,
+  type JobKey,
+  type JobRecord,
+  type JobWrite,
+  keyText,
+} from "../model/records.ts";
 import { callPrefixOf } from "../model/waits.ts";
 import { removal } from "../model/writes.ts";
+import { hasFailed } from "../stores/child-summaries.ts";
+import { internalOf } from "../stores/internal.ts";
+import { parentKeyOf, parentMayRun } from "../stores/needed-outcomes.ts";
 import type { Store } from "../stores/store.ts";
 import { reloadJobs } from "./retry.ts";
 
@@ -14,36 +23,71 @@ export type WriteOf = (record: JobRecord) => JobWrite | undefined;
 /** A cancelled Job whose attempt is still stopping is not finished. */
 export const deletion: WriteOf = (record) => (isFinished(record) ? removal(record) : undefined);
 
-/** Those of the Jobs whose parent is unfinished. It would take a deleted child for cancelled. */
-export async function awaitedChildren(
-  store: Store,
-  records: readonly JobRecord[],
-  transaction?: unknown,
-): Promise<readonly JobRecord[]> {
-  const links = records.flatMap((child) => {
-    const parent = parentOf(child);
-    return parent ? { ...parent, namespace: child.namespace, child } : [];
-  });
-  if (links.length === 0) return [];
-  const parents = byKeyText(await store.loadJobs([...byKeyText(links).values()], transaction));
-  return links.flatMap((link) => {
-    const parent = parents.get(keyText(link));
-    const isAwaited = parent && !isFinished(parent) && link.call.startsWith(callPrefixOf(parent));
-    return isAwaited ? link.child : [];
-  });
+/** Where a deletion looks at the Jobs around those that it deletes. */
+interface DeletionScope {
+  readonly transaction?: unknown;
+  /** The keys of the Jobs that a dry run has counted as deleted. */
+  readonly counted?: ReadonlySet<string>;
 }
 
-/** Throws for a finished child of an unfinished parent. */
+/**
+ * The children that cannot be deleted, each with the reason and what to do. An unfinished parent
+ * would take a deleted child for cancelled; `needed-outcomes.ts` has the rule for a retry.
+ */
+export async function sparedChildren(
+  store: Store,
+  records: readonly JobRecord[],
+  scope: DeletionScope = {},
+): Promise<ReadonlyMap<JobRecord, string>> {
+  const children = records.filter((record) => isChild(record) && isFinished(record));
+  const find = await loadAncestors(store, children, scope);
+  const spared = new Map<JobRecord, string>();
+  for (const child of children) {
+    const parent = find(parentKeyOf(child) as JobKey);
+    if (!parent || isFinished(parent) || !parentOf(child)?.call.startsWith(callPrefixOf(parent)))
+      continue;
+    const fix = "wait for the parent to end, or cancel it";
+    spared.set(child, `its parent ${parent.id} still needs its outcome: ${fix}`);
+  }
+  const reopenable = byKeyText(
+    children.filter((one) => !spared.has(one) && hasFailed(one) && parentMayRun(one, find)),
+  );
+  if (reopenable.size === 0) return spared;
+  const { waits } = internalOf(store);
+  const links = await waits?.withChildren?.([...reopenable.values()], scope.transaction);
+  for (const child of (links ?? []).flatMap((key) => reopenable.get(keyText(key)) ?? [])) {
+    const reason = "the retry of an ancestor would run its children again";
+    spared.set(child, `${reason}: first delete its parent ${parentOf(child)?.id}`);
+  }
+  return spared;
+}
+
+/** Loads the parent of each Job, and goes on upwards from a cancelled one. */
+async function loadAncestors(
+  store: Store,
+  records: readonly JobRecord[],
+  { transaction, counted }: DeletionScope,
+): Promise<(key: JobKey) => JobRecord | undefined> {
+  const ancestors = new Map<string, JobRecord>();
+  const isNew = (key: JobKey): boolean =>
+    !ancestors.has(keyText(key)) && !counted?.has(keyText(key));
+  for (let below = records; ; ) {
+    const keys = byKeyText(below.flatMap((job) => parentKeyOf(job) ?? []).filter(isNew));
+    if (keys.size === 0) return (key) => ancestors.get(keyText(key));
+    const found = await store.loadJobs([...keys.values()], transaction);
+    for (const job of found) ancestors.set(keyText(job), job);
+    below = found.filter(({ status }) => status === "cancelled");
+  }
+}
+
+/** Throws for a finished child that cannot be deleted. */
 export async function checkDeletable(
   store: Store,
   records: readonly JobRecord[],
   transaction?: unknown,
 ): Promise<void> {
-  const [child] = await awaitedChildren(store, records.filter(isFinished), transaction);
-  if (child === undefined) return;
-  const reason = `its parent ${parentOf(child)?.id} still needs its outcome`;
-  const fix = "wait for the parent to end, or cancel it";
-  throw rangeError("conflict", `${child.id} cannot be deleted, because ${reason}: ${fix}`);
+  for (const [child, reason] of await sparedChildren(store, records, { transaction }))
+    throw rangeError("conflict", `${child.id} cannot be deleted, because ${reason}`);
 }
 
 /** How often a Job that keeps changing is tried. */

@@ -83,6 +83,8 @@ export interface InternalWaits {
   readonly mailbox: Mailbox;
   /** `WaitStore.children` without the attempts. */
   children(parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries>;
+  /** Those of the Jobs that have a child, or the outcome of a deleted one. */
+  withChildren?(jobs: readonly JobKey[], transaction: unknown): Promise<readonly JobKey[]>;
   /** The public methods that these stand in for, unless a wrapper has replaced them. */
   readonly replaces: Pick<Store, "loadJobs"> & Pick<WaitStore, "send" | "children">;
 }

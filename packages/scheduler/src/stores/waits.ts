@@ -48,7 +48,7 @@ export const heldUntil = (endedAt: number, now: number): number =>
 export interface WaitStore {
   /**
    * Those of the Jobs that retention must keep, because their parent or a dependent is unfinished,
-   * or has failed and can be retried.
+   * or can run again after a retry.
    */
   held(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
   /** Turns on the notices of a running Job. */

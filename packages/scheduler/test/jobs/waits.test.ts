@@ -2,10 +2,18 @@ import { expect, it } from "vitest";
 import { defineWork, type HandlerContext, type WorkDefinition } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { retriedTreesContract } from "../contracts/retried-trees.ts";
 import { waitsContract } from "../contracts/waits.ts";
 
 waitsContract("memory", memoryStore);
 waitsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
+retriedTreesContract("a wrapped store", (now) => {
+  const store = sqliteStore(":memory:", { now });
+  const waits = store.waits as NonNullable<typeof store.waits>;
+  return { ...store, waits: { ...waits, children: (...given) => waits.children(...given) } };
+});
+retriedTreesContract("memory", memoryStore);
+retriedTreesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
 it("a retry right after a tree has failed repeats no old failure", async () => {
   let isBroken = true;

@@ -102,12 +102,12 @@ export async function runAgain(list: List, created: Created): Promise<string | u
   // In a list of another length, an index may stand for another Job.
   const isMissing = children.includes(undefined) && list.jobs.length === created.count;
   const jobs = isMissing ? [...list.jobs] : [];
-  for (const [i, first] of (isMissing && indexes?.entries()) || []) {
-    jobs[first] = list.jobs[i] as EnqueuedJob;
-  }
+  for (const [i, first] of indexes?.entries() ?? []) jobs[first] = list.jobs[i] as EnqueuedJob;
   const all = isMissing ? await recordsOf(list, created.call, jobs) : [];
   const deleted = all.filter((_, index) => children[index] === undefined);
   const entry = { kind: "outcome", name: created.call, value: JSON.stringify({ budget }) } as const;
+  if (deleted.length > 0)
+    handle.tools?.logOnce(`${list.label}: created ${deleted.length} deleted Job(s) again`);
   return withChildren(list, deleted, (write) => saveEntry(handle, entry, write));
 }
 

@@ -1,8 +1,9 @@
 import { groupBy } from "../../model/collections.ts";
 import { isBlocked } from "../../model/phase.ts";
-import { type JobRecord, keyText } from "../../model/records.ts";
+import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { statusAfterRemoval } from "../job-data.ts";
+import { entryOfDeleted, parentKeyOf, parentMayRun } from "../needed-outcomes.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
@@ -76,8 +77,12 @@ export function writeEntry(
 
 export const edgeKey = (edge: Edge): string => `${keyText(edge)}\n${edge.afterId}`;
 
-/** Deletes what belongs to a removed Job, and tells its dependents how it ended. */
-export function removeJobData({ data, edges }: Tables, job: JobRecord): void {
+/** Deletes what belongs to a removed Job, and tells its parent and dependents how it ended. */
+export function removeJobData(tables: Tables, job: JobRecord): void {
+  const { jobs, data, edges } = tables;
+  const find = (key: JobKey): JobRecord | undefined => jobs.get(keyText(key));
+  const entry = parentMayRun(job, find) ? entryOfDeleted(job) : undefined;
+  if (entry) writeEntry(tables, find(parentKeyOf(job) as JobKey) as JobRecord, entry);
   data.delete(keyText(job));
   for (const [key, edge] of edges) {
     if (edge.namespace !== job.namespace) continue;

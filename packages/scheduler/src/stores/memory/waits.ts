@@ -6,6 +6,12 @@ import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { summarizeChildren } from "../child-summaries.ts";
 import type { InternalWaits, Mailbox, WaitParts } from "../internal.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
+import {
+  DELETED_CHILD,
+  deletedChildrenOf,
+  parentMayRun,
+  rowOfDeleted,
+} from "../needed-outcomes.ts";
 import type { Store } from "../store.ts";
 import {
   deadlineNameOf,
@@ -37,6 +43,10 @@ export function memoryWaits(
     );
   const childrenOf = (parent: JobKey, has: (call: string) => boolean): JobRecord[] =>
     jobs.childrenOf(parent).filter((job) => has(parentOf(job)?.call ?? ""));
+  const deletedOf = (parent: JobKey, prefix: string): readonly JobDataEntry[] =>
+    [...(data.get(keyText(parent))?.values() ?? [])].filter(
+      ({ kind, name }) => kind === "outcome" && name.startsWith(prefix),
+    );
   const mailbox: Mailbox = {
     async send(key, message) {
       const [job, name] = [jobs.get(keyText(key)), entryNameOf(message)];
@@ -92,7 +102,8 @@ export function memoryWaits(
         }),
       ),
     async children(parent, call, maxBytes) {
-      const all = childrenOf(parent, (own) => own === call);
+      const deleted = deletedOf(parent, deletedChildrenOf(call)).map(rowOfDeleted);
+      const all = [...childrenOf(parent, (own) => own === call), ...deleted];
       const bytes = sumOf(all, ({ result }) => result?.length ?? 0);
       const rows = bytes <= maxBytes ? all : all.map((child) => ({ ...child, result: undefined }));
       return { rows, bytes };
@@ -122,8 +133,10 @@ export function memoryWaits(
   };
   const children: InternalWaits["children"] = async (parent, call, maxBytes) =>
     summarizeChildren(await waits.children(parent, call, maxBytes), maxBytes);
+  const withChildren: InternalWaits["withChildren"] = async (keys) =>
+    keys.filter((key) => jobs.childrenOf(key).length + deletedOf(key, DELETED_CHILD).length > 0);
   const replaces = { loadJobs, send: waits.send, children: waits.children };
-  return { waits, internal: { mailbox, children, replaces } };
+  return { waits, internal: { mailbox, children, withChildren, replaces } };
 }
 
 function firstTaken(
@@ -145,8 +158,7 @@ export function isHeld({ jobs, data }: Tables, key: JobKey): boolean {
     return !hasEnded(found) || found?.status === "failed" ? found : undefined;
   };
   const job = jobs.get(keyText(key));
-  const parent = job && parentOf(job);
-  if (parent && holder(parent.id)) return true;
+  if (job && parentMayRun(job, (parent) => jobs.get(keyText(parent)))) return true;
   return [...(data.get(keyText(key))?.values() ?? [])].some(
     ({ kind, name, at }) => kind === "dependent" && holder(name)?.createdAt === at,
   );

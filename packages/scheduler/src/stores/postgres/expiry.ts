@@ -5,7 +5,7 @@ import type { ExpiryDriver } from "../sql/dialect.ts";
 import { isHeld } from "../sql/job-data-statements.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
 import { latestRunConditions } from "../sql/latest-runs.ts";
-import { outcomeHoldOf } from "../sql/postgres-dialect.ts";
+import { outcomeHoldOf, postgresDialect } from "../sql/postgres-dialect.ts";
 import { HOLD_MS } from "../waits.ts";
 import { sqlStateOf } from "./errors.ts";
 
@@ -70,7 +70,7 @@ function deleteExpiredStatement(
     due as materialized (
       select ctid, status, spec, history, run, schedule_uid, created_at, ended_at, wake_at,
         ${IS_CLAIMED} as is_claimed,
-        ${isHeld(jobs, data)} as is_held,
+        ${isHeld(jobs, data, postgresDialect(table).asId)} as is_held,
         ${keepsLatest ? latestRunConditions({ table }).job("j") : "false"} as is_latest,
         octet_length(spec) + coalesce(octet_length(history), 0)
           + coalesce(octet_length(result), 0) as bytes

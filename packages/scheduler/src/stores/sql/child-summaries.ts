@@ -1,8 +1,14 @@
 import type { JobReason } from "@mesh/jobs";
 import type { JobKey } from "../../model/records.ts";
-import { type ChildSummary, childErrorOf, hasFailed } from "../child-summaries.ts";
+import {
+  type ChildSummary,
+  childErrorOf,
+  hasFailed,
+  summarizeChildren,
+} from "../child-summaries.ts";
 import type { Row } from "../database.ts";
 import type { InternalWaits } from "../internal.ts";
+import { deletedChildrenOf, rowOfDeleted } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
@@ -23,7 +29,13 @@ export function sqlChildSummaries(database: SqlDatabase): InternalWaits["childre
     });
   };
   return async (parent, call, maxBytes) => {
-    const found = await run(sql.summaries, [parent.namespace, parent.id, call, maxBytes]);
+    const found = await run(sql.summaries, [
+      parent.namespace,
+      parent.id,
+      call,
+      maxBytes,
+      deletedChildrenOf(call),
+    ]);
     const all = found.map(summaryOf);
     const failed = all.filter(hasFailed);
     const rows = all.filter((child) => !hasFailed(child));
@@ -34,7 +46,20 @@ export function sqlChildSummaries(database: SqlDatabase): InternalWaits["childre
   };
 }
 
+/**
+ * The outcomes of deleted children, with the columns `id`, `status`, `ended_at` and `result`, and
+ * two empty ones. $1 and $2 are the key of the parent, and $5 is the start of their names.
+ */
+export const deletedChildrenIn = (data: string): string =>
+  `select name, 'deleted', at, value, null, null from ${data}
+    where namespace = $1 and id = $2 and kind = 'outcome' and substr(name, 1, length($5)) = $5`;
+
+export const deletedChildOf = ({ id, result, ended_at }: Row): ReturnType<typeof rowOfDeleted> =>
+  rowOfDeleted({ name: id as string, value: (result ?? "") as string, at: ended_at as number });
+
 function summaryOf(row: Row): ChildSummary {
+  if (row.status === "deleted")
+    return summarizeChildren({ rows: [deletedChildOf(row)], bytes: 0 }, 0).rows[0] as ChildSummary;
   return {
     index: numberAtStart(row.place) as number,
     id: row.id as string,
@@ -71,13 +96,15 @@ function summaryStatements({ table, rows, indexedBy, strpos, lastFailure }: SqlD
     summaries: `select id, status, ended_at, place, completed, bytes,
         case when bytes <= $4 then result end as result
       from (select *, sum(length(result)) over () as bytes
-        from (select id, status, ended_at, result,
+        from (select * from (select id, status, ended_at, result,
             ${after("run", "index", 8)} as place,
             ${after("history", "completedAt", 20)} as completed
           from ${jobs} j ${indexedBy("jobs_children")}
           where parent_id = $2 and namespace = $1 and parent_call = $3
             and status in ('cancelled', 'failed', 'pending', 'running', 'succeeded')
-          order by status) found) sized
+          order by status) stored
+          union all
+          ${deletedChildrenIn(table("job_data"))}) found) sized
       ${INDEX_ORDER}`,
 
     errors: `select j.id, j.status, ${lastFailure} as failure

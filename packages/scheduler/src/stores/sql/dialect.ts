@@ -29,6 +29,8 @@ export interface SqlDialect extends Dialect {
   readonly address: string;
   /** Follows a string to compare its bytes, whatever the default collation. */
   readonly bytewise: string;
+  /** Follows a `parent_id`, whose own collation would keep the primary key from finding it. */
+  readonly asId: string;
   /** The function that returns where a string has a substring, or 0. */
   readonly strpos: string;
   /**

@@ -1,6 +1,7 @@
 import type { JobRecord } from "../../model/records.ts";
 import type { Columns } from "../database.ts";
 import type { JobDataEntry } from "../job-data.ts";
+import { parentMayRunSql } from "../needed-outcomes.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_KEY } from "./job-rows.ts";
@@ -15,6 +16,14 @@ export const SPENT_EDGE: Columns = [
 ];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
+/** An entry for the parent with this key. */
+export const PARENT_ENTRY: Columns = [
+  ...JOB_KEY,
+  ["name", "name", "text"],
+  ["value", "value", "text"],
+  ["at", "at", "bigint"],
+];
+
 /** The parameters of `writeStep` and `writeReport`. */
 export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEntry): unknown[] => [
   job.namespace,
@@ -28,10 +37,9 @@ export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEn
 ];
 
 /** The condition of `WaitStore.held` for the Job `j`. Scalar subqueries keep it to index seeks. */
-export function isHeld(jobs: string, data: string): string {
+export function isHeld(jobs: string, data: string, asId = ""): string {
   const holds = "h.status in ('pending', 'running', 'failed')";
-  return `((j.parent_id is not null and (select ${holds} from ${jobs} h
-      where h.namespace = j.namespace and h.id = j.parent_id)
+  return `((j.parent_id is not null and ${parentMayRunSql("j", jobs, asId)}
     or (select true from ${data} d
       where d.namespace = j.namespace and d.id = j.id and d.created_at = 0 and d.kind = 'dependent'
         and (select ${holds} and h.created_at = d.at from ${jobs} h
@@ -46,7 +54,7 @@ const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
-  const { requests } = dialect;
+  const { requests, asId } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -78,8 +86,9 @@ export function jobDataStatements(dialect: SqlDialect) {
       where j.status not in ('succeeded', 'failed', 'cancelled')`,
 
     held: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
-      where (select ${isHeld(jobs, data)} from ${jobs} j
-        where j.namespace = i."namespace" and j.id = i."id")`,
+      where (select ${isHeld(jobs, data, asId)} from ${jobs} j
+        where j.namespace = i."namespace" and j.id = i."id")
+      ${INDEX_ORDER}`,
 
     latestRuns: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
       where (select ${latestRunConditions(dialect).job("j")} from ${jobs} j
@@ -196,6 +205,17 @@ export function jobDataStatements(dialect: SqlDialect) {
           and (j.created_at = i."createdAt" and j.version = i."version") is not true
         from ${jobs} j
         where j.namespace = i."namespace" and j.id = i."id") is not true)`,
+
+    /** Stores the outcomes of deleted children with those of their parents that may run again. */
+    keepOutcomes: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
+      select namespace, parent_id,
+        (select created_at from ${jobs} j where j.namespace = c.namespace and j.id = c.parent_id),
+        'outcome', name, value, at
+      from (select i."namespace" as namespace, i."id" as parent_id, i."name" as name,
+        i."value" as value, i."at" as at from ${rows(PARENT_ENTRY)} i) c
+      where ${parentMayRunSql("c", jobs, asId)}
+      on conflict do nothing
+      ${INDEX_ORDER}`,
 
     removeData: `delete from ${data} where (namespace, id) in (
       select i."namespace", i."id" from ${rows(JOB_KEY)} i)`,

@@ -6,11 +6,12 @@ import { claimMethods } from "../claim-methods.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
+import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { JOB_STATUS } from "./job-data-statements.ts";
+import { JOB_STATUS, PARENT_ENTRY } from "./job-data-statements.ts";
 import {
   insertOf,
   JOB_INSERT,
@@ -224,9 +225,14 @@ function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonl
     .filter(({ next }) => next === undefined)
     .map(({ before }) => ({ ...keyOf(before), status: statusAfterRemoval(before) }));
   const removed = { columns: JOB_STATUS, items };
+  const outcomes = writes.flatMap(({ before, next }) => {
+    const entry = next === undefined ? entryOfDeleted(before) : undefined;
+    return entry ? { ...parentKeyOf(before), ...entry } : [];
+  });
   const finals = writes.flatMap(({ final }) => final ?? []);
   const replacements = finals.flatMap(({ replacement }) => replacement ?? []);
   const statements: readonly (readonly [string, Rows])[] = [
+    [sql.data.keepOutcomes, { columns: PARENT_ENTRY, items: outcomes }],
     [sql.data.removeData, removed],
     [sql.data.removeEdges, removed],
     [sql.data.setState, removed],

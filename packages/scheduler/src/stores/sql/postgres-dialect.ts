@@ -53,6 +53,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     seq: "seq",
     address: "ctid",
     bytewise: `collate "C"`,
+    asId: `collate "default"`,
     strpos: "strpos",
     lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",

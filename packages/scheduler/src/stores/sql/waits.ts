@@ -1,13 +1,14 @@
 import { factsOf } from "../../model/job-state.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Run } from "../database.ts";
-import type { WaitParts } from "../internal.ts";
+import type { InternalWaits, WaitParts } from "../internal.ts";
 import type { JobDataEntry } from "../job-data.ts";
+import { DELETED_CHILD, deletedChildrenOf } from "../needed-outcomes.ts";
 import { worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { type ChildRow, entryNameOf, type Notice, type WaitStore } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
-import { sqlChildSummaries } from "./child-summaries.ts";
+import { deletedChildOf, deletedChildrenIn, sqlChildSummaries } from "./child-summaries.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { entryValues } from "./job-data-statements.ts";
@@ -74,8 +75,16 @@ export function sqlWaits(
       );
     },
     async children({ namespace, id }, call, maxBytes) {
-      const found = await run(sql.children, [namespace, id, call, maxBytes]);
-      const rows = found.map(({ id, status, run, result, history }) => {
+      const found = await run(sql.children, [
+        namespace,
+        id,
+        call,
+        maxBytes,
+        deletedChildrenOf(call),
+      ]);
+      const rows = found.map((row) => {
+        if (row.status === "deleted") return deletedChildOf(row);
+        const { id, status, run, result, history } = row;
         return { id, status, run, result: result ?? undefined, history: history ?? undefined };
       });
       return { rows: rows as readonly ChildRow[], bytes: Number(found[0]?.bytes ?? 0) };
@@ -103,7 +112,12 @@ export function sqlWaits(
     dismiss: (items) => select<Notice>(run, sql.dismiss, [{ columns: TOKEN, items }]),
   };
   const replaces = { loadJobs, send: waits.send, children: waits.children };
-  return { waits, internal: { mailbox, children: sqlChildSummaries(database), replaces } };
+  const withChildren: InternalWaits["withChildren"] = (jobs, transaction) => {
+    const send = transaction === undefined ? run : database.within(transaction);
+    return select<JobKey>(send, sql.withChildren, [keyRows(jobs), DELETED_CHILD]);
+  };
+  const children = sqlChildSummaries(database);
+  return { waits, internal: { mailbox, children, withChildren, replaces } };
 }
 
 /** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
@@ -128,14 +142,25 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       ${INDEX_ORDER}`,
 
     /** $3 is the call, $4 the most bytes. */
-    children: `select id, status, run, bytes,
+    children: `select id, status, ended_at, run, bytes,
         case when bytes <= $4 then result end as result,
         case when status <> 'succeeded' then history end as history
       from (select *, sum(length(result)) over () as bytes
-        from (select id, status, run, result, history from ${children}
+        from (select * from (select id, status, ended_at, result, run, history from ${children}
           where parent_id = $2 and namespace = $1 and parent_call = $3
             and status in ('cancelled', 'failed', 'pending', 'running', 'succeeded')
-          order by status) found) sized
+          order by status) stored
+          union all
+          ${deletedChildrenIn(data)}) found) sized
+      ${INDEX_ORDER}`,
+
+    /** $2 is the start of the names of deleted children. */
+    withChildren: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
+      where coalesce(
+        (select 1 from ${children} where parent_id = i."id" and namespace = i."namespace"
+          order by status limit 1),
+        (select 1 from ${data} d where d.namespace = i."namespace" and d.id = i."id"
+          and kind = 'outcome' and substr(name, 1, length($2)) = $2 limit 1)) is not null
       ${INDEX_ORDER}`,
 
     /** $3 is the prefix, $4 the limit. */

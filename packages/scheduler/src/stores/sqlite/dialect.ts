@@ -83,6 +83,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   seq: "rowid",
   address: "rowid",
   bytewise: "",
+  asId: "",
   strpos: "instr",
   lastFailure: `case when json_valid(j.history) then
     json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,
