@@ -114,7 +114,52 @@ const SINCE_531BE66C: readonly ChangedTest[] = [
   ),
 ];
 
-const SINCE_6CCC9D0E: readonly ChangedTest[] = [];
+const PINS_RESTART = "It pins the extra run of a handler at its first wait in a process.";
+
+const SINCE_6CCC9D0E: readonly ChangedTest[] = [
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/resumption", "scheduler/system/waits-contract"],
+    ["ends the loser with its Job, and runs its finally block"],
+    PINS_RESTART,
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/resumption"],
+    ["keeps the status of its response, and the suspension has a code"],
+    PINS_RESTART,
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/work-contracts", "scheduler/system/waits-contract"],
+    ["carries a message, progress and a result between processes"],
+    PINS_RESTART,
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/watching"],
+    ["only the first wait of a process restarts", "a branch that outlives a restart"],
+    PINS_RESTART,
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/watching"],
+    ["a handler without calls turns on no hook"],
+    "It forbids hooks in a handler's first Job, which is what required the restart.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["scheduler/test/jobs/lost-values"],
+    ["a Uint8Array fails the Job that reads it"],
+    "It pins that reading a typed array fails the Job, although its JSON has all the items.",
+  ),
+  ...changed(
+    "wrongResult",
+    ["jobs/test/next-retry"],
+    [',"backoff":{"kind":"Constant"'],
+    "It pins that a field of the caller's own is refused beside a valid backoff.",
+  ),
+];
 
 /** The releases whose tests `npm run test:released` runs, newest first, each with its list. */
 export const CHANGED_TESTS: ReadonlyMap<string, readonly ChangedTest[]> = new Map([

@@ -68,14 +68,14 @@ const leaf = one<Input[]>(
   { calls: [{ ms: 8_000 }] },
 );
 
-/** `b` is the handler of the levels between the root and the leaves, so that filters can pick them. */
+/** The Jobs between the root and the leaves have the handler `b`, so that a filter selects them. */
 function treeOf(depth: number): fc.Arbitrary<Input> {
   const jobOf = (name: string, input: fc.Arbitrary<Input>) =>
     some({ work: one(name), input, ttlSecondsAfterFinished: one(0, 10) }, 0.3, ["work", "input"]);
   const child: fc.Arbitrary<EnqueuedJob> =
     depth === 1 ? jobOf("a", leaf) : fc.oneof(jobOf("a", leaf), jobOf("b", treeOf(depth - 1)));
   const children = fc.array(child, { minLength: 2, maxLength: 3 });
-  const wait = fc.record<Wait>({ children, onFailure: one("Fail", "Fail", "Fail", "Continue") });
+  const wait = fc.record({ children, onFailure: one("Fail", "Fail", "Fail", "Continue") });
   return wait.map((only) => ({ calls: [], waits: [only] }));
 }
 
@@ -99,7 +99,7 @@ const interference = fc.oneof(
   { weight: 1, arbitrary: fault.map((action): Step => ({ afterMs: 500, machine: 1, action })) },
 );
 
-/** Trees that fail, and are retried after cancellations, cleanups and the end of their retention. */
+/** Trees that fail, and are retried after cancellations, cleanups and retention. */
 export const retriedTrees: fc.Arbitrary<Scenario> = fc
   .record({
     seed: fc.noShrink(fc.nat()),
