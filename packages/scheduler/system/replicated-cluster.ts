@@ -67,7 +67,7 @@ export async function startReplicatedCluster(): Promise<ReplicatedCluster> {
 }
 
 /** The folder named by MESH_TEST_POSTGRES_BIN, or else that of Debian's newest version. */
-function programsFolder(): string {
+export function programsFolder(): string {
   const root = "/usr/lib/postgresql";
   const newest = (): number => Math.max(...readdirSync(root).map(Number));
   return process.env.MESH_TEST_POSTGRES_BIN || `${root}/${newest()}/bin`;

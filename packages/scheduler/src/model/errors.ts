@@ -75,14 +75,6 @@ export class StoreError extends Error {
   }
 }
 
-/** Wraps a connection error in a `StoreError`, and returns any other unchanged. */
-export function unreachable(error: unknown, database: string, help: string): unknown {
-  if (isStoreError(error) || !isUnreachable(error)) return error;
-  const { message, code } = error as { message?: unknown; code?: unknown };
-  const reason = `${database} cannot be reached: ${String(message || code)}`;
-  return new StoreError("unreachable", reason, help, error);
-}
-
 /** True for a `StoreError`, also one of another copy of this package or another realm. */
 export function isStoreError(error: unknown): error is StoreError {
   return hasBrand(error, STORE_ERROR);
@@ -94,14 +86,6 @@ export function migrationError(what: string, error: unknown): unknown {
   const reason = `${what} cannot be created or migrated: ${(error as Error).message}`;
   const help = "correct that and start again: nothing was changed";
   return new StoreError("failed", reason, help, error);
-}
-
-/** Codes of Node.js for a broken connection, and PostgreSQL's for one that it ends or refuses. */
-function isUnreachable(error: unknown): boolean {
-  const { code, message } = (error ?? {}) as { code?: unknown; message?: unknown };
-  if (typeof code === "string" && /^(E[A-Z]+|08\w{3}|57P0\d|53300)$/.test(code)) return true;
-  const pattern = /connection (terminated|ended)|timeout exceeded|read timeout|is not queryable/i;
-  return typeof message === "string" && pattern.test(message);
 }
 
 /** Another transaction changed a Job that this one was about to change, so this one is retried. */

@@ -1,4 +1,4 @@
-import { isStoreError, StoreError, type StoreErrorCode, unreachable } from "../../model/errors.ts";
+import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";
@@ -13,13 +13,15 @@ export const READ_ONLY = "25006";
 export const PERMISSION_DENIED = "42501";
 
 const CHECK_SERVER = "check that PostgreSQL runs, and that its address and password are right";
+const NOT_REACHED = "PostgreSQL cannot be reached";
+export const CHECK_LOGIN = "check the user and password";
 
 type Cause = readonly [sqlState: RegExp, code: StoreErrorCode, reason: string, help: string];
 
 /** Conditions that stop all work, as opposed to errors in the data of one call. */
 const CAUSES: readonly Cause[] = [
   [/^25006$/, "notWritable", "PostgreSQL is read-only", "connect to the primary server"],
-  [/^28/, "authentication", "PostgreSQL authentication failed", "check the user and password"],
+  [/^28/, "authentication", "PostgreSQL authentication failed", CHECK_LOGIN],
   [
     /^42501$/,
     "permissionDenied",
@@ -57,15 +59,30 @@ const CAUSES: readonly Cause[] = [
     "PostgreSQL ended a long transaction",
     "raise the transaction_timeout of the role or database",
   ],
+  // A pooler that has no server can report that, and keep its client connected.
+  [/^(08\w{3}|57P0\d|53300)$/, "unreachable", NOT_REACHED, CHECK_SERVER],
   [/^XX00[12]$/, "damaged", "PostgreSQL found corrupt data", "reindex, or restore a backup"],
   [/^(53[024]00|58\w{3})$/, "failed", "PostgreSQL lacks a resource", "check the server's log"],
 ];
 
+/** Errors of lost connections. Callers must not take their SQLSTATE for a statement's outcome. */
+const unknownOutcomes = /* @__PURE__ */ new WeakSet<StoreError>();
+
 /** The SQLSTATE of a driver error, also of one that a `StoreError` wraps. */
 export function sqlStateOf(error: unknown): string {
-  const original = isStoreError(error) ? error.cause : error;
+  const original = isStoreError(error) && !unknownOutcomes.has(error) ? error.cause : error;
   return String((original as { code?: unknown } | undefined)?.code);
 }
+
+/** A failure to connect to several addresses has only a code. */
+export function messageOf(error: unknown): string {
+  const { message, code } = (error ?? {}) as { message?: unknown; code?: unknown };
+  return String(message || code || error);
+}
+
+/** The severity of an error from the server, in the language of its `lc_messages`. */
+export const severityOf = (error: unknown): string | undefined =>
+  (error as { severity?: string } | undefined)?.severity;
 
 /** For a read of a system view that an operator may have revoked: a denial returns no rows. */
 export const noRowsIfDenied = (error: unknown): Promise<readonly never[]> =>
@@ -80,22 +97,35 @@ export function translate(error: unknown): unknown {
     const missing = expectedIndexes(schema).filter(({ name }) => name === "jobs_unique");
     return missingIndexError(schema, missing, error);
   }
-  const cause = CAUSES.find(([sqlState]) => sqlState.test(sqlStateOf(error)));
-  if (cause === undefined) return unreachable(error, "PostgreSQL", CHECK_SERVER);
+  const cause = causeOf(error);
+  if (cause === undefined) return error;
   const [, code, reason, help] = cause;
   return new StoreError(code, `${reason}: ${(error as Error).message}`, help, error);
 }
 
-/** Every failure to connect stops all work, including those without a SQLSTATE, such as TLS. */
-export function connectionError(error: unknown): StoreError {
-  const known = translate(error);
-  if (isStoreError(known)) return known;
-  const reason = `cannot connect to PostgreSQL: ${(error as Error).message}`;
-  return new StoreError("failed", reason, CHECK_SERVER, error);
+const causeOf = (error: unknown): Cause | undefined =>
+  CAUSES.find(([sqlState]) => sqlState.test(sqlStateOf(error)));
+
+/** For a connection that failed or ended. A known SQLSTATE chooses only the text. */
+export function outage(error: unknown): StoreError {
+  const [, , reason = NOT_REACHED, help = CHECK_SERVER] = causeOf(error) ?? [];
+  return new StoreError("unreachable", `${reason}: ${messageOf(error)}`, help, error);
+}
+
+/** The server has ended the session for a timeout, a recovery conflict or an operator's command. */
+const ENDED_BY_SERVER = /^(25P03|40001|57P01)$/;
+
+/** For a connection that has ended during a statement, which may or may not have run. */
+export function lostConnection(error: unknown): unknown {
+  // A pooler may log in to the server only when it gets a statement.
+  if (/^(28...|3D000)$/.test(sqlStateOf(error))) return translate(error);
+  const lost = outage(error);
+  if (!ENDED_BY_SERVER.test(sqlStateOf(error))) unknownOutcomes.add(lost);
+  return lost;
 }
 
 export function noResponse(timeoutMs: number, cause?: unknown): StoreError {
-  const reason = `PostgreSQL cannot be reached: no response within ${timeoutMs} ms`;
+  const reason = `${NOT_REACHED}: no response within ${timeoutMs} ms`;
   return new StoreError("unreachable", reason, CHECK_SERVER, cause);
 }
 

@@ -1,6 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { StoreError, typeError } from "../../model/errors.ts";
-import { connectionError, noResponse, poolExhausted, silentAttempts } from "./errors.ts";
+import { configurationError, connectionError } from "./connection-errors.ts";
+import { noResponse, poolExhausted, silentAttempts } from "./errors.ts";
 import { nextTick, UNLIMITED_MS, withTimeout } from "./waiting.ts";
 
 /** What is needed of a client of the package `pg`. */
@@ -212,6 +213,9 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
           resolve(client);
         }
       });
+    } catch (error) {
+      queued.delete(reject);
+      reject(configurationError(error));
     } finally {
       options.connectionTimeoutMillis = configuredMs;
     }

@@ -1,9 +1,9 @@
-import { StoreError } from "../../model/errors.ts";
+import { isStoreError, StoreError } from "../../model/errors.ts";
 import type { Row, Run, Statement } from "../database.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
 import { type Encode, withAsciiFallback } from "./encoding.ts";
-import { noResponse, READ_ONLY, sqlStateOf } from "./errors.ts";
+import { lostConnection, noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
 import { OWN_TRANSACTION } from "./migrations/table-lock.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
 import { type Result, sendCommands, sendStatement } from "./query.ts";
@@ -29,9 +29,10 @@ export interface Session {
 
 /** A process that freezes or loses its network must not keep its locks. */
 const IDLE_TIMEOUT = { idle_in_transaction_session_timeout: 10_000 };
-/** The SQLSTATEs of errors that end only their statement. */
-const KEEPS_CONNECTION = /^([2-4]....|55...|57014|MSH..)$/;
-const ROLLBACK_MS = 1_000;
+/** The wait for a response after an error: to a ping, or to a rollback. */
+const RECOVERY_MS = 1_000;
+/** An empty query, which is allowed also in a transaction that has failed. */
+const PING = "-- ping";
 /** Our statements rely on row locks and on seeing what was committed while they waited. */
 const BEGIN = "begin isolation level read committed";
 const MARK = `pg_advisory_xact_lock_shared(${OWN_TRANSACTION})`;
@@ -46,6 +47,8 @@ function setLocal(settings: Readonly<Record<string, string | number>>, ...more: 
 
 const planOf = (text: string) => (text.endsWith(INDEX_ORDER) ? PINNED_PLAN : undefined);
 
+const isFatal = (error: unknown): boolean => /^(FATAL|PANIC)$/.test(severityOf(error) ?? "");
+
 export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared = false): Session {
   const limits = {
     lock_timeout: timeouts.lockMs,
@@ -56,6 +59,26 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const begin = (plan?: typeof PINNED_PLAN): string =>
     `${BEGIN}; ${setLocal({ ...limits, ...plan }, MARK)}`;
   let isBroken = false;
+  /**
+   * Whether the connection is gone after this error. Only a ping can tell in general: the severity
+   * is localized, and a pooler can hang up after an error of any severity.
+   */
+  const isLostAfter = async (error: unknown): Promise<boolean> => {
+    if (isFatal(error)) return true;
+    try {
+      await withTimeout(sendCommands(client, PING), RECOVERY_MS, () => error);
+      return false;
+    } catch (failure) {
+      isBroken = true;
+      // A ping that is slow or cancelled does not make an outage of an ordinary error.
+      return severityOf(failure) !== "ERROR";
+    }
+  };
+  const classify = async (error: unknown): Promise<never> => {
+    if (isStoreError(error) || !(await isLostAfter(error))) throw error;
+    isBroken = true;
+    throw lostConnection(error);
+  };
   /** Each round trip has its own timeout, because a blocked event loop delays those after it. */
   const timed = <T>(send: () => Promise<T>, timeoutMs = timeouts.responseMs): Promise<T> =>
     withConfirmedCommit(client, () =>
@@ -63,7 +86,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
         isBroken = true;
         return noResponse(timeoutMs);
       }),
-    );
+    ).catch(classify);
   const command = (text: string, timeoutMs?: number): Promise<Result> =>
     timed(() => sendCommands(client, text), timeoutMs);
   const send = ([text, values]: Statement, encode: Encode): Promise<readonly Row[]> => {
@@ -74,7 +97,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     // Closing a client in mid-transaction makes a pooler discard its server connection, too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
     if (!isBroken) {
-      await command("rollback", ROLLBACK_MS).catch(() => {
+      await command("rollback", RECOVERY_MS).catch(() => {
         isBroken = true;
       });
     }
@@ -91,7 +114,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     withAsciiFallback((encode) => commitOne(statement, encode).catch(rollBack));
   const runBare: Run = (...statement) =>
     withAsciiFallback(async (encode) => send(statement, encode)).catch((error) => {
-      isBroken ||= sqlStateOf(error) === READ_ONLY || !KEEPS_CONNECTION.test(sqlStateOf(error));
+      isBroken ||= sqlStateOf(error) === READ_ONLY;
       throw error;
     });
   const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
@@ -111,7 +134,11 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
   const runOutsideTransaction = async (text: string): Promise<void> => {
     // A client that is released before the end may have no timeouts.
     isBroken = true;
-    await runUntimed(client, text);
+    await runUntimed(client, text).catch((error: unknown) => {
+      // A failure can close the client, so a ping would tell nothing.
+      const isLost = !isStoreError(error) && (isFatal(error) || severityOf(error) === undefined);
+      throw isLost ? lostConnection(error) : error;
+    });
     isBroken = false;
   };
   return {
