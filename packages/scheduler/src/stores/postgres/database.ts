@@ -9,11 +9,12 @@ import { commitWatcher } from "./commit-watcher.ts";
 import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { checkHealth, type ServerSettings } from "./health.ts";
+import { hostingWarnings } from "./hosting-warnings.ts";
 import { type Listener, listenerOf } from "./listener.ts";
 import { checkMigrated, migrateWithin, migrateWithRetries, runMigration } from "./migrate.ts";
 import { quoteIfReserved } from "./names.ts";
 import { notifications } from "./notifications.ts";
-import { type PostgresPool, timeoutsOf } from "./pool.ts";
+import { type PostgresPool, sizeOf, timeoutsOf } from "./pool.ts";
 import { awaitStandby } from "./replication.ts";
 import { statistics } from "./statistics.ts";
 import { type CallerRun, isCallerRun, isOwnRun, within } from "./transaction.ts";
@@ -77,11 +78,13 @@ export function postgresDatabase(
       if (mayMigrate) await migrateWithRetries(calls, schema, { warn, isCancelled });
       else await checkMigrated(run, schema);
       settings = await checkHealth(run, schema, warn);
+      const isSingleClient = sizeOf(pool) === 1 && listen === pool;
+      for (const warning of await hostingWarnings(calls, schema, isSingleClient)) warn(warning);
       await clock.start();
     },
     async openWithin(transaction) {
       const own = within(transaction);
-      if (mayMigrate) await migrateWithin(own, schema);
+      if (mayMigrate) await migrateWithin(own, calls, schema);
       else await checkMigrated(own, schema);
       // `open` runs as well, and warns.
       settings = await checkHealth(own, schema, () => undefined);

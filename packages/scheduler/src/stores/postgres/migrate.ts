@@ -10,6 +10,7 @@ import { OLDER_WORKER, STOP_OLDER_WORKERS } from "./migrations/014-keys.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { migrationLock, postgresTarget } from "./migrations/script.ts";
 import type { Timeouts } from "./pool.ts";
+import { explainUnsupported } from "./server-kind.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
 
@@ -50,7 +51,11 @@ export async function migrateWithRetries(
   schema: string,
   { warn, isCancelled = () => false }: MigrationOptions,
 ): Promise<void> {
-  const check = (session: Session) => isIncomplete(session.run, schema);
+  let hasConnected = false;
+  const check = (session: Session): Promise<boolean> => {
+    hasConnected = true;
+    return isIncomplete(session.run, schema);
+  };
   let warnAt = 0;
   for (;;) {
     try {
@@ -61,7 +66,10 @@ export async function migrateWithRetries(
       } else await repair(calls, schema);
       return;
     } catch (error) {
-      if (sqlStateOf(error) !== LOCK_TIMEOUT) throw failure(schema, error);
+      if (sqlStateOf(error) !== LOCK_TIMEOUT) {
+        const failed = failure(schema, error);
+        throw hasConnected ? await explainUnsupported(calls, failed) : failed;
+      }
       if (performance.now() >= warnAt) {
         warnAt = performance.now() + WARN_MS;
         const message = `the migration is retried after a ${(error as Error).message}`;
@@ -95,12 +103,13 @@ export async function runMigration<T>(
  * Applies the missing steps in a caller's transaction, where a failure cannot be retried. Deferred
  * work is left to `migrateWithRetries`, whose index builds wait for that transaction.
  */
-export async function migrateWithin(run: Run, schema: string): Promise<void> {
+export async function migrateWithin(run: Run, calls: Calls, schema: string): Promise<void> {
   try {
     if (!(await needsMigration(targetOf(schema), run))) return;
     await migrate(targetOf(schema), run).catch((error) => explainDenial(schema, error));
   } catch (error) {
-    throw failure(schema, error);
+    // The transaction has failed, so the version is read through the pool.
+    throw await explainUnsupported(calls, failure(schema, error));
   }
 }
 

@@ -1,0 +1,77 @@
+// Setups in which a store opens and runs Jobs, but can lose them or expose them to other roles.
+
+import type { StoreWarning } from "../notifications.ts";
+import { quoteName } from "../sql/builder.ts";
+import type { Calls } from "./calls.ts";
+import { noRowsIfDenied } from "./errors.ts";
+import { schedulerMigrations } from "./migrations/list.ts";
+import { PUBLIC_CALLS } from "./migrations/routines.ts";
+
+const SHARED_SESSION: StoreWarning = {
+  code: "sharedSession",
+  message:
+    "the server is PGlite, which has one session for all connections, so with several of them " +
+    "calls can hang and enqueued Jobs can be lost\n" +
+    "help: use PostgreSQL, or one pool with max: 1, and runDue instead of start",
+};
+
+/**
+ * The server's version, and the other roles that can reach the Jobs through default privileges. $1
+ * is the schema, $2 its tables and views, and $3 the functions that run with their owner's rights.
+ *
+ * A role counts if it has a privilege on one of these, that object's owner has a default privilege
+ * for it, and it may use the schema. So a role that has only the grants of `grantsSql` does not,
+ * and revoking the privileges ends the warning. The grantee 0 is `public`.
+ */
+const INSPECTION = `
+  with objects (kind, owner, acl) as (
+    select 'r', relowner, relacl from pg_class
+      where oid = any(array(select to_regclass(unnest($2::text[]))::oid)) and not relrowsecurity
+    union all
+    select 'f', proowner, proacl from pg_proc
+      where oid = any(array(select to_regprocedure(unnest($3::text[]))::oid)))
+  select version() as version,
+    string_agg(distinct case granted.grantee when 0 then 'public'
+      else granted.grantee::regrole::text end, ', ') as roles
+  from objects o
+  join pg_namespace n on n.nspname = $1
+  join pg_default_acl d on d.defaclrole = o.owner and d.defaclobjtype::text = o.kind
+    and d.defaclnamespace in (0, n.oid)
+  cross join aclexplode(o.acl) granted
+  join aclexplode(d.defaclacl) by_default using (grantee, privilege_type)
+  where case
+    -- The migration revokes the functions from public, so only the operator can have granted them.
+    when granted.grantee = 0 then o.kind = 'r'
+      and exists (select from aclexplode(n.nspacl) where grantee not in (o.owner, n.nspowner))
+    when pg_has_role(granted.grantee, o.owner, 'usage') then false
+    -- A restricted role may get its own privileges this way. An owner may be a member of any role.
+    when pg_has_role(granted.grantee, 'usage') and not pg_has_role(o.owner, 'usage') then false
+    else has_schema_privilege(granted.grantee, n.oid, 'usage') end`;
+
+/** The warnings for a store that opens, from one statement. */
+export async function hostingWarnings(
+  calls: Calls,
+  schema: string,
+  isSingleClient: boolean,
+): Promise<readonly StoreWarning[]> {
+  const qualified = (name: string): string => `${quoteName(schema)}.${name}`;
+  const { migrations, stepsTable } = schedulerMigrations(schema);
+  const declared = migrations.flatMap(({ tables = [], views = [] }) => [...tables, ...views]);
+  const tables = [...new Set([stepsTable, ...declared])].map(qualified);
+  const functions = PUBLIC_CALLS.map(qualified);
+  const [{ version, roles } = {}] = await calls
+    .withSession(({ runBare }) => runBare(INSPECTION, [schema, tables, functions]))
+    .catch(noRowsIfDenied);
+  const warnings: StoreWarning[] = [];
+  // Older releases of PGlite name only their compiler.
+  if (/PGlite|Emscripten/.test(String(version)) && !isSingleClient) warnings.push(SHARED_SESSION);
+  if (roles) {
+    const message =
+      `default privileges let ${roles} read or change the Jobs in the schema ${schema}\n` +
+      "help: use a schema without default privileges, or run as the owner: " +
+      `revoke all on ${tables.join(", ")} from ${roles}; ` +
+      `revoke all on function ${functions.join(", ")} from ${roles};`;
+    warnings.push({ code: "exposedSchema", message });
+  }
+  return warnings;
+}

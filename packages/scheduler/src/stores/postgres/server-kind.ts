@@ -1,0 +1,37 @@
+// Names a server that cannot run the migration. Its version only explains a failure: a server on
+// which the migration works is never refused.
+
+import { isStoreError, StoreError } from "../../model/errors.ts";
+import type { Calls } from "./calls.ts";
+import { ignore } from "./pool.ts";
+import { withTimeout } from "./waiting.ts";
+
+const OLDEST_MAJOR = 13;
+/** A caller's transaction may hold the pool's last client until it has got the error. */
+const VERSION_MS = 2_000;
+
+/** Products that speak PostgreSQL's protocol, by the result of `version()`. */
+const LOOKALIKES: readonly (readonly [version: RegExp, name: string])[] = [
+  [/CockroachDB/, "CockroachDB"],
+  [/-YB-/, "YugabyteDB"],
+  // Aurora DSQL reports neither its own name nor, as PostgreSQL does, a platform.
+  [/DSQL|^PostgreSQL [\d.]+$/, "probably Aurora DSQL"],
+];
+
+/** The error of a failed migration, with the server's name if that is an unsupported one. */
+export async function explainUnsupported(calls: Calls, error: unknown): Promise<unknown> {
+  if (!isStoreError(error) || error.code !== "failed") return error;
+  // A lookalike may refuse the settings of our transactions.
+  const reading = calls.withSession(({ runBare }) => runBare("select version() as version", []));
+  const [row] = await withTimeout(reading, VERSION_MS, ignore).catch(() => []);
+  const server = unsupportedServer(String(row?.version));
+  if (server === undefined) return error;
+  const reason = `the server is ${server}, which is not supported: ${error.reason}`;
+  return new StoreError("failed", reason, `use PostgreSQL ${OLDEST_MAJOR} or later`, error.cause);
+}
+
+function unsupportedServer(version: string): string | undefined {
+  const [name, major] = /^PostgreSQL (\d+)[\w.]*/.exec(version) ?? [];
+  const [, lookalike] = LOOKALIKES.find(([pattern]) => pattern.test(version)) ?? [];
+  return lookalike ?? (Number(major) < OLDEST_MAJOR ? name : undefined);
+}
