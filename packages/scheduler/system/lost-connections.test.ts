@@ -1,8 +1,9 @@
 import pg from "pg";
 import { describe, expect, it } from "vitest";
-import { isStoreError } from "../src/index.ts";
+import { defineWork, isStoreError } from "../src/index.ts";
 import { migrate, postgresStore } from "../src/postgres.ts";
 import { pooledCalls } from "../src/stores/postgres/calls.ts";
+import { started } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { type Fault, type Refusal, startHostedProxy, type WireError } from "./hosted-proxy.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
@@ -121,6 +122,40 @@ describe.each(["run", "runBare", "transact"] as const)("a statement of %s", (met
     const fault: Fault = { error: ["ERROR", "08000", "no connection to borrow"], staysOpen: true };
     expect((await failWith(fault)).error).toMatchObject({ code: "unreachable" });
   });
+});
+
+it.each<[string, RegExp, Fault, Refusal?]>([
+  ["a step meets a hang-up", /^insert into \w+\.job_data/, { error: HANG_UP }],
+  ["an enqueue has run before a hang-up", /\.enqueue/, { error: HANG_UP, hasRun: true }],
+  ["an enqueue meets refused connections", /\.enqueue/, {}, HANG_UP],
+  ["an enqueue meets a DNS failure", /\.enqueue/, {}, "EAI_AGAIN"],
+])("a Job does its work once if %s", async (_, statement, fault, refusal) => {
+  const { proxy, pool, admin, schema } = await setUp();
+  let [charges, sent] = [0, 0];
+  const order = defineWork({
+    async handler({ step, enqueue }) {
+      proxy.intercept((text) => {
+        if (!statement.test(text) || ++sent > 1) return undefined;
+        // The worker and the listener use up some of these.
+        if (refusal) proxy.refuse(refusal, 5);
+        return fault;
+      });
+      await step("charge", () => ++charges);
+      await enqueue({ work: "mail" });
+    },
+  });
+  const { scheduler, events } = await started(
+    { order },
+    { store: postgresStore(pool, { schema }) },
+  );
+  await scheduler.enqueue({ work: "order" });
+  await waitUntil(() => events.some(({ type }) => /^job\.(succeeded|failed)$/.test(type)));
+  const { rows } = await admin.query(`select work, status from ${schema}.jobs order by work`);
+  expect(rows).toEqual([
+    { work: "mail", status: "pending" },
+    { work: "order", status: "succeeded" },
+  ]);
+  expect([charges, sent]).toEqual([1, 2]);
 });
 
 it("an error of the code inside a transaction is no outage, whatever it looks like", async () => {
