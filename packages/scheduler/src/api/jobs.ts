@@ -3,6 +3,7 @@ import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
+import { checkStoredInput } from "../jobs/input-checks.ts";
 import { behindRequests, type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import {
@@ -135,7 +136,7 @@ export function jobCalls<W extends WorkByName>(
       const record = keepingId(options, job, 0, (own) =>
         newJob(runtime, own, namespaceOf(options)),
       );
-      const checking = runtime.definitions?.checkInput(job);
+      const checking = checkStoredInput(runtime, record.work, record.spec);
       if (checking) await checking;
       if (possibleOwner(record.id)) await checkNoOwner(store, record, transaction);
       if (transaction !== undefined) {
@@ -161,7 +162,7 @@ export function jobCalls<W extends WorkByName>(
         keepingId(options, job, index, (own) => newJob(runtime, own, namespace)),
       );
       for (const [index, record] of records.entries()) {
-        const checking = runtime.definitions?.checkInput(jobs[index] as EnqueuedJob, index);
+        const checking = checkStoredInput(runtime, record.work, record.spec, index);
         if (checking) await checking;
         if (possibleOwner(record.id)) await checkNoOwner(runtime.store, record, transaction);
       }

@@ -1,4 +1,5 @@
 import { type Diagnostic, quote } from "@mesh/input";
+import { checkStoredInput } from "../jobs/input-checks.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleFacts } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -87,7 +88,7 @@ async function prepareAll(
   for (const [index, cronJob] of schedules.entries()) {
     try {
       const schedule = prepareSchedule(runtime, cronJob, namespace);
-      await runtime.definitions?.checkInput(cronJob.jobTemplate);
+      await checkStoredInput(runtime, schedule.work, schedule.template);
       const first = indexes.get(schedule.identity.name);
       if (first !== undefined) {
         const fix = "give each its own name or key";

@@ -10,6 +10,7 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
+import { checkStoredInput } from "./input-checks.ts";
 import { behindRequests, keyHolders } from "./insert.ts";
 import { checkOrder } from "./ordered-children.ts";
 
@@ -50,7 +51,7 @@ export async function childRecords(
   };
   const records = recordsOfJobs(jobs, recordOf, "children");
   for (const [index, record] of records.entries()) {
-    const checking = definitions?.checkInput(jobs[index] as EnqueuedJob, index);
+    const checking = checkStoredInput(runtime, record.work, record.spec, index);
     if (checking) await checking;
     if (possibleOwner(record.id)) await checkNoOwner(store, record, undefined);
   }

@@ -4,7 +4,7 @@ import { createJob } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
-import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput, type InputLosses } from "../model/input.ts";
 import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
@@ -19,6 +19,7 @@ import {
 } from "../validation/durations.ts";
 import { checkInputSize, checkJob } from "../validation/input.ts";
 import { warnOfUnusedBackoff } from "./backoff-warning.ts";
+import { warnOfLosses } from "./input-checks.ts";
 
 /** The record of a Job that is to be enqueued; throws for one that cannot be. */
 export function recordOfJob(
@@ -31,6 +32,7 @@ export function recordOfJob(
   checkJob(job);
   const { maxInputBytes: maxBytes = DEFAULT_INPUT_BYTES } = runtime;
   const limit = { maxBytes, of: job.id ?? `a Job for ${job.work}`, canBeRaised: true };
+  const losses: InputLosses = new Map();
   const {
     id = child?.id ?? runtime.newId(),
     startAt,
@@ -40,7 +42,7 @@ export function recordOfJob(
     after: givenAfter,
     onDependencyFailure,
     ...rest
-  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job, limit);
+  } = encodeInput(runtime.definitions?.withDefaults(job) ?? job, limit, losses);
   const now = runtime.store.now();
   const spec: WorkSpec = storablePolicy(Object.assign(rest, { name: nameOf(rest.work) }));
   const debounce = givenDebounce && withoutNegative(givenDebounce, ["seconds", "maxSeconds"]);
@@ -68,6 +70,7 @@ export function recordOfJob(
   });
   checkInputSize(record.spec, limit);
   warnOfUnusedBackoff(runtime, spec);
+  warnOfLosses(runtime, spec.work, losses);
   return start.waits.after === undefined ? record : asBlocked(record);
 }
 

@@ -1,6 +1,6 @@
 import { isPlainMap, pointerTo, setOwn } from "@mesh/input";
 import { isCallError, rangeError, typeError } from "./errors.ts";
-import { lossOf } from "./lost-values.ts";
+import { type Loss, lossOf } from "./lost-values.ts";
 import { headlineOf } from "./thrown.ts";
 
 // A Job's input is stored as JSON. Beside it, its spec lists the strings that were `Date`s.
@@ -22,6 +22,9 @@ export const DEFAULT_INPUT_BYTES = 256 * 1024;
 /** The ceiling of that option. */
 export const MAX_INPUT_BYTES = 8 * 2 ** 20;
 
+/** Further losses of one input are not reported. */
+const MAX_LOSSES = 20;
+
 /** The size that an input may have, and what an error says about it. */
 export interface InputLimit {
   readonly maxBytes: number;
@@ -38,6 +41,9 @@ export function inputTooLarge({ maxBytes, of, canBeRaised }: InputLimit, size: s
   return rangeError("limitExceeded", `the input of ${of} has ${size} KiB, ${allowed}: ${fix}`);
 }
 
+/** What JSON loses of the results of `toJSON`, by their paths without the indexes of lists. */
+export type InputLosses = Map<string, Loss>;
+
 /** The progress of `encodeInput`. */
 interface Walk {
   readonly limit: InputLimit;
@@ -45,6 +51,7 @@ interface Walk {
   /** The objects that the path leads through. */
   readonly ancestors: object[];
   readonly dates: Path[];
+  readonly losses: InputLosses;
   /** The JSON has at least this size so far. */
   bytes: number;
   /** False once it has met what `createJob` would refuse without this encoding. */
@@ -54,11 +61,16 @@ interface Walk {
 /**
  * The Job or template as it is stored: its input is what `JSON.stringify` keeps of it. What has no
  * faithful JSON stays, so that `createJob` refuses it with its path. An input of more than twice
- * the limit is refused before all of it is copied.
+ * the limit is refused before all of it is copied. In the result of a `toJSON`, which may hold
+ * more than its handler reads, such a value is added to `losses` instead.
  */
-export function encodeInput<T extends WithInput>(job: T, limit: InputLimit): T {
+export function encodeInput<T extends WithInput>(
+  job: T,
+  limit: InputLimit,
+  losses: InputLosses = new Map(),
+): T {
   if (job.input === undefined) return job;
-  const walk: Walk = { limit, path: [], ancestors: [], dates: [], bytes: 0, isPlain: true };
+  const walk: Walk = { limit, path: [], ancestors: [], dates: [], losses, bytes: 0, isPlain: true };
   try {
     const input = encodeValue(job.input, walk);
     return { ...job, input, ...(walk.dates.length > 0 && { dates: walk.dates }) };
@@ -79,8 +91,7 @@ function encodeValue(value: unknown, walk: Walk): unknown {
   if (!Array.isArray(value)) return hasOnlyFields(value) ? encodeFields(value, walk) : value;
   spend(walk, value.length);
   const copy = Array.from(value.keys(), (index) => encodeChild(value, index, walk) ?? null);
-  // JSON would lose the named fields of a list.
-  return Number.isNaN(Number(Object.keys(value).at(-1) ?? 0)) ? value : copy;
+  return hasNamedFields(value) ? value : copy;
 }
 
 function encodeFields(value: object, walk: Walk): object {
@@ -107,7 +118,9 @@ function encodeChild(parent: object, key: string | number, walk: Walk): unknown 
 
 function encodeOwnJson(value: object, walk: Walk): unknown {
   walk.isPlain = false;
-  const text: string | undefined = JSON.stringify(value);
+  // A replacer is slow, and a Date has no parts.
+  const isDate = Reflect.get(value, "toJSON") === Date.prototype.toJSON;
+  const text: string | undefined = JSON.stringify(value, isDate ? undefined : lossFinder(walk));
   spend(walk, text?.length ?? 0);
   const json: unknown = text && JSON.parse(text);
   if (Object.prototype.toString.call(value) !== "[object Date]") return json;
@@ -117,6 +130,44 @@ function encodeOwnJson(value: object, walk: Walk): unknown {
   }
   walk.dates.push([...walk.path]);
   return json;
+}
+
+/** A replacer that changes nothing, and adds what JSON loses to the walk's `losses`. */
+function lossFinder({ path, losses }: Walk): (this: object, key: string, json: unknown) => unknown {
+  /** The objects that are being serialized, outermost first. */
+  const open: { readonly key: string | number; readonly json: object }[] = [];
+  return function (name, json) {
+    while (open.length > 0 && open.at(-1)?.json !== this) open.pop();
+    const key = Array.isArray(this) ? Number(name) : name;
+    const type = losses.size < MAX_LOSSES ? lostTypeOf(json, this, name) : undefined;
+    if (type !== undefined) {
+      // The first key is the empty one that `JSON.stringify` gives its argument.
+      const keys = ["input", ...path, ...[...open.map((outer) => outer.key), key].slice(1)];
+      const field = pointerTo(keys.map((one) => (typeof one === "number" ? "*" : one)));
+      if (!losses.has(field)) losses.set(field, { type, path: keys.map(String) });
+    }
+    if (typeof json === "object" && json !== null) open.push({ key, json });
+    return json;
+  };
+}
+
+/** Names what an input would be refused for. `json` is a field of `parent`, after its `toJSON`. */
+function lostTypeOf(json: unknown, parent: object, key: string): string | undefined {
+  if (typeof json === "function" || typeof json === "symbol") return typeof json;
+  if (typeof json === "number") return Number.isFinite(json) ? undefined : `${json}`;
+  if (typeof json !== "object") return undefined;
+  try {
+    // A getter must run only once.
+    const given: unknown = Object.getOwnPropertyDescriptor(parent, key)?.value;
+    if (Buffer.isBuffer(given)) return "Buffer";
+    if (json === null) return given instanceof Date ? "invalid Date" : undefined;
+    if (Array.isArray(json)) return hasNamedFields(json) ? "named field of the list" : undefined;
+    if (hasOnlyFields(json)) return undefined;
+    return isPlainMap(json) ? "symbol key" : (lossOf(json)?.type ?? json.constructor.name);
+  } catch {
+    // A proxy can refuse to be inspected, although JSON reads it.
+    return undefined;
+  }
 }
 
 function spend(walk: Walk, bytes: number): void {
@@ -142,6 +193,9 @@ function hasOnlyFields(value: object): boolean {
   const isEnumerable = (key: symbol): boolean => ({}).propertyIsEnumerable.call(value, key);
   return !Object.getOwnPropertySymbols(value).some(isEnumerable);
 }
+
+const hasNamedFields = (list: readonly unknown[]): boolean =>
+  Number.isNaN(Number(Object.keys(list).at(-1) ?? 0));
 
 const isBoxed = (value: object): boolean =>
   value instanceof String || value instanceof Number || value instanceof Boolean;

@@ -17,10 +17,11 @@ import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
 import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
+import { checkStoredInput, warnOfLosses } from "../jobs/input-checks.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
 import { passedOverEvent } from "../model/events.ts";
-import { DEFAULT_INPUT_BYTES, encodeInput } from "../model/input.ts";
+import { DEFAULT_INPUT_BYTES, encodeInput, type InputLosses } from "../model/input.ts";
 import type { WorkSpec } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import type {
@@ -105,7 +106,7 @@ export async function applySchedule(
   { mustBeNew, dryRun, transaction }: ApplyOptions = { mustBeNew: false, dryRun: false },
 ): Promise<Edited | undefined> {
   const schedule = prepareSchedule(runtime, cronJob, namespace);
-  await runtime.definitions?.checkInput(cronJob.jobTemplate);
+  await checkStoredInput(runtime, schedule.work, schedule.template);
   const { identity, spec } = schedule;
   const applied = await runtime.store.editSchedule<Edited | undefined>(
     identity,
@@ -142,7 +143,8 @@ export function prepareSchedule(
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
-  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit)));
+  const losses: InputLosses = new Map();
+  const template = checkTemplate(storablePolicy(encodeInput(jobTemplate, limit, losses)));
   const { name } = declared;
   const identity = identityOf(namespace, name, isScheduleName(name) ? key : undefined);
   const spec = { ...declared, name: identity.name };
@@ -156,6 +158,7 @@ export function prepareSchedule(
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
   warnOfUnusedBackoff(runtime, definitions?.withDefaults(jobTemplate) ?? jobTemplate);
+  warnOfLosses(runtime, jobTemplate.work, losses);
   return { identity, spec, template, work: jobTemplate.work };
 }
 
