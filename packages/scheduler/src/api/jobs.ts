@@ -4,7 +4,13 @@ import { countJobs, listJobs } from "../inspect/list.ts";
 import { type JobDetails, type JobReports, jobDetails, jobReports } from "../inspect/views.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "../jobs/enqueue.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
-import { behindRequests, type Enqueued, insertJobs, lockOf } from "../jobs/insert.ts";
+import {
+  behindRequests,
+  type Enqueued,
+  insertJobs,
+  type SharedInserts,
+  sharedInserts,
+} from "../jobs/insert.ts";
 import { loadUnreserved, sendEvents } from "../jobs/transitions.ts";
 import {
   type BulkFilter,
@@ -36,7 +42,6 @@ import type { WorkByName } from "../model/handler-context.ts";
 import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
-import { batched } from "../runtime/batcher.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
 import { checkPart } from "../stores/custom/fallbacks.ts";
 import { mailboxOf } from "../stores/custom/mailbox.ts";
@@ -122,8 +127,8 @@ export function jobCalls<W extends WorkByName>(
   worker: () => Worker | undefined,
   readyNow?: (transaction: unknown) => Runtime | undefined,
   canceller: Canceller = createCanceller(),
+  shared: SharedInserts = sharedInserts(),
 ): JobCalls<W> & BatchCalls<W> {
-  let insertShared: ((record: JobRecord) => Promise<Enqueued | Promise<Enqueued>>) | undefined;
   return {
     async enqueue(job, options) {
       checkCallOptions("enqueue", options);
@@ -143,11 +148,7 @@ export function jobCalls<W extends WorkByName>(
         const [result] = await insertJobs(runtime, [record], { transaction });
         return viewOf(runtime, record, (await result) as Enqueued);
       }
-      insertShared ??= batched(
-        (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
-        lockOf,
-      );
-      return viewOf(runtime, record, await insertShared(record));
+      return viewOf(runtime, record, await shared.insert(runtime, record));
     },
     async enqueueMany(jobs, options) {
       checkCallOptions("enqueueMany", options);

@@ -7,6 +7,7 @@ import { earliest } from "../model/collections.ts";
 import { factsOf, newRecord, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import * as phase from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { bytesOf } from "../model/sizes.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
@@ -103,11 +104,12 @@ export function jobOperations(
 }
 
 export function batchedInsert(store: Store): JobOperations["insert"] {
-  return batched(async (jobs: readonly StoredJob[]) => {
+  const insert = async (jobs: readonly StoredJob[]): Promise<readonly boolean[]> => {
     const inserted = new Set((await store.insertJobs(jobs)).map(keyText));
     // Of two Jobs with the same key in one batch, only the first is new.
     return jobs.map((job) => inserted.delete(keyText(job)));
-  });
+  };
+  return batched(insert, { bytesOf, namesOf: (job) => [keyText(job)] });
 }
 
 /** A snapshot of a Job. It also carries private fields, so pass it back unchanged. */

@@ -74,5 +74,5 @@ export function edgesOf(
   });
 }
 
-const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
+export const dependencyKeys = (job: JobRecord): readonly JobKey[] =>
   (factsOf(job).after ?? []).map((id) => ({ namespace: job.namespace, id }));

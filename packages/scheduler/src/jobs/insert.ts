@@ -6,7 +6,9 @@ import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
+import { bytesOf } from "../model/sizes.ts";
 import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
+import { type Batcher, batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
@@ -14,6 +16,7 @@ import { internalOf } from "../stores/internal.ts";
 import { yieldToRequests } from "../stores/requests.ts";
 import type { Store } from "../stores/store.ts";
 import {
+  dependencyKeys,
   edgesOf,
   findUnknownDependencies,
   loadDependencies,
@@ -41,6 +44,27 @@ interface InsertContext {
 type Matches = readonly (readonly [request: JobRecord, existing: JobRecord])[];
 type Finder = (requests: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
 type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
+
+/** Stores the Jobs of concurrent calls without a transaction in shared statements. */
+export interface SharedInserts {
+  insert(runtime: Runtime, request: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
+  /** Resolves when the requests that now wait for a statement have been sent. */
+  flush(): Promise<void>;
+}
+
+export function sharedInserts(): SharedInserts {
+  let add: Batcher<JobRecord, Enqueued | Promise<Enqueued>> | undefined;
+  return {
+    insert(runtime, request) {
+      add ??= batched(
+        (records, isMixed) => insertJobs(runtime, records, { batch: isMixed ? "mixed" : "shared" }),
+        { lockOf, bytesOf, namesOf },
+      );
+      return add(request);
+    },
+    flush: async () => add?.flush(),
+  };
+}
 
 /**
  * Returns a result for each request, in order. Of equal ids or keys, only the first is stored. The
@@ -117,6 +141,13 @@ export function lockOf(job: JobRecord): string | undefined {
   if (job.flow?.uniqueKey !== undefined) return fullKey(job);
   return hasOwnId(job) ? keyText(job) : undefined;
 }
+
+/** The ids, the key and the group through which the order of two requests can matter. */
+const namesOf = (job: JobRecord): readonly string[] => [
+  ...[job, ...dependencyKeys(job)].map(keyText),
+  ...(job.flow?.uniqueKey === undefined ? [] : [fullKey(job)]),
+  ...(job.flow?.groupKey ? [job.flow.groupKey] : []),
+];
 
 /** The new Job, marked so that an earlier call in SQL keeps its id or key. */
 export const behindRequests = ({ store }: Runtime, job: JobRecord): JobRecord =>

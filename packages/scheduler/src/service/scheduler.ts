@@ -9,6 +9,7 @@ import { sender } from "../api/send.ts";
 import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
+import { sharedInserts } from "../jobs/insert.ts";
 import { createCanceller } from "../manage/canceller.ts";
 import type { JobHandlers, WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
@@ -90,7 +91,8 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const onCancelled = (): void => running?.worker.renewSoon();
   const schedules = scheduleCalls(open, works);
   const canceller = createCanceller();
-  const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller);
+  const inserts = sharedInserts();
+  const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller, inserts);
   const manage = manageCalls(open, onCancelled);
   const send = boundToTransaction(options.store, sender(open));
   const calls = {
@@ -159,7 +161,10 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
           stops += 1;
           handler.close();
           await Promise.all([stopping, running?.stop(drainMs)]);
-          await withinGrace(canceller.close(), options.graceSeconds);
+          await withinGrace(
+            Promise.all([canceller.close(), inserts.flush()]),
+            options.graceSeconds,
+          );
           running = undefined;
           const usedMs = Math.max(0, systemClock.elapsed() - drainEndsAt);
           // Before the store closes, because a listener may use the scheduler.
