@@ -132,7 +132,7 @@ async function failureOf(
   return {
     kind: "failed",
     namespace: last.job.namespace,
-    work: naming.workOf(last.job),
+    work: naming.workOf(job),
     ...(schedule === undefined
       ? { failedAt: isoText(endedAt ?? last.at) }
       : namesOf(schedule, group.hasUnlistedKeys)),

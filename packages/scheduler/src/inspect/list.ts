@@ -6,10 +6,13 @@ import { byKeyText, type JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
 import {
+  type FilterScan,
+  isCutBySize,
   isInScan,
   type JobFilter,
   type JobPosition,
-  type JobScan,
+  MAX_LIST_BYTES,
+  oversizeOf,
   type ScannedJobs,
 } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
@@ -59,31 +62,43 @@ export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<Jobs
     runtime,
     await resolveFilter(runtime, { ...query, limit }),
   );
-  const items = records.map((record) => listedJob(runtime.redactor?.job(record) ?? record));
+  const items: JobDetails[] = [];
+  // Each record is released once it is parsed, so that the page is not in memory twice.
+  for (let record = records.shift(); record !== undefined; record = records.shift()) {
+    items.push(listedJob(runtime.redactor?.job(record) ?? record));
+  }
   if (next === undefined) return { items };
   return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
 }
 
 type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };
 
-interface FindOptions extends Partial<Pick<JobScan, "order" | "after" | "createdUntil">> {
+interface FindOptions
+  extends Partial<Pick<FilterScan, "order" | "after" | "createdUntil" | "isBulk">> {
   /** How many Jobs may be read, whether they match or not. */
   readonly maxJobs?: number;
 }
 
-/** Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds. */
+interface FoundJobs extends ScannedJobs {
+  readonly records: JobRecord[];
+}
+
+/**
+ * Matching Jobs, unredacted, from a bounded read. A `limit` of `Infinity` returns all it finds.
+ * With that or `isBulk`, the result is bounded by all its bytes, and otherwise by `oversizeOf`.
+ */
 export async function findJobs(
   runtime: Runtime,
   query: FindQuery,
   options: FindOptions = {},
-): Promise<ScannedJobs> {
+): Promise<FoundJobs> {
   const { cursor, limit, unique, status } = query;
   const selection = selectionOf(runtime, query);
   if (unique === undefined) return scanJobs(runtime, query, selection, options);
   // An index finds the unfinished Jobs of a key, however old they are, so they come first.
   const isFirstPage = (cursor ?? options.after) === undefined;
   const holders = isFirstPage ? await findHolders(runtime, query, selection) : [];
-  if (status === "pending" || status === "running") return { records: holders };
+  if (status === "pending" || status === "running") return { records: [...holders] };
   const matches = (job: JobRecord): boolean =>
     isTerminalJob(job.status as JobStatus) && selection.matches(job);
   const rest = { ...query, limit: Math.max(0, limit - holders.length) };
@@ -117,25 +132,25 @@ async function scanJobs(
   { cursor, limit }: FindQuery,
   { scan, matches }: Selection,
   { maxJobs, ...bounds }: FindOptions,
-): Promise<ScannedJobs> {
+): Promise<FoundJobs> {
   const found: JobRecord[] = [];
   let after = cursor === undefined ? bounds.after : parseCursor(cursor);
   let size = Math.min(Number.isFinite(limit) ? limit + 1 : 100, maxJobs ?? Infinity);
   let jobsLeft = maxJobs ?? size + EXTRA_CANDIDATES;
   let bytesLeft = MAX_BYTES;
+  const isPage = Number.isFinite(limit) && !bounds.isBulk;
   while (size > 0) {
-    const page = await partsOf(runtime.store).manage.scan({
-      ...scan,
-      order: "desc",
-      ...bounds,
-      after,
-      limit: size,
-    });
-    await runtime.redactor?.prepare(page.records);
-    found.push(...page.records.filter(matches));
-    after = found.length > limit ? (found[limit - 1] ?? BEFORE_NEWEST) : page.next;
-    if (found.length > limit || page.records.length < size) break;
-    const bytes = sumOf(page.records, bytesOf);
+    const query = { ...scan, order: "desc", ...bounds, after, limit: size } as const;
+    let [count, bytes] = [0, 0];
+    for await (const { records, next } of scanInParts(runtime.store, query)) {
+      await runtime.redactor?.prepare(records);
+      found.push(...records.filter(matches));
+      count += records.length;
+      bytes += sumOf(records, lengthOf);
+      after = found.length > limit ? (found[limit - 1] ?? BEFORE_NEWEST) : next;
+      if (found.length > limit || !isPage) break;
+    }
+    if (found.length > limit || count < size) break;
     jobsLeft -= size;
     bytesLeft -= bytes;
     // Each scan with a hint may read many more Jobs than it returns.
@@ -145,7 +160,32 @@ async function scanJobs(
   return { records: found.slice(0, limit), next: after };
 }
 
-const bytesOf = ({ spec, history = "", result = "" }: JobRecord): number =>
+/** Continues a scan that the store has cut by size, until its `oversizeOf` reaches that bound. */
+async function* scanInParts(store: Store, query: FilterScan): AsyncGenerator<ScannedJobs> {
+  let { after, limit } = query;
+  let left = limit;
+  let oversize = 0;
+  for (;;) {
+    const { records, next } = await partsOf(store).manage.scan({ ...query, after, limit });
+    const end = records.findIndex((record) => {
+      oversize += oversizeOf(record);
+      return oversize >= MAX_LIST_BYTES;
+    });
+    // The first part is as long as the store wants.
+    const isTooLong = end >= 0 && left < query.limit;
+    yield isTooLong
+      ? { records: records.slice(0, end + 1), next: records[end] }
+      : { records, next };
+    left -= records.length;
+    const mayHaveMore = next !== undefined && (records.length === limit || isCutBySize(records));
+    if (end >= 0 || left <= 0 || !mayHaveMore) return;
+    after = next;
+    // A search also reads the Jobs that the store then leaves out for their size.
+    limit = Math.min(left, records.length);
+  }
+}
+
+const lengthOf = ({ spec, history = "", result = "" }: JobRecord): number =>
   spec.length + history.length + result.length;
 
 export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] {

@@ -4,6 +4,7 @@ import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import { unlockedOf } from "../stores/internal.ts";
+import { isCutBySize } from "../stores/listing.ts";
 import { heldKeys, latestRunKeys } from "./retention.ts";
 
 /** Runs are deleted in pages, and only so many at a time that other work does not wait long. */
@@ -74,7 +75,7 @@ async function deleteOldRuns(
       );
       if (free.length > 0) await store.saveJobs(free.map(removal));
       keep += old.length - free.length;
-      if (old.length < PAGE) break;
+      if (old.length < PAGE && !isCutBySize(old)) break;
     }
   }
 }

@@ -8,13 +8,14 @@ import { resolveFilter } from "../inspect/queue-names.ts";
 import { convertAll } from "../jobs/requests.ts";
 import { type PendingEvent, sendEvents } from "../jobs/transitions.ts";
 import { sumOf } from "../model/collections.ts";
-import { readJob } from "../model/job-state.ts";
+import { parentOf, readJob } from "../model/job-state.ts";
 import { isDue } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
+import { loadableBatches } from "../stores/internal.ts";
 import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
@@ -48,8 +49,10 @@ export async function promoteMatching(runtime: Runtime, given: BulkFilter): Prom
   return changeMatching(runtime, filter, "asc", promoting(runtime, filter));
 }
 
-export const deleteMatching = async (runtime: Runtime, given: BulkFilter): Promise<number> =>
-  changeMatching(runtime, await resolveFilter(runtime, given), "asc", deleting(runtime, given));
+export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
+  const filter = await resolveFilter(runtime, given);
+  return changeMatching(runtime, filter, "asc", deletingInParts(runtime, given));
+}
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
 export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
@@ -71,7 +74,12 @@ export async function cancelMatching(runtime: Runtime, given: BulkFilter): Promi
 
 export type BulkVerb = "retry" | "cancel" | "promote" | "delete";
 
-const CHANGES = { retry: retrying, cancel: cancelling, promote: promoting, delete: deleting };
+const CHANGES = {
+  retry: retrying,
+  cancel: cancelling,
+  promote: promoting,
+  delete: deletingInParts,
+};
 
 /**
  * Changes one batch of Jobs. The caller keeps the cursor, so it can show progress and stop, and any
@@ -110,7 +118,7 @@ export async function bulkStep(
     return step(sumOf(Object.values(counts), Number), next);
   }
   const limit = dryRun ? Infinity : BATCH;
-  const { records, next } = await findJobs(runtime, { ...query, limit }, { order });
+  const { records, next } = await findJobs(runtime, { ...query, limit }, { order, isBulk: true });
   // A dry run of retries cannot follow unique keys from one step to the next.
   if (dryRun && verb === "retry") return step(records.length, next);
   return step(await CHANGES[verb](runtime, query)(records), next);
@@ -128,7 +136,7 @@ async function changeMatching(
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
   const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
   if (newest === undefined) return 0;
-  const bounds = { order, createdUntil: newest.createdAt };
+  const bounds = { order, createdUntil: newest.createdAt, isBulk: true };
   // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
   const query = { ...filter, needsWholeGroup: true };
   let limit = BATCH;
@@ -194,6 +202,22 @@ async function withoutAwaited(
 function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf): Change {
   return async (records) =>
     dryRun ? writesOf(records, writeOf).length : rewriteJobs(store, records, writeOf);
+}
+
+/** A deletion also loads the parents of its Jobs, which can be much larger than those. */
+function deletingInParts(runtime: Runtime, filter: BulkFilter): Change {
+  const remove = deleting(runtime, filter);
+  const removeInParts: Change = async (records) => {
+    const parents = records.flatMap((child) => {
+      const id = parentOf(child)?.id;
+      return id === undefined ? [] : { namespace: child.namespace, id };
+    });
+    if ((await loadableBatches(runtime.store, parents)).length <= 1) return remove(records);
+    const middle = records.length >> 1;
+    const count = await removeInParts(records.slice(0, middle));
+    return count + (await removeInParts(records.slice(middle)));
+  };
+  return removeInParts;
 }
 
 /** A reserved Job may have started, so it is cancelled only once that is known. */

@@ -1,5 +1,6 @@
 // What is read or written for many Jobs at once is bounded by its bytes as well as by its count.
 
+import { isChild } from "./job-state.ts";
 import type { JobRecord, JobWrite } from "./records.ts";
 
 /** The most that one statement writes for unrelated calls or Jobs, unless one alone has more. */
@@ -12,9 +13,11 @@ const sizeOf = (text: string | undefined): number =>
 export const bytesOf = ({ spec, run, history, result }: JobRecord): number =>
   sizeOf(spec) + sizeOf(run) + sizeOf(history) + sizeOf(result);
 
-/** An update does not send the spec again. */
-const writtenBytesOf = ({ next, followUp }: JobWrite): number =>
-  sizeOf(next?.history) + sizeOf(next?.result) + (followUp ? bytesOf(followUp) : 0);
+/** An update does not send the spec again. A deleted child can leave its result to its parent. */
+function writtenBytesOf({ before, next, followUp }: JobWrite): number {
+  if (next === undefined) return isChild(before) ? sizeOf(before.result) : 0;
+  return sizeOf(next.history) + sizeOf(next.result) + (followUp ? bytesOf(followUp) : 0);
+}
 
 /** The writes in order, in parts of up to `MAX_WRITE_BYTES`. There is at least one part. */
 export function splitWrites(writes: readonly JobWrite[]): readonly (readonly JobWrite[])[] {

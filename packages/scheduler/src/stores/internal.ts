@@ -15,7 +15,7 @@ import {
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
-import { MAX_LARGE_BYTES } from "./listing.ts";
+import { MAX_LIST_BYTES } from "./listing.ts";
 import type { QueuedCount, RetryWindow } from "./monitor.ts";
 import type { RequestStore } from "./requests.ts";
 import type { Store } from "./store.ts";
@@ -42,7 +42,7 @@ export interface InternalStore {
   dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
-  /** Those of the Jobs whose specs are above the default limit, with their sizes. */
+  /** Those of the Jobs that are too large for a list's statement, with their `bytesOf`. */
   largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
   /** Present where Jobs can be enqueued from SQL. */
   readonly requests?: RequestStore | undefined;
@@ -194,7 +194,7 @@ export async function unlockedOf(
 }
 
 /**
- * The items in batches whose Jobs can be loaded together, however large their inputs are. Without
+ * The items in batches whose Jobs can be loaded together, however large they are. Without
  * `maxItems`, the items of one Job stay in one batch.
  */
 export async function loadableBatches<T extends JobKey>(
@@ -203,12 +203,12 @@ export async function loadableBatches<T extends JobKey>(
   maxItems = items.length,
 ): Promise<readonly (readonly T[])[]> {
   const keys = [...byKeyText(items).values()];
-  const mayExceed = keys.length * MAX_INPUT_BYTES > MAX_LARGE_BYTES;
+  const mayExceed = keys.length * MAX_INPUT_BYTES > MAX_LIST_BYTES;
   const large = (mayExceed && (await internalOf(store).largeSizes?.(keys))) || [];
   const batchOf = new Map<string, number>();
   let total = 0;
   for (const job of large) {
-    batchOf.set(keyText(job), Math.floor(total / MAX_LARGE_BYTES));
+    batchOf.set(keyText(job), Math.floor(total / MAX_LIST_BYTES));
     total += job.bytes;
   }
   const bySize = groupBy(items, (item) => `${batchOf.get(keyText(item)) ?? 0}`);

@@ -6,6 +6,7 @@ import { DEFAULT_INPUT_BYTES } from "../model/input.ts";
 import { parentOf } from "../model/job-state.ts";
 import { isDue } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
+import { bytesOf } from "../model/sizes.ts";
 
 // What a store can be asked for, and what it lists.
 
@@ -21,7 +22,7 @@ export interface JobFilter {
   readonly except?: readonly string[] | undefined;
   /**
    * The store may omit each Job's history, result, worker and times other than its creation, and
-   * return an empty object for a spec above 256 KiB.
+   * return an empty object for a spec above 16 KiB.
    */
   readonly omitsAttempts?: boolean | undefined;
   readonly limit: number;
@@ -153,6 +154,8 @@ export interface FilterScan extends JobScan {
   readonly works?: readonly string[] | undefined;
   /** Only the Jobs that were, or were not, queued and due at that time. */
   readonly due?: { readonly isDue: boolean; readonly at: Instant } | undefined;
+  /** The caller goes on to the last Job, so a search may return large Jobs unsearched. */
+  readonly isBulk?: boolean | undefined;
 }
 
 export interface ScannedJobs {
@@ -161,18 +164,21 @@ export interface ScannedJobs {
   readonly next?: JobPosition | undefined;
 }
 
-/** A list of Jobs from a SQL database ends early once its large specs have this size. */
-export const MAX_LARGE_BYTES = 24 * 2 ** 20;
-
-/** The size of a spec that only `maxInputBytes` allows, and 0 for any other. */
-export function largeBytesOf({ spec }: JobRecord): number {
-  const bytes = spec.length * 3 > DEFAULT_INPUT_BYTES ? Buffer.byteLength(spec) : 0;
-  return bytes > DEFAULT_INPUT_BYTES ? bytes : 0;
-}
+/** A list of Jobs from a SQL database ends early once its records have this size. */
+export const MAX_LIST_BYTES = 24 * 2 ** 20;
 
 /** Whether a list may have ended early because of its size. */
 export const isCutBySize = (records: readonly JobRecord[]): boolean =>
-  sumOf(records, largeBytesOf) >= MAX_LARGE_BYTES;
+  sumOf(records, bytesOf) >= MAX_LIST_BYTES;
+
+/**
+ * The size of a spec that only `maxInputBytes` allows, and 0 for any other. Only these count in a
+ * page that a program gets, because it may take a short page for the last.
+ */
+export function oversizeOf({ spec }: JobRecord): number {
+  const bytes = spec.length * 3 > DEFAULT_INPUT_BYTES ? Buffer.byteLength(spec) : 0;
+  return bytes > DEFAULT_INPUT_BYTES ? bytes : 0;
+}
 
 /** Whether the Job meets the conditions of a scan, apart from its hint and position. */
 export function isInScan(job: JobRecord, query: Partial<FilterScan>): boolean {

@@ -13,7 +13,7 @@ import type {
 } from "./exchange.ts";
 import { fairnessOf, SHARE, shareOf, withOffers } from "./fairness.ts";
 import type { FlowTransaction, WorkerRecord } from "./flow.ts";
-import { MAX_LARGE_BYTES } from "./listing.ts";
+import { MAX_LIST_BYTES } from "./listing.ts";
 import {
   type Candidate,
   hasDueJobs,
@@ -103,7 +103,7 @@ export async function claimQueues(
     slots: request.slots,
     ahead: request.ahead,
     bytes: request.aheadBytes ?? Infinity,
-    leaseBytes: MAX_LARGE_BYTES,
+    leaseBytes: MAX_LIST_BYTES,
   };
   const claim = { request, now, free };
   const queues: QueueClaim[] = [];

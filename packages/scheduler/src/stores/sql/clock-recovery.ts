@@ -4,13 +4,14 @@
 
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import type { JobRecord } from "../../model/records.ts";
 import { rewoundDelay } from "../../model/writes.ts";
+import type { Row } from "../database.ts";
 import { isCutBySize } from "../listing.ts";
 import { emitter, type StoreWarning } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
+import { jobOf } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 
 /** The clocks of several machines are never exactly equal. */
@@ -62,11 +63,12 @@ export function clockRecovery(
   const rewindDelays = async (work: string, lane: string): Promise<void> => {
     let after: readonly unknown[] = [now(), "", ""];
     for (;;) {
-      const page = await readListed(database, await run(sql.listDelayed, [work, lane, ...after]));
+      const rows = await run(sql.listDelayed, [work, lane, ...after]);
+      const page = await readListed(database, rows);
       const writes = page.flatMap((record) => rewoundDelay(record, now(), SKEW_MS) ?? []);
       if (writes.length > 0) await jobs.saveJobs(writes);
-      if (page.length < PAGE && !isCutBySize(page)) return;
-      const { dueAt, namespace, id } = page.at(-1) as JobRecord;
+      if (rows.length < PAGE && !isCutBySize(page)) return;
+      const { dueAt, namespace, id } = page.at(-1) ?? jobOf(rows.at(-1) as Row);
       after = [dueAt, namespace, id];
     }
   };

@@ -2,10 +2,12 @@ import { compare } from "../../model/collections.ts";
 import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
+import { splitWrites } from "../../model/sizes.ts";
 import { claimMethods } from "../claim-methods.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
+import { oversizeOf } from "../listing.ts";
 import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
 import type { Store } from "../store.ts";
@@ -44,12 +46,23 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     if (hasAwaited || writes.some(mayAddNotice))
       void database.notify("jobs", undefined, [HAS_NOTICES]);
   };
-  const exchange: Exchange = async (request) => {
+  const exchangeOnce: Exchange = async (request) => {
     const result = await driver.exchange(request);
     announce(request.writes);
     const woken = result.queues.flatMap(({ wakes = [] }) => wakes);
     if (woken.length > 0) void database.notify("jobs", undefined, woken);
     return result;
+  };
+  /** Each part has the started successors, because no lease may end before its successor's. */
+  const exchange: Exchange = async (request) => {
+    const parts = splitWrites(request.writes);
+    if (parts.length === 1) return exchangeOnce(request);
+    const stored: boolean[] = [];
+    for (const writes of parts.slice(0, -1)) {
+      stored.push(...(await exchangeOnce({ ...request, writes, queues: [] })).stored);
+    }
+    const last = await exchangeOnce({ ...request, writes: parts.at(-1) ?? [] });
+    return { ...last, stored: [...stored, ...last.stored] };
   };
   const waitingWorks: Store["waitingWorks"] = (except = []) =>
     select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]);
@@ -60,12 +73,16 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     async reserveJobs(this: Store | undefined, request, isShort) {
       return this?.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
     },
-    async saveJobs(writes) {
-      let hasAwaited = false;
-      const written = await saveJobs(database, sql, driver, writes, () => {
-        hasAwaited = true;
-      });
-      announce(writes, hasAwaited);
+    async saveJobs(all) {
+      let written: readonly JobKey[] = [];
+      for (const writes of splitWrites(all)) {
+        let hasAwaited = false;
+        const keys = await saveJobs(database, sql, driver, writes, () => {
+          hasAwaited = true;
+        });
+        announce(writes, hasAwaited);
+        written = written.concat(keys);
+      }
       return written;
     },
   } satisfies Partial<Store>;
@@ -107,7 +124,12 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       of === "waiting"
         ? claims.nextDueAt(works)
         : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
-    listJobs: async (filter) => readListed(database, await run(...newestJobs(database, filter))),
+    async listJobs(filter) {
+      const rows = await run(...newestJobs(database, filter));
+      const isListed = ({ status }: JobRecord): boolean =>
+        filter.only !== "failed" || status === "failed";
+      return readListed(database, rows, { isListed, sizeOf: oversizeOf });
+    },
     waitingWorks: (except = []) =>
       select<WaitingWork>(run, sql.waitingOrRequested, [JSON.stringify(except)]),
   } satisfies Partial<Store>;
@@ -181,7 +203,9 @@ export async function writeJobs(
   onAwaited?: () => void,
 ): Promise<readonly JobKey[]> {
   const changed = writes.filter(({ next }) => next !== undefined);
-  const removed = writes.flatMap(({ before, next }) => (next === undefined ? before : []));
+  const removed = writes.flatMap(({ before, next }) =>
+    next === undefined ? { ...before, history: undefined, result: undefined } : [],
+  );
   const updated = changed.length === 0 ? [] : await run(sql.update, [writeRows(changed)]);
   const deleted = removed.length === 0 ? [] : await run(sql.remove, [updateRows(removed)]);
   const rows = updated.concat(deleted);

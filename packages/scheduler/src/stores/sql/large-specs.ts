@@ -1,58 +1,111 @@
-// With `maxInputBytes`, a page of Jobs could fill the heap. So a statement that lists Jobs leaves
-// out each spec above the default limit, and those are then read one by one, up to a bound.
+// A page of Jobs could fill the heap. So a statement that lists Jobs leaves out the spec, facts,
+// history and result of each large one, and those are then read by key, up to a bound.
 
 import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
-import type { JobKey, JobRecord } from "../../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { bytesOf } from "../../model/sizes.ts";
 import type { Row } from "../database.ts";
 import type { InternalStore } from "../internal.ts";
-import { largeBytesOf, MAX_LARGE_BYTES } from "../listing.ts";
+import { MAX_LIST_BYTES } from "../listing.ts";
 import { select } from "./builder.ts";
 import type { SqlDatabase } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 
-/** A condition on a Job's spec. `octet_length` measures it without reading it. */
-export const isLarge = (spec = "j.spec"): string =>
-  `octet_length(${spec}) > ${DEFAULT_INPUT_BYTES}`;
+/** A Job above this size is large. A thousand smaller ones stay below `MAX_LIST_BYTES`. */
+export const LARGE_BYTES = 16 * 1024;
+/** One statement reads large Jobs until they have this size. */
+const READ_BYTES = 8 * 2 ** 20;
+
+/** `bytesOf` the Job `j`. `octet_length` measures a value without reading it. */
+const BYTES = `(octet_length(j.spec) + coalesce(octet_length(j.run), 0)
+  + coalesce(octet_length(j.history), 0) + coalesce(octet_length(j.result), 0))`;
+
+const columnsWithout = (isOmitted: string): string =>
+  `${JOB_COLUMNS.replace(
+    /j\.(spec|run|history|result)\b/g,
+    `case when ${isOmitted} then null else j.$1 end as $1`,
+  )}, ${BYTES} as bytes`;
 
 /** The select list that `readListed` reads, for the table alias `j`. */
-export const LISTED_COLUMNS = /* @__PURE__ */ JOB_COLUMNS.replace(
-  "j.spec",
-  `case when ${/* @__PURE__ */ isLarge()} then null else j.spec end as spec`,
+export const LISTED_COLUMNS = /* @__PURE__ */ columnsWithout(`${BYTES} > ${LARGE_BYTES}`);
+
+/** The same for a list that is bounded by `oversizeOf`. */
+export const PAGE_COLUMNS = /* @__PURE__ */ columnsWithout(
+  `octet_length(j.spec) > ${DEFAULT_INPUT_BYTES}`,
 );
 
 /** The select list for `JobFilter.omitsAttempts`. */
 export const COLUMNS_WITHOUT_ATTEMPTS = `
   j.namespace, j.id, j.version, j.work, j.status, j.run, j.schedule_uid, j.created_at,
-  case when ${/* @__PURE__ */ isLarge()} then '{}' else j.spec end as spec`;
+  case when octet_length(j.spec) > ${LARGE_BYTES} then '{}' else j.spec end as spec`;
 
-export function largeSizesReader({ run, table, rows }: SqlDatabase): InternalStore["largeSizes"] {
-  const text = `select j.namespace, j.id, octet_length(j.spec) as bytes from ${rows(JOB_KEY)} i
-    join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"
-    where ${isLarge()}`;
-  return (keys) => select<JobKey & { bytes: number }>(run, text, [keyRows(keys)]);
+const byKeys = ({ table, rows }: SqlDatabase): string => `${rows(JOB_KEY)} i
+  join ${table("jobs")} j on j.namespace = i."namespace" and j.id = i."id"`;
+
+export function largeSizesReader(database: SqlDatabase): InternalStore["largeSizes"] {
+  const text = `select j.namespace, j.id, ${BYTES} as bytes from ${byKeys(database)}
+    where ${BYTES} > ${LARGE_BYTES}`;
+  return (keys) => select<JobKey & { bytes: number }>(database.run, text, [keyRows(keys)]);
 }
 
-/** The Jobs of the rows, up to the one that reaches `MAX_LARGE_BYTES`, without deleted ones. */
+interface ListOptions {
+  /** Whether a large Job that has changed since it was listed stays, in its new state. */
+  readonly isListed?: (current: JobRecord) => boolean;
+  readonly sizeOf?: (record: JobRecord) => number;
+}
+
+/**
+ * The Jobs of the rows, up to the one that reaches `MAX_LIST_BYTES`. A large Job is left out if it
+ * was deleted meanwhile, and by default also if it has changed.
+ */
 export async function readListed(
-  { run, table }: SqlDatabase,
+  database: SqlDatabase,
   rows: readonly Row[],
+  { isListed, sizeOf = bytesOf }: ListOptions = {},
 ): Promise<readonly JobRecord[]> {
-  // The spec may be newer than its row. A write then fails on the row's old version.
-  const readSpec = `select spec from ${table("jobs")}
-    where namespace = $1 and id = $2 and created_at + 0 = $3`;
   const records: JobRecord[] = [];
+  let large: ReadonlyMap<Row, JobRecord | undefined> = new Map();
   let bytes = 0;
-  for (const row of rows) {
-    if (row.spec !== null) {
-      records.push(jobOf(row));
-      continue;
+  for (const [index, row] of rows.entries()) {
+    if (row.spec === null && !large.has(row)) {
+      const next = firstLarge(rows.slice(index), Math.min(READ_BYTES, MAX_LIST_BYTES - bytes));
+      large = await readLarge(database, next, isListed);
     }
-    const [found] = await run(readSpec, [row.namespace, row.id, row.created_at]);
-    if (found === undefined) continue;
-    const record = jobOf({ ...row, ...found });
+    const record = row.spec === null ? large.get(row) : jobOf(row);
+    if (record === undefined) continue;
     records.push(record);
-    bytes += largeBytesOf(record);
-    if (bytes >= MAX_LARGE_BYTES) break;
+    bytes += sizeOf(record);
+    if (bytes >= MAX_LIST_BYTES) break;
   }
   return records;
+}
+
+/** The large ones among the rows, up to the row that reaches `maxBytes`. */
+function firstLarge(rows: readonly Row[], maxBytes: number): readonly Row[] {
+  const found: Row[] = [];
+  let bytes = 0;
+  for (const row of rows) {
+    if (row.spec === null) found.push(row);
+    bytes += row.bytes as number;
+    if (bytes >= maxBytes) break;
+  }
+  return found;
+}
+
+async function readLarge(
+  database: SqlDatabase,
+  rows: readonly Row[],
+  isListed: ListOptions["isListed"],
+): Promise<ReadonlyMap<Row, JobRecord | undefined>> {
+  const text = `select ${JOB_COLUMNS} from ${byKeys(database)}`;
+  const found = byKeyText((await database.run(text, [keyRows(rows.map(jobOf))])).map(jobOf));
+  const complete = (listed: JobRecord): JobRecord | undefined => {
+    const current = found.get(keyText(listed));
+    if (current?.createdAt !== listed.createdAt) return undefined;
+    if (current.version !== listed.version) return isListed?.(current) ? current : undefined;
+    // A lease changes without the version, and the list has selected the Job by its old one.
+    const { spec, run, history, result } = current;
+    return { ...listed, spec, run, history, result };
+  };
+  return new Map(rows.map((row) => [row, complete(jobOf(row))]));
 }

@@ -6,6 +6,7 @@ import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
+import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 const OCCURRENCE: Columns = [
@@ -31,7 +32,7 @@ export function listMethods(database: SqlDatabase) {
     },
     async listOldRuns({ scheduleUid, outcome, keep, limit }) {
       const values = [scheduleUid, Number(outcome === "succeeded"), limit, keep];
-      return (await run(sql.listOldRuns, values)).map(jobOf);
+      return readListed(database, await run(sql.listOldRuns, values));
     },
     async listSuccesses(occurrences) {
       const latestFirst = occurrences.toSorted((a, b) => b.lastAt - a.lastAt);
@@ -104,7 +105,7 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
      * $2 is 1 for successes and 0 for others, $3 the limit, and $4 how many are kept. PostgreSQL
      * would rewrite a comparison with `false` so that it no longer matches `jobs_history`.
      */
-    listOldRuns: `select ${JOB_COLUMNS}
+    listOldRuns: `select ${LISTED_COLUMNS}
       from ${table("jobs")} j
       where schedule_uid = $1 and (case when status = 'succeeded' then 1 else 0 end) = $2
         and ${IS_FINISHED} and not ${IS_CLAIMED} and ${outcomeHold?.allows() ?? "true"}

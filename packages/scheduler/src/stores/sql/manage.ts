@@ -1,8 +1,11 @@
 import { sumOf } from "../../model/collections.ts";
+import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
+import type { JobRecord } from "../../model/records.ts";
 import type { Statement } from "../database.ts";
 import {
   type FilterScan,
   isCutBySize,
+  isInScan,
   type JobFilter,
   type JobPosition,
   type ManageStore,
@@ -11,7 +14,13 @@ import {
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
-import { COLUMNS_WITHOUT_ATTEMPTS, isLarge, LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import {
+  COLUMNS_WITHOUT_ATTEMPTS,
+  LARGE_BYTES,
+  LISTED_COLUMNS,
+  PAGE_COLUMNS,
+  readListed,
+} from "./large-specs.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */
@@ -41,11 +50,20 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const source = await sourceOf(database, query);
       const [row] = query.hint === undefined ? [] : await run(...endOfSearch(source, query));
       const end = row as JobPosition | undefined;
-      const rows = await run(...listJobs(source, query, end));
-      const records = await readListed(database, rows);
-      if (isCutBySize(records)) return { records, next: records.at(-1) };
-      const last = rows[query.limit - 1];
-      return { records, next: last ? jobOf(last) : end };
+      let records: readonly JobRecord[] = [];
+      let { after } = query;
+      // Repeats only to replace large Jobs that have left the list while it was read.
+      for (;;) {
+        const limit = query.limit - records.length;
+        const rows = await run(...listJobs(source, { ...query, after, limit }, end));
+        const isListed = (job: JobRecord): boolean => isInScan(job, query);
+        records = records.concat(await readListed(database, rows, { isListed }));
+        if (isCutBySize(records)) return { records, next: records.at(-1) };
+        const last = rows[limit - 1];
+        if (last === undefined) return { records, next: end };
+        if (records.length === query.limit) return { records, next: records.at(-1) };
+        after = jobOf(last);
+      }
     },
   };
 }
@@ -86,7 +104,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
     ],
   ]);
   const index = only === "failed" ? dialect.indexedBy("jobs_failed") : "";
-  const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : LISTED_COLUMNS;
+  const columns = omitsAttempts ? COLUMNS_WITHOUT_ATTEMPTS : PAGE_COLUMNS;
   const text = `select ${columns} from ${only === "active" ? claimed : jobs} j ${index}
         ${query.text}
         order by created_at desc, id desc limit $${query.values.length + 1}
@@ -170,6 +188,9 @@ function conditionsOf(source: Source, query: FilterScan, end: JobPosition | unde
   const [oldest, newest] = order === "asc" ? [after, end] : [end, after];
   const position = `(created_at + 0, id ${source.bytewise}, namespace)`;
   const text = `(id || spec || coalesce(history, '')) ${source.bytewise}`;
+  const isUnsearched = query.isBulk
+    ? `octet_length(spec) + coalesce(octet_length(history), 0) > ${LARGE_BYTES}`
+    : `octet_length(spec) > ${DEFAULT_INPUT_BYTES}`;
   const isDue = "coalesce(due_at <= ? and worker is null, false)";
   return where(parent ? "true" : indexPredicate(source, query), [
     // This comes first, because a source may repeat it with $1.
@@ -190,9 +211,9 @@ function conditionsOf(source: Source, query: FilterScan, end: JobPosition | unde
     ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
     [`${position} ${later} (?, ?, ?)`, after?.createdAt, after?.id, after?.namespace],
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
-    // Large specs are left to the caller, whose read is bounded in bytes.
+    // Large Jobs are left to the caller, whose read is bounded in bytes.
     [
-      `case when ${isLarge("spec")} then true
+      `case when ${isUnsearched} then true
         else ${source.strpos}(lower(${text}), ?) > 0 end`,
       hint,
     ],

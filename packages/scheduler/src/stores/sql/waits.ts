@@ -89,8 +89,11 @@ export function sqlWaits(
       });
       return { rows: rows as readonly ChildRow[], bytes: Number(found[0]?.bytes ?? 0) };
     },
-    unfinished: async ({ namespace, id }, exceptPrefix, limit) =>
-      readListed(database, await run(sql.unfinished, [namespace, id, exceptPrefix, limit])),
+    async unfinished({ namespace, id }, exceptPrefix, limit) {
+      const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit]);
+      // An empty list would say that no child is left, also beyond the limit.
+      return readListed(database, rows, { isListed: () => true });
+    },
     async outcome(parent, call) {
       const [row] = await run(sql.entry, [...identity(parent), "outcome", call]);
       return row?.value as string | undefined;

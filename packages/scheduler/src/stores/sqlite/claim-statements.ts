@@ -55,7 +55,7 @@ const isForOthers = (offered: Offered): string => `(group_key <> ''
 
 export function pickStatements() {
   const candidate = `work, group_key as "groupKey", priority, due_at as "dueAt", rowid as seq,
-    octet_length(spec) as bytes`;
+    octet_length(spec) + coalesce(octet_length(history), 0) as bytes`;
   const ofGroups = (offered: Offered) => ({
     /** For a worker that lacks some handlers. It returns turns for others only if unmarked. */
     ownTurns: `select group_key as "groupKey", ${isForOthers(offered)} as "isForOthers"
