@@ -1,3 +1,4 @@
+import { summarizeError } from "./error-summary.ts";
 import type { Attention } from "./responses.ts";
 
 /** The parts of a status message. They hold users' text, which the caller must escape. */
@@ -8,7 +9,7 @@ export interface AttentionText {
   readonly summary: string;
   /** `exit code 3`, or empty. */
   readonly exit: string;
-  /** The first line of the message. */
+  /** The message on one line. */
   readonly detail: string;
 }
 
@@ -51,11 +52,10 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     container: `failed ${span}`,
   };
   const name = schedule ?? (count === 1 ? jobId : undefined);
-  const [detail = ""] = item.message.split("\n");
   return {
     subject: name ?? (work === "" ? `${total} Jobs` : formatWork(work)),
     summary: summaries[item.condition ?? item.kind],
     exit: item.exitCode ? `exit code ${item.exitCode}` : "",
-    detail,
+    detail: summarizeError(item.message),
   };
 }

@@ -1,4 +1,4 @@
-import { type Attention, describeAttention, formatCount } from "@mesh/views";
+import { type Attention, describeAttention, formatCount, summarizeError } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
 import { cancel, retry, runAgain, runAllMissed, runMissed } from "../api/actions.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
@@ -89,7 +89,7 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
   const [{ kind, condition, namespace, scheduleName, lastAt, error, message }] = members;
   const [isOpen, setOpen] = useState(false);
   const keys = `${countIsExact ? "" : "at least "}${countOf(members.length, "key")}`;
-  const [detail = ""] = message.split("\n");
+  const detail = summarizeError(message);
   const jobs = members.flatMap(({ jobId: id }) => (id === undefined ? [] : [{ namespace, id }]));
   const isOverdue = condition === "overdue";
   const time = (at: string): string => occurrenceTime(Date.parse(at), context.now, false);

@@ -1,5 +1,5 @@
 import { isTimeZone } from "@mesh/cron";
-import { formatDuration, type RunRow, type ScheduleRow } from "@mesh/views";
+import { formatDuration, type RunRow, type ScheduleRow, summarizeError } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { retry, runAgain } from "../api/actions.ts";
 import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
@@ -100,7 +100,7 @@ function RunAction({ run, hasQueue }: { readonly run: RunRow; readonly hasQueue:
 
 function whyOf(run: RunRow): string {
   const { message, outcome, why, origin, attempts = 0 } = run;
-  if (message !== undefined) return message.split("\n")[0] ?? "";
+  if (message !== undefined) return summarizeError(message);
   if (outcome !== "create") return why;
   const how = { trigger: "triggered", rerun: "rerun", backfill: "backfilled" }[
     origin.split(":")[0] as string

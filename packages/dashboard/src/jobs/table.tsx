@@ -1,4 +1,4 @@
-import type { About, JobRow } from "@mesh/views";
+import { type About, type JobRow, summarizeError } from "@mesh/views";
 import { useNow } from "../api/connection.ts";
 import type { JobFilter } from "../api/job-filter.ts";
 import { FailedDependency, WaitingJobs } from "../components/dependents.tsx";
@@ -48,7 +48,7 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
   const { hasQueue } = about;
   const { namespace, id, work, group, status, inputPreview } = job;
   // A Job that has succeeded keeps the message of its last failed attempt.
-  const error = status === "succeeded" ? undefined : job.message?.split("\n", 1)[0];
+  const error = status === "succeeded" ? undefined : job.message && summarizeError(job.message);
   const [event, at] = latestEvent(job, now);
   return (
     <tr>

@@ -13,6 +13,7 @@ import {
 import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
+import { summarizeError } from "@mesh/views";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
@@ -210,7 +211,10 @@ async function explainRun(
   const attempts = countAttempts(read);
   const last = [...tasks].reverse().find(({ finishedAt }) => finishedAt !== undefined);
   const reason = state.reason === "deadlineExceeded" ? undefined : last?.failureReason;
-  const cause = [reason && explainCause(reason, read), last?.message?.split("\n")[0]]
+  const cause = [
+    reason && explainCause(reason, read),
+    last?.message && summarizeError(last.message),
+  ]
     .filter(Boolean)
     .join(": ");
   const detail = cause === "" ? "" : `: ${cause}`;

@@ -9,6 +9,7 @@ import {
   isTerminalTask,
 } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
+import { summarizeError } from "@mesh/views";
 import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
 import { explainCause, isLossMessage } from "./losses.ts";
 import type { JobRecord, ScheduleKey, ScheduleRecord } from "./records.ts";
@@ -131,14 +132,15 @@ export function jobEvents(
   const exitCode = ended?.exitCode || undefined;
   const facts = { attempt, ...(exitCode ? { exitCode } : {}), ...(reason ? { reason } : {}) };
   const base = { at, namespace, jobId: id, work: spec.work, ...facts };
-  const firstLine = reason?.split("\n")[0] ?? (exitCode && `exit code ${exitCode}`);
+  const summary =
+    reason === undefined ? exitCode && `exit code ${exitCode}` : summarizeError(reason);
   // A handler that its deadline aborts often throws an error that does not say so.
   const hidesDeadline =
     ended?.failureReason === "deadlineExceeded" &&
     job.reason !== "deadlineExceeded" &&
-    !String(firstLine).includes("deadline");
+    !String(summary).includes("deadline");
   const deadline = hidesDeadline ? `: ${explainJobReason("deadlineExceeded")}` : "";
-  const cause = firstLine === undefined ? "" : `${deadline}: ${firstLine}`;
+  const cause = summary === undefined ? "" : `${deadline}: ${summary}`;
   const attempts = countAttempts(state);
   if (isRetry) {
     const willRetry = startWindowMs(state) > 0;

@@ -13,6 +13,17 @@ export function exitCodeOf(error: unknown, fallback = 1): number {
   }
 }
 
+/** The HTTP status of a thrown value, in the places where clients put it. */
+export const statusOf = (error: unknown): number | undefined =>
+  [error, fieldOf(error, "response"), fieldOf(error, "cause")]
+    .map(ownStatusOf)
+    .find((status) => status !== undefined);
+
+function ownStatusOf(holder: unknown): number | undefined {
+  const status = fieldOf(holder, "status") ?? fieldOf(holder, "statusCode");
+  return typeof status === "number" ? status : undefined;
+}
+
 const STACK_FRAMES = 8;
 /** How many nested errors are visited, and how many items of one array or object are shown. */
 const MAX_VISITS = 200;
@@ -70,7 +81,13 @@ function describe(value: unknown, label: string, indent: string): readonly strin
   }
   if (typeof fieldOf(value, "message") === "string") {
     const fields = fieldsOf(value, 1, [...DESCRIBED, ...(isPlain(value) ? [] : bulkyKeys(value))]);
-    if (fields !== "") lines.push(`${indent}  ${fields}`);
+    // The response itself is not stored, and its status may be all that tells two errors apart.
+    const status = ownStatusOf(value) ?? ownStatusOf(fieldOf(value, "response"));
+    const lacksStatus = status !== undefined && !`${lines[0]}${fields}`.includes(`${status}`);
+    const all = lacksStatus
+      ? `{ status: ${status}${fields ? `,${fields.slice(1)}` : " }"}`
+      : fields;
+    if (all !== "") lines.push(`${indent}  ${all}`);
   }
   return lines;
 }

@@ -1,4 +1,5 @@
 import { startWindowMs } from "@mesh/jobs/deadlines";
+import { summarizeError } from "@mesh/views";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";
 import { jobEvent } from "../model/events.ts";
@@ -7,7 +8,7 @@ import { decodeInput } from "../model/input.ts";
 import { readJob } from "../model/job-state.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { JobRecord } from "../model/records.ts";
-import { fieldOf, headlineOf } from "../model/thrown.ts";
+import { fieldOf, messageOf } from "../model/thrown.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -84,7 +85,7 @@ function guarded(
   call: () => Promise<void>,
 ): Promise<void> {
   return inNeutralContext(call).catch((error: unknown) => {
-    const cause = headlineOf(error).message;
+    const cause = summarizeError(messageOf(error));
     const message = `${hook} of ${record.work} failed for ${record.id}: ${cause}`;
     emit(jobEvent("job.problem", record, { at: store.now(), message }));
   });

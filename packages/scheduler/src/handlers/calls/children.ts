@@ -3,6 +3,7 @@
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
+import { summarizeError } from "@mesh/views";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
@@ -251,7 +252,9 @@ function failureOf({ label }: Given, failed: NonNullable<Decided["failed"]>): Er
   const { id, status, index, error = "" } = failed;
   const ending = status === "cancelled" ? "was cancelled" : "failed";
   // Of a failure further down the tree, only the first cause is repeated.
-  const [line] = error.replace(/^ChildFailedError: .*?\]\) failed: /, "").split("\n", 1);
+  const line = summarizeError(
+    error.replace(/^ChildFailedError: .*?\]\) failed: (.*)[\s\S]*/, "$1"),
+  );
   const cause = error === "it was cancelled" ? "" : `: ${line}`;
   const message = `${label}: the child ${id} (jobs[${index}]) ${ending}${cause}`;
   return new ChildFailedError(message, { childId: id, index, cause: errorFrom(error) });

@@ -2,7 +2,7 @@
 // and hold until the handler itself fails or snoozes, because such a handler wants another try.
 
 import { quote } from "@mesh/input";
-import { isSameError, statusOf } from "../../model/error-pattern.ts";
+import { isSameError } from "../../model/error-pattern.ts";
 import {
   copyError,
   decodeError,
@@ -10,7 +10,7 @@ import {
   errorClasses,
   noCopy,
 } from "../../model/replayed-error.ts";
-import { fieldOf } from "../../model/thrown.ts";
+import { fieldOf, statusOf } from "../../model/thrown.ts";
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { rateLimitOf } from "../attempt/rate-limit.ts";
 import { RetryAfterError } from "../attempt/retry-after.ts";
