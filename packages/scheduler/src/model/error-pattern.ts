@@ -111,34 +111,38 @@ function withoutData(line: string, spec: string): string {
 
 const CODE = /^(?:[A-Z\d]{1,5}|\d\.\d\.\d+)$/;
 const CODE_WORDS =
-  "error|https?|smtp|status|code|errno|sqlstate|returned|responded|with|fehler|erreur|código|" +
+  "error|https?|smtp|status|code|errno|sqlstate|returned|responded|fehler|erreur|código|" +
   "エラー|コード|ステータス|错误|錯誤|码|碼|오류|코드|ошибка|код|статус";
 const BEFORE_CODE = new RegExp(String.raw`(?:${CODE_WORDS})[^\p{L}\d]{0,3}$`, "iu");
 /** The statuses that HTTP and SMTP really use. Without a sign of data, such a number is one. */
 const STATUS = /^(?:4(?:0\d|1[0-8]|2[1-9]|31|5[0-4]|99)|5(?:0[0-8]|1[01]|2\d|3[05]|5[0-4]))$/;
 /** As in `503 Service Unavailable`. */
 const REASON_PHRASE = /^ [A-Z][a-z]/;
-const DATA_WORDS =
-  "id|no|number|after|of|order|user|customer|invoice|item|row|line|job|account|record|port";
+const DATA_WORDS = "id|no|number|order|user|customer|invoice|item|row|line|job|account|record|port";
 const BEFORE_DATA = new RegExp(
-  String.raw`(?:[#/$€£¥№]|\b(?:${DATA_WORDS})\W{1,2}|注文|订单|番号)$`,
+  String.raw`(?:[#/$€£¥№]|\b(?:${DATA_WORDS})\W{1,2}|\d of |注文|订单|番号)$`,
   "i",
 );
 const UNIT = /^ ?(?:(?:ms|s|sec\w*|min\w*|bytes|[kmg]i?b|rows|items)\b|[秒件円元%])/i;
 
 const NAME_WITH_DIGIT = /^(?:S3|EC2|IPv[46]|(?:utf|UTF)-?8|\w+Error)$/;
-/** As in E11000, ORA-00001, HTTP_402 or http-503. */
-const CODE_TOKEN =
-  /^(?:E|ORA-|\w*(?:HTTP|ERR|ERROR|STATUS|CODE|http|status|code)[-_:]?|[A-Z_]+_(?=[45]\d\d$))\d+$/;
+/** As in E11000, P2002, ORA-00001, HTTP_402 or http-503. */
+const CODE_TOKENS = [
+  /^(?:E\d+|P\d{4}|ORA-\d+|[A-Z_]+_[45]\d\d)$/,
+  /^\w*(?:HTTP|ERR|ERROR|STATUS|CODE|http|status|code)[-_:]?\d+$/,
+];
 const WORD = /^(?:\p{Lu}+|\p{Lu}?\p{Ll}+(?:\p{Lu}\p{Ll}{2,})*)$/u;
+/** An e-mail address, a host or a file name. */
+const ADDRESS = /@|\.(?:[a-z]{2,3}|internal|local|example|cloud|json|xlsx)$|\.[a-z\d-]+:\d+$/;
 
 /** Keeps the words around an id, as in `order_123`, and replaces an address or a time whole. */
 function maskToken(token: string): string {
-  if (NAME_WITH_DIGIT.test(token) || CODE_TOKEN.test(token)) return token;
+  if (NAME_WITH_DIGIT.test(token) || CODE_TOKENS.some((code) => code.test(token))) return token;
   // An id without a digit is recognized only after its prefix, as in cus_NffrFeUfNVxHib.
   if (!/[\p{Nd}@]/u.test(token))
     return token.replace(/(?<=^[a-z]+_)[A-Za-z]{12,}$/, (id) => (WORD.test(id) ? id : "*"));
-  if (/[.:@]/.test(token)) return "*";
+  if (ADDRESS.test(token)) return "*";
+  if (/[.:]/.test(token)) return token.replace(/[^.:]+/g, maskToken).replace(/\*(?:\W+\*)+/g, "*");
   const segments = token.split(/([-_]+)/);
   const isId = (segment: string, index: number): boolean => index % 2 === 0 && !WORD.test(segment);
   const [first, last] = [segments.findIndex(isId), segments.findLastIndex(isId)];

@@ -83,7 +83,8 @@ function describe(value: unknown, label: string, indent: string): readonly strin
     const fields = fieldsOf(value, 1, [...DESCRIBED, ...(isPlain(value) ? [] : bulkyKeys(value))]);
     // The response itself is not stored, and its status may be all that tells two errors apart.
     const status = ownStatusOf(value) ?? ownStatusOf(fieldOf(value, "response"));
-    const lacksStatus = status !== undefined && !`${lines[0]}${fields}`.includes(`${status}`);
+    const lacksStatus =
+      status !== undefined && !new RegExp(`\\b${status}\\b`).test(`${lines[0]} ${fields}`);
     const all = lacksStatus
       ? `{ status: ${status}${fields ? `,${fields.slice(1)}` : " }"}`
       : fields;
