@@ -11,7 +11,6 @@ import type {
   WorkDefinition,
 } from "../model/handler.ts";
 import type { WorkByName } from "../model/handler-context.ts";
-import { decodeInput, encodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
@@ -146,10 +145,7 @@ export function definitionsOf(
       }
       const schema = own.described.get(job.work)?.input;
       if (schema === undefined) return undefined;
-      // The handler will get what is stored, so that is what the schema must accept.
-      const limit = { maxBytes: MAX_INPUT_BYTES, of: `a Job for ${job.work}` };
-      const stored = decodeInput(encodeInput({ input: job.input }, limit));
-      const subject = { work: job.work, field: "input", value: stored.input };
+      const subject = { work: job.work, field: "input", value: job.input };
       const output = parseValue(schema, subject, refusal);
       return output instanceof Promise ? output : undefined;
     },

@@ -171,7 +171,7 @@ async function* scanInParts(store: Store, query: FilterScan): AsyncGenerator<Sca
       oversize += oversizeOf(record);
       return oversize >= MAX_LIST_BYTES;
     });
-    // The first part is as long as the store wants.
+    // The store has already bounded the first part, so only later parts are cut.
     const isTooLong = end >= 0 && left < query.limit;
     yield isTooLong
       ? { records: records.slice(0, end + 1), next: records[end] }

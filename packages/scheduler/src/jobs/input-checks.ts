@@ -24,7 +24,7 @@ export function warnOfLosses({ emit, store }: Runtime, work: string, losses: Inp
   }
 }
 
-/** `Definitions.checkInput` for the JSON of a spec or template, so that no `toJSON` runs again. */
+/** Checks the input in the JSON of a spec or template, because that is what the handler gets. */
 export function checkStoredInput(
   { definitions }: Runtime,
   work: string,

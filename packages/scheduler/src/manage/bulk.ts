@@ -39,6 +39,9 @@ const BATCH = 500;
 /** Changes a batch. Returns how many of its Jobs changed, or would in a dry run. */
 type Change = (records: readonly JobRecord[]) => Promise<number>;
 
+/** A finished Job that a deletion has left, because an ancestor needs it. */
+type SparedJob = Pick<JobRecord, "namespace" | "id" | "version">;
+
 export async function retryMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, { ...given, status: "failed" } as const);
   return changeMatching(runtime, filter, "asc", retrying(runtime, filter));
@@ -51,7 +54,20 @@ export async function promoteMatching(runtime: Runtime, given: BulkFilter): Prom
 
 export async function deleteMatching(runtime: Runtime, given: BulkFilter): Promise<number> {
   const filter = await resolveFilter(runtime, given);
-  return changeMatching(runtime, filter, "asc", deletingInParts(runtime, given));
+  const spared = new Map<string, SparedJob>();
+  const remove = deletingInParts(runtime, filter, spared);
+  let count = await changeMatching(runtime, filter, "asc", remove);
+  // A child with its parent's creation time may have come in an earlier batch than the parent.
+  for (let before = 0; count > before && spared.size > 0; ) {
+    before = count;
+    for (const keys of await loadableBatches(runtime.store, [...spared.values()], BATCH)) {
+      const jobs = await runtime.store.loadJobs(keys);
+      count += await remove(
+        jobs.filter((job) => spared.get(keyText(job))?.version === job.version),
+      );
+    }
+  }
+  return count;
 }
 
 /** Cancels waiting Jobs first and from the back, so that no cancellation lets another one start. */
@@ -109,8 +125,9 @@ export async function bulkStep(
       query.works ??
       query.isDue ??
       (status === "failed" ? (since ?? until) : undefined)) === undefined;
-  // A count by status cannot tell which Jobs are not due yet, or which have dependents.
-  const skipsSome = verb === "promote" || (verb === "delete" && status === "failed");
+  // A count by status cannot tell which Jobs are not due yet, or which others still need.
+  const mayBeNeeded = status === "failed" || status === "cancelled";
+  const skipsSome = verb === "promote" || (verb === "delete" && mayBeNeeded);
   if (dryRun && isIndexed && !skipsSome) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
@@ -169,7 +186,8 @@ function promoting(runtime: Runtime, filter: BulkFilter): Change {
   return rewriting(runtime, filter, (job) => promotion(job, runtime.store.now()));
 }
 
-function deleting(runtime: Runtime, filter: BulkFilter): Change {
+/** Keeps `allSpared` up to date, by key. */
+function deleting(runtime: Runtime, filter: BulkFilter, allSpared: Map<string, SparedJob>): Change {
   const remove = rewriting(runtime, filter, deletion);
   const counted = new Set<string>();
   return async (records) => {
@@ -184,6 +202,9 @@ function deleting(runtime: Runtime, filter: BulkFilter): Change {
       if (filter.dryRun) for (const job of free.filter(hasFailed)) counted.add(keyText(job));
       left = [...spared.keys()];
     }
+    for (const job of records) allSpared.delete(keyText(job));
+    for (const { namespace, id, version } of left)
+      allSpared.set(keyText({ namespace, id }), { namespace, id, version });
     return count;
   };
 }
@@ -205,8 +226,12 @@ function rewriting({ store }: Runtime, { dryRun }: BulkFilter, writeOf: WriteOf)
 }
 
 /** A deletion also loads the parents of its Jobs, which can be much larger than those. */
-function deletingInParts(runtime: Runtime, filter: BulkFilter): Change {
-  const remove = deleting(runtime, filter);
+function deletingInParts(
+  runtime: Runtime,
+  filter: BulkFilter,
+  spared = new Map<string, SparedJob>(),
+): Change {
+  const remove = deleting(runtime, filter, spared);
   const removeInParts: Change = async (records) => {
     const parents = records.flatMap((child) => {
       const id = parentOf(child)?.id;

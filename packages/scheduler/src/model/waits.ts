@@ -45,7 +45,7 @@ export function wakeUp(job: JobRecord, now: Instant): JobWrite {
 export const placeOf = (job: JobRecord, now: Instant): Instant =>
   Math.min(placeInQueue(readJob(job), factsOf(job).startAt), now);
 
-/** The write with that place for its Job, if it leaves the Job due. */
+/** Gives the Job its earlier place in the queue, if the write leaves it due. */
 export function keepingPlace(write: JobWrite | undefined, now: Instant): JobWrite | undefined {
   if (write?.next === undefined || (dueAtOf(write.next) ?? Infinity) > now) return write;
   return { ...write, next: { ...write.next, dueAt: placeOf(write.next, now) } };

@@ -8,7 +8,7 @@ import type { JobKey, JobRecord } from "../model/records.ts";
 import type { JobDataEntry } from "./job-data.ts";
 import type { ChildRow } from "./waits.ts";
 
-/** No tree is deeper. Reused ids could lead in a circle. */
+/** The maximum depth of a tree. It also stops a cycle that reused ids can form. */
 export const MAX_ANCESTORS = 33;
 
 /**

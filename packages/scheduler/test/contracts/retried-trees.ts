@@ -8,8 +8,9 @@ const DAY = 86_400;
 /**
  * The Job `root` has failed because of its child `south`. Its other child begins a chain of
  * `depth` cancelled regions, whose last one has charged `a` and `b`, and had yet to charge `c`.
+ * By creation time and id, `others` cancelled Jobs lie between the regions and the root.
  */
-export async function failedTree(storeAt: StoreAt, depth: number) {
+export async function failedTree(storeAt: StoreAt, depth: number, others = 0) {
   let now = START;
   let isDown = true;
   const charges: unknown[] = [];
@@ -43,6 +44,8 @@ export async function failedTree(storeAt: StoreAt, depth: number) {
     }
   };
   await scheduler.enqueue({ work: "root", id: "root" });
+  for (let n = 0; n < others; n += 1)
+    await scheduler.cancel((await scheduler.enqueue({ work: "charge", id: `ri-${n}` })).id);
   await pass(0, 60, 0);
   const ids = async () => (await scheduler.jobs()).items.map(({ id }) => id).sort();
   /** Returns the root's result. Each item is a customer with the number of its charge. */
@@ -96,11 +99,14 @@ export function retriedTreesContract(name: string, storeAt: StoreAt): void {
 
     it("is deleted whole by a call that also matches its root, as a dry run says", async () => {
       const { scheduler, ids } = await failedTree(storeAt, 3);
-      const filter = { search: "o" };
-      const planned = await scheduler.deleteMany({ ...filter, dryRun: true });
-      expect(await scheduler.deleteMany(filter)).toEqual(planned);
-      await scheduler.deleteMany({});
-      expect([planned.count >= 5, await ids()]).toEqual([true, []]);
+      const counts = [await scheduler.deleteMany({ dryRun: true }), await scheduler.deleteMany({})];
+      expect([counts, await ids()]).toEqual([[{ count: 8 }, { count: 8 }], []]);
+    });
+
+    it("is also deleted whole if its root comes in a later batch", async () => {
+      const { scheduler, ids } = await failedTree(storeAt, 3, 500);
+      const counts = [await scheduler.deleteMany({ dryRun: true }), await scheduler.deleteMany({})];
+      expect([counts, await ids()]).toEqual([[{ count: 508 }, { count: 508 }], []]);
     });
 
     it("loses its leaves to retention once no retry can reach them", async () => {

@@ -1,9 +1,11 @@
 // Setups in which a store opens and runs Jobs, but can lose them or expose them to other roles.
 
+import { isStoreError } from "../../model/errors.ts";
+import type { Row } from "../database.ts";
 import type { StoreWarning } from "../notifications.ts";
 import { quoteName } from "../sql/builder.ts";
+
 import type { Calls } from "./calls.ts";
-import { noRowsIfDenied } from "./errors.ts";
 import { schedulerMigrations } from "./migrations/list.ts";
 import { PUBLIC_CALLS } from "./migrations/routines.ts";
 
@@ -61,7 +63,11 @@ export async function hostingWarnings(
   const functions = PUBLIC_CALLS.map(qualified);
   const [{ version, roles } = {}] = await calls
     .withSession(({ runBare }) => runBare(INSPECTION, [schema, tables, functions]))
-    .catch(noRowsIfDenied);
+    // A role or a lookalike that cannot read these catalogs can still run Jobs.
+    .catch((error): readonly Row[] => {
+      if (isStoreError(error) && error.code === "unreachable") throw error;
+      return [];
+    });
   const warnings: StoreWarning[] = [];
   // Older releases of PGlite name only their compiler.
   if (/PGlite|Emscripten/.test(String(version)) && !isSingleClient) warnings.push(SHARED_SESSION);

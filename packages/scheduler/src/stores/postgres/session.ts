@@ -71,7 +71,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     } catch (failure) {
       isBroken = true;
       // A ping that is slow or cancelled does not make an outage of an ordinary error.
-      return severityOf(failure) !== "ERROR";
+      return severityOf(failure) === undefined || isFatal(failure);
     }
   };
   const classify = async (error: unknown): Promise<never> => {

@@ -12,7 +12,7 @@ import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
-import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 /** The clocks of several machines are never exactly equal. */
 const SKEW_MS = 1_000;

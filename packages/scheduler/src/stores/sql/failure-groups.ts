@@ -3,7 +3,7 @@ import type { IndexedFailureGroup, InternalStore } from "../internal.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
-import { COLUMNS_WITHOUT_ATTEMPTS } from "./large-specs.ts";
+import { COLUMNS_WITHOUT_ATTEMPTS } from "./large-jobs.ts";
 
 const CURSOR: Columns = [
   ["indexKey", "index_key", "text"],

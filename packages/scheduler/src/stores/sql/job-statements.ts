@@ -11,7 +11,7 @@ import {
 import type { SqlDialect } from "./dialect.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { JOB_COLUMNS, JOB_KEY, JOB_UPDATE, JOB_WRITE } from "./job-rows.ts";
-import { LISTED_COLUMNS } from "./large-specs.ts";
+import { LISTED_COLUMNS } from "./large-jobs.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 

@@ -24,7 +24,7 @@ import {
   updateOf,
 } from "./job-rows.ts";
 import { type JobStatements, jobStatements } from "./job-statements.ts";
-import { readListed } from "./large-specs.ts";
+import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
 import { readConverted } from "./requested.ts";
 
@@ -53,7 +53,10 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     if (woken.length > 0) void database.notify("jobs", undefined, woken);
     return result;
   };
-  /** Each part has the started successors, because no lease may end before its successor's. */
+  /**
+   * Sends large writes in parts. Each part carries `started`, so that successors are leased before
+   * their predecessors' leases end.
+   */
   const exchange: Exchange = async (request) => {
     const parts = splitWrites(request.writes);
     if (parts.length === 1) return exchangeOnce(request);

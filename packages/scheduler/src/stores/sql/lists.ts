@@ -6,7 +6,7 @@ import type { Store } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
-import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { LEDGER_FIELDS, SCHEDULE_FIELDS } from "./schedule-statements.ts";
 
 const OCCURRENCE: Columns = [

@@ -20,7 +20,7 @@ import {
   LISTED_COLUMNS,
   PAGE_COLUMNS,
   readListed,
-} from "./large-specs.ts";
+} from "./large-jobs.ts";
 import { where } from "./lists.ts";
 
 /** No index covers a search, so one scan reads the text of at most this many Jobs. */

@@ -16,7 +16,7 @@ import { INDEX_ORDER, select } from "./builder.ts";
 import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { WORK } from "./job-rows.ts";
-import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
 const ROLLUP: Columns = [
   ["stepMs", "step_ms", "int"],

@@ -4,7 +4,7 @@ import type { Store } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
-import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
 /** The size of a page that is left to the caller as a whole. */

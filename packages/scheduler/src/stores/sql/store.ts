@@ -11,7 +11,7 @@ import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
-import { largeSizesReader } from "./large-specs.ts";
+import { largeSizesReader } from "./large-jobs.ts";
 import { dueSchedulesReader, listMethods } from "./lists.ts";
 import { sqlManage } from "./manage.ts";
 import { refusedJobsReader, sqlMonitor } from "./monitor.ts";

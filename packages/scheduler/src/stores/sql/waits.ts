@@ -15,7 +15,7 @@ import { entryValues } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows } from "./jobs.ts";
-import { LISTED_COLUMNS, readListed } from "./large-specs.ts";
+import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { sqlMailbox } from "./mailbox.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
