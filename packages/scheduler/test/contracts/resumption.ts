@@ -199,6 +199,18 @@ function errors(storeAt: StoreAt): void {
     expect((await run(1))?.result).toContain("invoice");
   });
 
+  it("can be the PermanentError of a race's loser that comes after a rate limit", async () => {
+    const mail = failsOnce(new RateLimitError({ seconds: 60 }));
+    const card = () => setTimeout(50).then(() => Promise.reject(new PermanentError("blocked")));
+    const { run } = await worldOf(storeAt, async ({ step }) => {
+      const paid = await Promise.any([step("card", card), step("invoice", () => "invoice")]);
+      await step("mail", mail);
+      return paid;
+    });
+    await run();
+    expect((await run(1))?.result).toBe("invoice");
+  });
+
   it("is followed by the result of a step that the handler has repeated itself", async () => {
     const charge = failsOnce(new Error("declined"));
     const { run, send } = await worldOf(storeAt, async ({ step, receive }) => {

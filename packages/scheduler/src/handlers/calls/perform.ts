@@ -6,7 +6,7 @@ import { asMeshStep, isInHandler, isInStep } from "../../model/handler-frame.ts"
 import { inScope, unseen } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
 import { SNOOZE } from "../attempt/attempt.ts";
-import { callsIn, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
+import { callsIn, isRace, plainAwaitsIn, racesOf, useOf } from "./awaits.ts";
 import type { Call, CallControl, Condition, Ready } from "./call.ts";
 import { afterNextPoll, changed, MAX_ABANDONED_MS, throwFrom } from "./call-loop.ts";
 import {
@@ -87,8 +87,10 @@ async function perform(
     outcomes.hasSnoozed ||= error === SNOOZE;
     const isUnawaited =
       run.phase === "returned" ? useOf(item.node) === "unused" : run.phase !== "running";
-    if (isUnawaited && isPermanentError(error) && !hasGotSuspension(run, item))
-      outcomes.late ??= { error, mayBeCaught: [...item.node.users].some(({ into }) => !into) };
+    const joins = [...item.node.users].map(({ into }) => into);
+    const hasLost = joins.length > 0 && joins.every((into) => into?.isSettled && isRace(into));
+    if (isUnawaited && !hasLost && isPermanentError(error) && !hasGotSuspension(run, item))
+      outcomes.late ??= { error, mayBeCaught: joins.includes(undefined) };
     if (isStopping(run) && !item.isReplayed && useOf(item.node) !== "dropped")
       outcomes.isStopped = true;
     item.handOver = () => {
