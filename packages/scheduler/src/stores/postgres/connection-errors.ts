@@ -56,7 +56,7 @@ const PERMANENT_CAUSES: readonly PermanentCause[] = [
     "enable TLS on the server, or connect without it: sslmode=disable, and no ssl option",
   ],
   [
-    /^(ERR_OSSL|ERR_SSL_\w*(PROTOCOL|VERSION|HANDSHAKE_FAILURE|KEY|CIPHER))/,
+    /^(ERR_OSSL|ERR_SSL_\w*(PROTOCOL|VERSION|HANDSHAKE_FAILURE|KEY|CIPHER)|EPROTO .*SSL)/,
     "failed",
     "check the pool's TLS options, and that the server supports their versions and ciphers",
   ],
