@@ -16,7 +16,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createClient } from "@mesh/protocol";
 import pg from "pg";
-import { partition, rideOut } from "../dist/index.js";
+import { judgeDeadlines, partition, rideOut } from "../dist/index.js";
 import { startWorld } from "./world.mjs";
 
 const IMAGE = `busybox@sha256:${"0123456789abcdef".repeat(4)}`;
@@ -143,9 +143,20 @@ async function outages(world, { mesh, folder, random }) {
     await pause(ms);
     for (const server of servers) server.start();
   };
-  const results = [await rideOut(witness("no-server"), withoutServers)];
-  if (world.database) {
-    results.push(await rideOut(witness("no-database"), () => world.database.stall(ms)));
+  const withoutLinks = async () => {
+    await Promise.all([...world.links.values()].map((link) => link.cut()));
+    await pause(ms);
+    await Promise.all([...world.links.values()].map((link) => link.restore()));
+  };
+  const kinds = { "no-server": withoutServers, "no-links": withoutLinks };
+  if (world.database) kinds["no-database"] = () => world.database.stall(ms);
+  const results = [];
+  for (const [name, outage] of Object.entries(kinds)) {
+    let late = [];
+    const withDeadlines = async () => {
+      late = await judgeDeadlines(witness(name), outage);
+    };
+    results.push([...(await rideOut(witness(name), withDeadlines)), ...late]);
   }
   if (world.links.size > 1) results.push(await partition(witness("partition"), world.links));
   return results;

@@ -26,6 +26,38 @@ export async function rideOut(
   return job.status === "succeeded" ? [] : [`${witness.name} did not survive its outage`];
 }
 
+/** Long enough for the start of four Jobs on a busy machine, and shorter than an outage. */
+const DEADLINE_SECONDS = 10;
+
+/**
+ * For each kind of deadline, one Job ends as `outage` begins and one just after its deadline. Their
+ * reports arrive after the outage, and only the late ones fail.
+ */
+export async function judgeDeadlines(
+  witness: Witness,
+  outage: () => Promise<void>,
+): Promise<readonly string[]> {
+  const cases = ["activeDeadlineSeconds", "attemptDeadlineSeconds"].flatMap((field) =>
+    [false, true].map((isLate) => {
+      const name = `${witness.name}-${field.replace(/D.*/, "")}-${isLate ? "late" : "in-time"}`;
+      return { ...witness, name, isLate, policy: { [field]: DEADLINE_SECONDS } };
+    }),
+  );
+  const scriptOf = (isLate: boolean): string =>
+    isLate ? `sleep ${DEADLINE_SECONDS + 1}` : 'while [ -e "$FILE" ]; do sleep 0.2; done; sleep 1';
+  const started = await Promise.all(
+    cases.map((one) => start(one, scriptOf(one.isLate), one.policy)),
+  );
+  await Promise.all([outage(), ...started.map(({ file }) => rm(file))]);
+  const broken = cases.map(async (one) => {
+    const { job, tasks } = await reached(one, ({ job }) => job.completedAt !== undefined);
+    const outcome = job.reason === "deadlineExceeded" ? job.reason : tasks[0]?.failureReason;
+    const isRight = one.isLate ? outcome === "deadlineExceeded" : job.status === "succeeded";
+    return isRight ? [] : [`${one.name} has ${job.status}, with the reason ${outcome}`];
+  });
+  return (await Promise.all(broken)).flat();
+}
+
 /** The attempt on a partitioned node has stopped before its retry starts on another. */
 export async function partition(
   witness: Witness,

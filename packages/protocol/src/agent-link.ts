@@ -14,7 +14,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  * The version of these messages that this release's agent understands. Agents refuse unknown
  * fields, so the server sends those of a later version only to a node that has registered with it.
  */
-export const AGENT_PROTOCOL = 6;
+export const AGENT_PROTOCOL = 7;
 
 /** Since version 5, an agent sends a heartbeat at least this often, however long its lease is. */
 export const HEARTBEAT_MS = 7_500;
@@ -86,6 +86,10 @@ export const heartbeatRequestSchema = v.strictObject({
   status: nodeStatusSchema,
   /** The results of the lease's `deleteClaims`. Version 3. */
   deletedClaims: v.optional(list(v.strictObject({ id: name, error: v.optional(text) }), 100)),
+  /** When it was sent, on the server's clock. It may arrive much later. Version 7. */
+  serverTime: v.optional(instant),
+  /** Tasks that may have ended by then, and whose end the server may not know yet. Version 7. */
+  endingTasks: v.optional(list(name, 10_000)),
 });
 
 /**
@@ -217,6 +221,8 @@ export const reportSchema = v.variant("kind", [
     taskId: name,
     report: taskReport,
     output: v.optional(text),
+    /** When the task started or ended, on the server's clock. Version 7. */
+    serverTime: v.optional(instant),
   }),
   v.strictObject({
     kind: v.literal("run"),
@@ -295,6 +301,8 @@ export const taskAssignmentSchema = v.strictObject({
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
   /** Its run's starting deadline has passed, so an agent must not begin it now. Version 4. */
   isLate: v.optional(v.boolean()),
+  /** A deadline may pass before the next heartbeat is due, so one is wanted now. Version 7. */
+  isDeadlineNear: v.optional(v.boolean()),
   desiredStatus: v.picklist(["running", "removed"]),
   work: v.strictObject({
     image: name,
@@ -352,6 +360,10 @@ export const leaseSchema = v.strictObject({
   ),
   /** The ids of open runs that the agent must stop, until it has reported their end. Version 6. */
   cancelRuns: v.optional(v.array(name)),
+  /** The server's clock. The agent continues it with its elapsed time. Version 7. */
+  serverTime: v.optional(instant),
+  /** When a heartbeat is wanted, because a task's deadline may pass then. Version 7. */
+  nextDeadlineAt: v.optional(instant),
 });
 
 /**

@@ -1,14 +1,15 @@
 import type { JobSpec } from "@mesh/jobs";
 import { isPastStartDeadline } from "@mesh/jobs/deadlines";
-import type { TaskAssignment } from "@mesh/protocol";
+import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { limitsOf, unsupportedFields } from "../model/agent-features.ts";
+import { limitsOf, SERVER_TIME_SINCE, unsupportedFields } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
+import { earliestDeadline } from "../nodes/deadlines.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
 
@@ -55,9 +56,13 @@ export async function assignmentsOf(
     const assignment = assignmentOf(record, state, { spec, secrets });
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
     const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
-    const isLate = isPastStartDeadline(state, fleet.scheduler.now());
+    const now = fleet.scheduler.now();
+    const isLate = isPastStartDeadline(state, now);
     const fourth = protocol >= 4 ? withVersion4(third, spec, isLate) : third;
-    assignments.push(protocol >= 5 ? withVersion5(fourth, spec, variables) : fourth);
+    const fifth = protocol >= 5 ? withVersion5(fourth, spec, variables) : fourth;
+    const isDeadlineNear =
+      protocol >= SERVER_TIME_SINCE && earliestDeadline(state, now) < now + 2 * HEARTBEAT_MS;
+    assignments.push(isDeadlineNear ? { ...fifth, isDeadlineNear } : fifth);
   }
   return assignments;
 }

@@ -23,6 +23,7 @@ import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
 import { jobEvent } from "../model/job-views.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
+import { deadlinesUntil } from "../nodes/deadlines.ts";
 import { nodeEvent } from "../nodes/registry.ts";
 import { noteClaimData } from "../resources/claims.ts";
 
@@ -62,9 +63,10 @@ async function acceptTaskReports(
       const { namespace, work } = transition.record;
       await noteClaimData(fleet, { namespace, node }, demandOf(work).claims);
     }
-    const sent = await fleet.scheduler.jobs.transition(wanted.map(({ transition }) => transition));
-    left = wanted.flatMap(({ report, transition }, i) => {
-      const done = sent[i];
+    const all = wanted.flatMap(({ deadlines, transition }) => [...deadlines, transition]);
+    const sent = await fleet.scheduler.jobs.transition(all);
+    left = wanted.flatMap(({ report, transition }) => {
+      const done = sent[all.indexOf(transition)];
       updateCache(fleet, transition.record, done?.record);
       if (done === undefined) return [report];
       emitStopped(fleet, node, transition, done);
@@ -91,13 +93,21 @@ function emitStopped(
   feed.emit(jobEvent(record, "attempt.stopped", `has stopped on node ${node}`, { node }));
 }
 
+interface ReportedTransition {
+  readonly report: TaskReport;
+  /** Applies the deadlines that had passed when the task ended. */
+  readonly deadlines: readonly JobTransition[];
+  readonly transition: JobTransition;
+}
+
 /** The reports as events of their Jobs. */
 async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskReport[]) {
-  const at = fleet.scheduler.now();
+  const now = fleet.scheduler.now();
   const taskIds = reports.map(({ taskId }) => taskId);
   const jobs = await jobsOfTasks(fleet, node, taskIds);
-  return reports.flatMap((report): readonly { report: TaskReport; transition: JobTransition }[] => {
-    const { taskId, report: taskReport } = report;
+  return reports.flatMap((report): readonly ReportedTransition[] => {
+    const { taskId, report: taskReport, serverTime } = report;
+    const at = Math.min(serverTime ?? now, now);
     const { job, index } = parseTaskId(taskId);
     const record = jobs.get(keyText(job));
     if (record === undefined) return [];
@@ -116,7 +126,10 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
       const cause = isNodeError && task.startedAt === undefined ? { isWorkerError: true } : {};
       const reported = { type: "taskReported", taskId: task.id, at, ...taskReport, ...cause };
       const event = parseJobEvent(reported);
-      return [{ report, transition: { record, state, event } }];
+      const endsAttempt = isTerminalTask(taskReport.status) && !isTerminalTask(task.actualStatus);
+      const isTimed = endsAttempt && serverTime !== undefined;
+      const deadlines = isTimed ? deadlinesUntil({ record, state }, at) : [];
+      return [{ report, deadlines, transition: { record, state, event } }];
     } catch {
       // Acknowledge it anyway, or the agent would resend it forever and block later reports.
       const text = `reports ${taskReport.status} of task ${taskId}, whose Job cannot be read`;

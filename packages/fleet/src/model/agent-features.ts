@@ -34,6 +34,9 @@ export const SECRET_VARIABLES_SINCE = 5;
 /** The first protocol version in which a module's step can have secrets and be cancelled. */
 export const STEP_OPERATIONS_SINCE = 6;
 
+/** The first protocol version in which an agent says when things happened, in the server's time. */
+export const SERVER_TIME_SINCE = 7;
+
 /** Whether a Job has a variable whose value is a secret. */
 export function hasSecretVariables({ secrets = [] }: Pick<JobSpec, "secrets">): boolean {
   return secrets.some(({ env }) => env !== undefined);

@@ -1,6 +1,7 @@
 import type { JobTransition } from "@mesh/scheduler/control-plane";
 import type { Fleet, Leases } from "../model/fleet.ts";
 import { specOfRecord } from "../model/job-spec.ts";
+import { deadlinesUntil } from "./deadlines.ts";
 import { nodeEvent } from "./registry.ts";
 
 interface WatchedNode {
@@ -152,7 +153,7 @@ async function failExpiredTasks(
       reason: "nodeLost",
     } as const;
     if (leftMs > 0) nextMs = Math.min(nextMs, leftMs);
-    else lost.push({ record, state, event });
+    else lost.push(...deadlinesUntil({ record, state }, at), { record, state, event });
   }
   await scheduler.jobs.transition(lost);
   return nextMs;

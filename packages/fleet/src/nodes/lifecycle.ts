@@ -4,12 +4,14 @@ import { readStored } from "../db/json.ts";
 import { insertRows } from "../db/rows.ts";
 import { NODE, type NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
+import { SERVER_TIME_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
 import { exchangeDeletions } from "../resources/claims.ts";
 import { admitAgent, requireOwnAgent } from "./agents.ts";
 import { cancelledRuns } from "./cancel-run.ts";
+import { applyDeadlines } from "./deadlines.ts";
 import { declarationFor, refreshForAgent } from "./modules.ts";
 import { abandonOrphanedRuns, reconcileOpenRuns } from "./open-runs.ts";
 import { supportedPart, withWithheldSteps } from "./outdated-agents.ts";
@@ -62,7 +64,7 @@ export async function registerNode(
     const how = known === undefined ? "joins" : "is back";
     feed.emit(nodeEvent(name, "node.joined", `${how}, with ${engine.kind} ${engine.version}`));
   }
-  return leaseFor(fleet.settings, protocol);
+  return leaseFor(fleet, protocol);
 }
 
 /** Renews the lease, stores what the node reports, and names the claims that it must delete. */
@@ -86,8 +88,10 @@ export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): 
   const deletions = await exchangeDeletions(fleet, request, known.protocol);
   const openRuns = await reconcileOpenRuns(fleet, known, status);
   const cancelRuns = openRuns && (await cancelledRuns(fleet, known));
+  const nextDeadlineAt = await applyDeadlines(fleet, known, request);
   return {
-    ...leaseFor(fleet.settings, known.protocol),
+    ...leaseFor(fleet, known.protocol),
+    ...(nextDeadlineAt && { nextDeadlineAt }),
     ...deletions,
     ...(openRuns && { openRuns }),
     ...(cancelRuns && { cancelRuns }),
@@ -102,10 +106,11 @@ function renewal(settings: FleetSettings, seenAt: number): Partial<NodeRecord> {
   return { seenAt, isReady: true, isLost: false, silentMs: 0, leaseMs, toleranceMs };
 }
 
-function leaseFor(settings: FleetSettings, protocol: number): Lease {
+function leaseFor({ settings, scheduler }: Fleet, protocol: number): Lease {
   const { leaseSeconds, disconnectToleranceSeconds } = settings;
   if (protocol < 2) return { leaseSeconds, serverVersion };
-  return { leaseSeconds, disconnectToleranceSeconds, serverVersion };
+  const lease = { leaseSeconds, disconnectToleranceSeconds, serverVersion };
+  return protocol < SERVER_TIME_SINCE ? lease : { ...lease, serverTime: scheduler.now() };
 }
 
 function healthEvent(node: string, unhealthy: string | undefined) {

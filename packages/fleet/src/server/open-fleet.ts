@@ -7,6 +7,7 @@ import { createFeed, type Feed, type NewEvent, ofScheduler } from "../events/fee
 import { createWaits } from "../events/long-poll.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
+import { maintainJobs } from "../nodes/deadlines.ts";
 import { createLeases } from "../nodes/leases.ts";
 import { createNotifier, type Notifier } from "../notifications/notifier.ts";
 import { noteProblems } from "../notifications/problems.ts";
@@ -88,7 +89,7 @@ export async function openFleet(options: FleetOptions): Promise<Fleet> {
       const leaseCheckAt = await leases.check();
       await notifier.noteOverdue();
       const decided = leases.awaitsReportsUntil() ?? (await scheduler.schedules.ticker()());
-      const nexts = [leaseCheckAt, decided, await scheduler.jobs.maintain()];
+      const nexts = [leaseCheckAt, decided, await maintainJobs(fleet)];
       nexts.push(await polls.pass(), await reportUnschedulable());
       await scanProblems(fleet, notifier);
       nexts.push(await notifier.pass());
@@ -160,7 +161,7 @@ function startControllers(fleet: Fleet, notifier: Notifier): ReadonlyMap<string,
     });
   }
   start("leases", checkLeases);
-  start("deadlines", () => scheduler.jobs.maintain());
+  start("deadlines", () => maintainJobs(fleet));
   start("waiting", unschedulableReporter(fleet));
   start("retention", pruner(fleet));
   if (notifier.hasReceivers) start("problems", () => scanProblems(fleet, notifier));

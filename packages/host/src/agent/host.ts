@@ -23,6 +23,7 @@ import type { HostSettings } from "../runtime/settings.ts";
 import { createWakeSignal } from "../runtime/wake-signal.ts";
 import { createLink } from "../server/connection.ts";
 import type { AgentClient } from "../server/context.ts";
+import { createServerClock } from "../server/server-clock.ts";
 import { createClaimDeletions } from "../tasks/claim-deletions.ts";
 import { createLeaseGuard } from "../tasks/lease-guard.ts";
 import type { FolderCheck } from "../tasks/offered-folders.ts";
@@ -181,7 +182,12 @@ function wire(parts: HostParts, end: End) {
     signal: accepting,
     onExpiry: (taskIds, graceSeconds) => tasks.stopAll("nodeLost", graceSeconds, taskIds),
   });
-  const tasks = createTasks({ ...common, health, holdsLease: guard.holds });
+  const tasks = createTasks({
+    ...common,
+    health,
+    holdsLease: guard.holds,
+    onNearDeadline: onChange,
+  });
   const receivers = { reconciler, services, tasks, stepSecrets };
   const intake = createIntake({ ...parts, ...receivers, health, onChange });
   const link = createLink({
@@ -195,6 +201,8 @@ function wire(parts: HostParts, end: End) {
     generation: intake.generation,
     modules: intake.modules,
     stopping: tasks.stopping,
+    ending: tasks.ending,
+    serverClock: createServerClock(clock),
     secretsRevision: stepSecrets.revision,
     deletions: createClaimDeletions({ ...parts, signal: accepting, onChange }),
     onLease: guard.granted,

@@ -23,6 +23,8 @@ export interface SupervisedContainer {
   /** Asks the container to end. The first reason counts, and the shortest grace. */
   stop(reason: StopReason, graceSeconds?: number): Promise<void>;
   isStopping(): boolean;
+  /** True from its exit on, and for an adopted container until it is seen to run. */
+  mayHaveExited(): boolean;
 }
 
 export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
@@ -35,7 +37,7 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
 };
 
 /** An exit time can come from a file's timestamp, which is rounded down. */
-const EXIT_TIME_ERROR_MS = 1000;
+export const EXIT_TIME_ERROR_MS = 1000;
 
 const INTERRUPTED_TEXT =
   "it was stopped from outside, or the engine or machine restarted before its end was seen, " +
@@ -48,6 +50,8 @@ export interface ContainerResult {
   /** Whether that request may have come before its exit, and so caused it. */
   readonly wasStopped: boolean;
   readonly finishedAt: number;
+  /** From its start to its exit, if the engine knows both. */
+  readonly ranMs: number | undefined;
   /** The last of what it printed. */
   readonly output: string | undefined;
   /** `undefined` if no container is known to have been created. */
@@ -84,6 +88,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const { engine, clock, signal, outputs } = context;
   let containerId = typeof work.container === "string" ? work.container : undefined;
   let isStarted = false;
+  let mayHaveExited = containerId !== undefined;
   const stopper = createStopper(context, work);
   let stopReason = work.earlierStop?.reason;
   let stopRequestedAt = work.earlierStop?.requestedAt ?? Number.POSITIVE_INFINITY;
@@ -126,6 +131,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       work.checkStart?.();
     });
     isStarted = true;
+    mayHaveExited = found?.phase === "exited";
     work.onStarted(id, found?.startedAt ?? clock.now());
     void requestStop().catch(() => undefined);
     return id;
@@ -133,12 +139,17 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const track = async (): Promise<ContainerResult> => {
     let end: RunEnd;
     let finishedAt: number | undefined;
+    let ranMs: number | undefined;
     let wasStopped = false;
     try {
       const id = await start();
       outputs.follow(work.id, id);
       const state = await engine.wait(id, signal);
-      finishedAt = state.phase === "exited" ? state.finishedAt : undefined;
+      mayHaveExited = true;
+      const times = state.phase === "exited" ? state : undefined;
+      finishedAt = times?.finishedAt;
+      if (finishedAt !== undefined && times?.startedAt !== undefined)
+        ranMs = finishedAt - times.startedAt;
       end = state.phase === "exited" ? runEndOf(state.exit) : failure("unknown", "it did not end");
       wasStopped = stopRequestedAt <= (finishedAt ?? clock.now()) + EXIT_TIME_ERROR_MS;
       if (isSuccess(end) && !wasStopped && (await wasInterrupted(context, id, unwanted.signal))) {
@@ -156,7 +167,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
     const output = hasGivenUp ? undefined : await lastOutput(engine, containerId);
     signal.throwIfAborted();
     finishedAt ??= clock.now();
-    return { end, stopReason: reason, wasStopped, finishedAt, output, containerId };
+    return { end, stopReason: reason, wasStopped, finishedAt, ranMs, output, containerId };
   };
   return {
     end: track(),
@@ -168,6 +179,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       return requestStop();
     },
     isStopping: () => stopReason !== undefined,
+    mayHaveExited: () => mayHaveExited,
   };
 }
 

@@ -1,6 +1,7 @@
 import type { Interval, ScheduleState } from "@mesh/concurrency";
 import type { AppliedResource, HostContainer, HostDeclaration } from "@mesh/declaration";
 import type { OutputRequest, Report } from "@mesh/protocol";
+import type { Moment } from "../runtime/clock.ts";
 
 /** A schedule as installed: what is fired is what was installed, not what is declared now. */
 export interface InstalledSchedule {
@@ -52,6 +53,9 @@ export interface TaskRecord {
   readonly phase: "starting" | "running" | "ended";
   readonly containerId?: string;
   readonly startedAt?: number;
+  /** When its container started and ended. Agents before protocol 7 did not record them. */
+  readonly started?: Moment;
+  readonly ended?: Moment;
   readonly stop?: StopRecord;
   /** The Job's own tolerance, which replaces the server's. */
   readonly disconnectToleranceSeconds?: number | undefined;

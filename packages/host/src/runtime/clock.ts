@@ -12,6 +12,22 @@ export interface Clock {
   after(delayMs: number, run: () => void): () => void;
 }
 
+/** A point in time that a step of the wall clock does not move. It can be stored. */
+export interface Moment {
+  readonly epoch: string;
+  readonly elapsedMs: number;
+  /** The wall time, which is all that is left in another epoch. */
+  readonly at: number;
+}
+
+export function momentAgo(clock: Clock, ageMs: number): Moment {
+  return { epoch: clock.epoch, elapsedMs: clock.elapsed() - ageMs, at: clock.now() - ageMs };
+}
+
+export function ageOf(clock: Clock, { epoch, elapsedMs, at }: Moment): number {
+  return Math.max(0, epoch === clock.epoch ? clock.elapsed() - elapsedMs : clock.now() - at);
+}
+
 /** The platform's timers take at most this; a longer one fires at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 

@@ -33,8 +33,10 @@ const MOST_LEASE_SECONDS = 86_400;
 const WHOLE_EVERY_MS = 60_000;
 /** The protocol allows no more in one poll; the server names the others again. */
 const MOST_STOPPING = 1000;
-/** The protocol allows no more in a registration. */
-const MOST_STARTED = 10_000;
+/** The protocol allows no more in a registration or a heartbeat. */
+const MOST_TASKS = 10_000;
+/** The least wait for a deadline. The elapsed time advances in steps, so a wait can end early. */
+const LEAST_WAIT_MS = 20;
 /** The pause before the server is asked again for what could not be accepted. */
 const NOT_TAKEN_MS = 1000;
 /** A poll normally waits for a change. If many in a row return at once, polling slows down. */
@@ -92,22 +94,26 @@ async function register(context: LinkContext, session: Session): Promise<void> {
   const { client, registration, journal, clock, onLease, log } = context;
   const sentAt = clock.elapsed();
   const started = journal.tasks().filter(({ phase }) => phase !== "starting");
-  const startedTasks = started.slice(0, MOST_STARTED).map(({ taskId }) => taskId);
-  const grant = grantOf(await client.register({ ...registration, startedTasks }), sentAt);
+  const startedTasks = started.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
+  const response = await client.register({ ...registration, startedTasks });
+  const grant = grantOf(response, sentAt);
+  context.serverClock.set(response.serverTime);
   session.registered = true;
   log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
   onLease(grant);
 }
 
 async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
-  const { client, registration, clock, signal, onLease } = context;
+  const { client, registration, clock, serverClock, signal, onLease } = context;
   if (!session.registered) await register(context, session);
   const deletedClaims = context.deletions.results();
+  const serverTime = serverClock.now();
   const request: HeartbeatRequest = {
     node: registration.node,
     agentId: registration.agentId,
     status: context.status(),
     ...(deletedClaims === undefined ? {} : { deletedClaims }),
+    ...(serverTime && { serverTime, endingTasks: context.ending().slice(0, MOST_TASKS) }),
   };
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
@@ -116,11 +122,14 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
     throw error;
   });
   const grant = grantOf(response, sentAt);
+  serverClock.set(response.serverTime);
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
   context.onOpenRuns(response.openRuns ?? []);
   for (const runId of response.cancelRuns ?? []) context.onCancel(runId);
-  const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS);
+  const { nextDeadlineAt = Infinity } = response;
+  const deadlineMs = Math.max(LEAST_WAIT_MS, nextDeadlineAt - (serverClock.now() ?? 0));
+  const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS, deadlineMs);
   await wake.wait(signal, { clock, withinMs });
 }
 

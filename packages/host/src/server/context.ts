@@ -11,6 +11,7 @@ import type { Grant, Journal } from "../journal/journal.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import type { WakeSignal } from "../runtime/wake-signal.ts";
+import type { ServerClock } from "./server-clock.ts";
 
 /** The calls that an agent repeats. */
 export type AgentClient = Pick<
@@ -23,6 +24,7 @@ export interface LinkContext {
   readonly registration: RegisterRequest;
   readonly journal: Journal;
   readonly clock: Clock;
+  readonly serverClock: ServerClock;
   readonly log: Log;
   readonly signal: AbortSignal;
   /** Notified when something is to be reported. */
@@ -38,6 +40,8 @@ export interface LinkContext {
   readonly modules: () => PollRequest["modules"];
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   readonly stopping: () => readonly string[];
+  /** Tasks that may have ended, and whose end the server does not know yet. */
+  readonly ending: () => readonly string[];
   /** The revision of the steps' secrets that was sent last. */
   readonly secretsRevision: () => string | undefined;
   /** The claims that the server wants deleted, and the results to send back. */

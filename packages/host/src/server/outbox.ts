@@ -1,4 +1,5 @@
 import { type ApiError, isApiError, type Report, type ReportsRequest } from "@mesh/protocol";
+import { ageOf } from "../runtime/clock.ts";
 import { batchSizer } from "./batch-size.ts";
 import type { LinkContext } from "./context.ts";
 
@@ -80,10 +81,9 @@ export function createOutbox(context: LinkContext): Outbox {
 }
 
 /** Names the output that these reports overtake, so that its readers wait for it. */
-function requestOf(
-  { registration: { node, agentId }, journal }: LinkContext,
-  reports: readonly Report[],
-): ReportsRequest {
+function requestOf(context: LinkContext, reports: readonly Report[]): ReportsRequest {
+  const { node, agentId } = context.registration;
+  const { journal } = context;
   const pendingOutput = reports
     .flatMap((report) => endedRun(report) ?? [])
     .flatMap((of) => {
@@ -93,9 +93,19 @@ function requestOf(
   return {
     node,
     agentId,
-    reports: [...reports],
+    reports: reports.map((report) => withServerTime(context, report)),
     ...(pendingOutput.length > 0 && { pendingOutput }),
   };
+}
+
+/** Adds when the task started or ended, by which the server judges its deadlines. */
+function withServerTime({ journal, clock, serverClock }: LinkContext, report: Report): Report {
+  const now = serverClock.now();
+  if (report.kind !== "task" || now === undefined) return report;
+  const task = journal.task(report.taskId);
+  const moment = report.report.status === "running" ? task?.started : task?.ended;
+  const ageMs = moment === undefined ? clock.now() - report.at : ageOf(clock, moment);
+  return { ...report, serverTime: Math.max(0, Math.floor(now - Math.max(0, ageMs))) };
 }
 
 /** The output of containers. What the server cannot read is given up. */

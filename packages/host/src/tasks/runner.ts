@@ -13,8 +13,10 @@ import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
 import type { Journal, StopReason, TaskRecord } from "../journal/journal.ts";
+import { momentAgo } from "../runtime/clock.ts";
 import type { Log } from "../runtime/log.ts";
 import { type TaskSpecContext, taskSpec } from "./container-spec.ts";
+import { endMomentOf } from "./end-moment.ts";
 
 /** The tasks that the server has given to this node. */
 export interface Tasks {
@@ -25,6 +27,8 @@ export interface Tasks {
   take(response: Pick<PollAnswer, "isWhole" | "tasks">): boolean;
   /** Tasks that the server has asked to stop, and whose end it does not know yet. */
   stopping(): readonly string[];
+  /** Tasks that may have ended, and whose end the server does not know yet. */
+  ending(): readonly string[];
   /** Goes on with a task whose container was found after a restart. */
   adopt(taskId: string, containerId: string): void;
   /** Ends a task of the journal whose container is gone. */
@@ -54,6 +58,8 @@ export interface TasksContext extends TaskSpecContext, SupervisorContext {
   /** Whether the lease allows work to go on. */
   readonly holdsLease: () => boolean;
   readonly onReport: () => void;
+  /** Asks for a heartbeat, by which the server learns when it needs the next. */
+  readonly onNearDeadline: () => void;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -73,6 +79,7 @@ export function createTasks(context: TasksContext): Tasks {
   const start = (assignment: TaskAssignment): boolean => {
     const { taskId, disconnectToleranceSeconds } = assignment;
     noteTolerance(journal, assignment);
+    if (assignment.isDeadlineNear) context.onNearDeadline();
     if (!isFresh(taskId)) return true;
     if (!context.holdsLease()) return false;
     if (assignment.isLate) {
@@ -123,6 +130,16 @@ export function createTasks(context: TasksContext): Tasks {
       }
       return [...unwanted];
     },
+    ending: () => {
+      // A node that cannot find out must not keep a Job past its deadline.
+      const canTell = !context.health.whileHealthy().aborted;
+      const isEnding = ({ taskId, phase, containerId, endAcknowledged }: TaskRecord): boolean => {
+        if (phase === "ended") return endAcknowledged !== true;
+        // After a restart, a container is not tracked until the recovery has found it.
+        return canTell && (active.mayHaveExited(taskId) ?? containerId !== undefined);
+      };
+      return journal.tasks().flatMap((task) => (isEnding(task) ? task.taskId : []));
+    },
     adopt: active.track,
     lost: (taskId) => {
       const stored = journal.task(taskId);
@@ -147,7 +164,7 @@ function noteTolerance(
 
 /** The tasks that have not ended. */
 function createActiveTasks(context: TasksContext) {
-  const { signal, log } = context;
+  const { clock, signal, log } = context;
   const active = new Map<
     string,
     { readonly supervised: SupervisedContainer; readonly ended: Promise<void> }
@@ -155,6 +172,7 @@ function createActiveTasks(context: TasksContext) {
   return {
     has: (taskId: string) => active.has(taskId),
     ids: () => active.keys(),
+    mayHaveExited: (taskId: string) => active.get(taskId)?.supervised.mayHaveExited(),
     track: (taskId: string, container: Work["container"], secrets: Variables = {}): void => {
       const supervised = supervise(context, {
         id: taskId,
@@ -171,7 +189,8 @@ function createActiveTasks(context: TasksContext) {
           context.journal.putTask({ ...stored, taskId, phase: "starting", containerId });
         },
         onStarted: (containerId, startedAt) => {
-          recordStart(context, { taskId, phase: "running", containerId, startedAt });
+          const started = momentAgo(clock, Math.max(0, clock.now() - startedAt));
+          recordStart(context, { taskId, phase: "running", containerId, startedAt, started });
         },
       });
       const ended = supervised.end
@@ -183,8 +202,9 @@ function createActiveTasks(context: TasksContext) {
             await context.health.recheck();
             signal.throwIfAborted();
           }
-          const stored = context.journal.task(taskId) ?? { taskId, phase: "starting" };
-          recordEnd(context, stored, reportOf(end, secrets), end.output);
+          const stored: TaskRecord = context.journal.task(taskId) ?? { taskId, phase: "starting" };
+          const ended = endMomentOf(clock, stored.started, end);
+          recordEnd(context, { ...stored, ended }, reportOf(end, secrets), end.output);
         })
         .catch((error: unknown) => {
           if (!signal.aborted) context.onFatal(error);
@@ -216,8 +236,11 @@ function createActiveTasks(context: TasksContext) {
 }
 
 /** A container that was stopped is reported as that, whatever code its end left behind. */
-function reportOf({ end, stopReason }: ContainerResult, secrets: Variables): TaskReport {
-  if (stopReason === undefined) {
+function reportOf(result: ContainerResult, secrets: Variables): TaskReport {
+  const { end, stopReason, wasStopped, ranMs } = result;
+  // An agent that restarts after its lease also stops what has exited in the meantime.
+  const hadExited = stopReason !== "removed" && !wasStopped && ranMs !== undefined;
+  if (stopReason === undefined || hadExited) {
     // An engine can quote the environment of a container that it cannot start.
     const message = end.message && withoutSecrets(end.message, secrets);
     return taskReportOf(message ? { ...end, message } : end);
@@ -248,7 +271,8 @@ function recordEnd(
   const { journal } = context;
   journal.transaction(() => {
     const { id } = addReport(context, stored.taskId, report, output);
-    journal.putTask({ ...stored, phase: "ended", endReportId: id });
+    const { ended = momentAgo(context.clock, 0) } = stored;
+    journal.putTask({ ...stored, phase: "ended", ended, endReportId: id });
     journal.removeOutput(stored.taskId);
   });
   context.onReport();

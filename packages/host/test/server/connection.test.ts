@@ -12,6 +12,7 @@ import { type Log, silentLog } from "../../src/runtime/log.ts";
 import { createWakeSignal } from "../../src/runtime/wake-signal.ts";
 import { createLink } from "../../src/server/connection.ts";
 import type { AgentClient } from "../../src/server/context.ts";
+import { createServerClock } from "../../src/server/server-clock.ts";
 import { virtualClock } from "../support/virtual-clock.ts";
 
 const STATUS: NodeStatus = { generation: 0, applied: true, current: true, problems: [] };
@@ -71,6 +72,8 @@ function linked(responses: Partial<AgentClient>, log: Log = silentLog) {
     generation: () => 0,
     modules: () => [],
     stopping: () => [],
+    ending: () => [],
+    serverClock: createServerClock(clock),
     secretsRevision: () => undefined,
     deletions: { take: () => undefined, results: () => undefined },
     onLease: (lease) => leases.push(lease),

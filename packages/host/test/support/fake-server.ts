@@ -1,5 +1,5 @@
 import type { HostDeclaration } from "@mesh/declaration";
-import type { Lease } from "@mesh/protocol";
+import type { HeartbeatRequest, Lease } from "@mesh/protocol";
 import {
   LinkError,
   type NodeStatus,
@@ -41,6 +41,9 @@ export interface FakeServer {
   reports(): readonly Report[];
   readonly statuses: readonly { readonly at: number; readonly status: NodeStatus }[];
   readonly heartbeats: readonly number[];
+  readonly heartbeatRequests: readonly HeartbeatRequest[];
+  /** Makes leases have a `serverTime`, which is this plus the elapsed time, and that deadline. */
+  tellTime(startAt: number, nextDeadlineAt?: number): void;
   lastStatus(): NodeStatus | undefined;
 }
 
@@ -72,6 +75,8 @@ export function fakeServer(options: {
     kept: new Map(),
     statuses: [],
     heartbeats: [],
+    heartbeatRequests: [],
+    times: () => ({}),
     waiting: [],
   };
   return {
@@ -111,6 +116,13 @@ export function fakeServer(options: {
     reports: () => [...state.kept.values()],
     statuses: state.statuses,
     heartbeats: state.heartbeats,
+    heartbeatRequests: state.heartbeatRequests,
+    tellTime: (startAt, nextDeadlineAt = 0) => {
+      state.times = () => {
+        const serverTime = startAt + state.clock.elapsed();
+        return { serverTime, ...(nextDeadlineAt > serverTime && { nextDeadlineAt }) };
+      };
+    },
     lastStatus: () => state.statuses.at(-1)?.status,
   };
 }
@@ -134,6 +146,8 @@ interface ServerState {
   readonly kept: Map<string, Report>;
   readonly statuses: { at: number; status: NodeStatus }[];
   readonly heartbeats: number[];
+  readonly heartbeatRequests: HeartbeatRequest[];
+  times: () => Pick<Lease, "serverTime" | "nextDeadlineAt">;
   readonly waiting: (() => void)[];
 }
 
@@ -148,13 +162,15 @@ function clientOf(state: ServerState): AgentClient {
   return {
     register: async () => {
       check();
-      return state.lease;
+      return { ...state.lease, ...state.times() };
     },
-    heartbeat: async ({ status }) => {
+    heartbeat: async (request) => {
       check();
+      const { status } = request;
+      state.heartbeatRequests.push(request);
       state.heartbeats.push(state.clock.now());
       state.statuses.push({ at: state.clock.now(), status });
-      return state.lease;
+      return { ...state.lease, ...state.times() };
     },
     poll: async (request, call) => {
       check();

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobEvent, Transition } from "@mesh/jobs";
-import { applyDeadlines, applyRetention } from "../jobs/maintenance.ts";
+import { applyDeadlines, applyRetention, type ExemptJobs } from "../jobs/maintenance.ts";
 import { latestRunKeys } from "../jobs/retention.ts";
 import { sendEvents } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
@@ -40,8 +40,11 @@ export interface JobOperations {
   ): Promise<readonly (TransitionResult | undefined)[]>;
   /** Deletes a Job without reading its state, unless it has changed. */
   purge(job: StoredJob): Promise<void>;
-  /** Applies deadlines and retention. Returns when to call it again. */
-  maintain(): Promise<Instant | undefined>;
+  /**
+   * Applies deadlines and retention. Returns when to call it again. `exemptOf` chooses the overdue
+   * Jobs whose deadlines the caller applies itself.
+   */
+  maintain(exemptOf?: ExemptJobs): Promise<Instant | undefined>;
 }
 
 /** An event for a Job. */
@@ -99,7 +102,8 @@ export function jobOperations(
     async purge(job) {
       await store.saveJobs([{ before: job, endsRun: true }]);
     },
-    maintain: async () => earliest([await applyDeadlines(runtime), await applyRetention(runtime)]),
+    maintain: async (exemptOf) =>
+      earliest([await applyDeadlines(runtime, exemptOf), await applyRetention(runtime)]),
   };
 }
 

@@ -4,6 +4,7 @@ import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import {
+  type JobKey,
   type JobRecord,
   type JobWrite,
   KEEPS_LATEST_RUNS,
@@ -84,9 +85,20 @@ export async function passTime(runtime: Runtime, lagMs = 0): Promise<number | un
   return Math.min((await nextDeadlineAt(runtime, deadlines)) ?? Infinity, now + RETENTION_PAUSE_MS);
 }
 
+/** Chooses the overdue Jobs whose deadlines the caller applies itself. */
+export type ExemptJobs = <T extends JobKey & Pick<JobRecord, "worker">>(
+  overdue: readonly T[],
+) => Promise<readonly T[]>;
+
+/** How long an exempt Job is postponed, so that it does not fill every page. */
+const EXEMPT_MS = 10_000;
+
 /** Applies a page of deadlines. Returns when to run again. */
-export async function applyDeadlines(runtime: Runtime): Promise<Instant | undefined> {
-  return nextDeadlineAt(runtime, await passDeadlines(runtime));
+export async function applyDeadlines(
+  runtime: Runtime,
+  exemptOf?: ExemptJobs,
+): Promise<Instant | undefined> {
+  return nextDeadlineAt(runtime, await passDeadlines(runtime, exemptOf));
 }
 
 /** Deletes a page of what has expired. Returns when to run again, which may be a little late. */
@@ -107,10 +119,18 @@ interface DeadlinePass {
   readonly count: number;
 }
 
-async function passDeadlines(runtime: Runtime): Promise<DeadlinePass> {
-  const beganAt = runtime.store.now();
-  const due = await runtime.store.wakingJobs(PAGE, "deadlines");
-  await wakeJobs(runtime, due);
+async function passDeadlines(runtime: Runtime, exemptOf?: ExemptJobs): Promise<DeadlinePass> {
+  const { store } = runtime;
+  const beganAt = store.now();
+  const due = await store.wakingJobs(PAGE, "deadlines");
+  const exempt = exemptOf === undefined ? [] : await exemptOf(due);
+  const others = due.filter((job) => !exempt.includes(job));
+  await wakeJobs(runtime, others);
+  const later = exempt.map((before) => ({
+    before,
+    next: laterRecord(before, beganAt + EXEMPT_MS),
+  }));
+  if (later.length > 0) await store.saveJobs(later);
   return { beganAt, count: due.length };
 }
 
