@@ -50,8 +50,22 @@ export function checkSchedule(
     (found): Diagnostic => ({ ...found, severity: "warning" }),
   );
   const changes = recurrence ? clockChanges(copy, recurrence, { now, zones }) : [];
-  return [...settings, ...ended, ...changes];
+  const isSkipped = ended.length === 0 && changes.length > 0 && neverOccurs(copy, now, zones);
+  return [...settings, ...(isSkipped ? [alwaysSkipped(copy)] : ended), ...changes];
 }
+
+/** Calendars repeat after 28 years. */
+const neverOccurs = (spec: ScheduleSpec, now: Instant, zones: ZoneSource): boolean =>
+  timetable(spec, { zones }).first(now, now + 28 * YEAR) === undefined;
+
+const alwaysSkipped = ({ schedule }: ScheduleSpec): Diagnostic => ({
+  code: "timing.never",
+  severity: "warning",
+  pointer: "/schedule",
+  message: "the schedule can never run: a clock change skips each of its times",
+  found: schedule,
+  help: "choose another time, or set dst to Once",
+});
 
 interface Change {
   readonly at: Instant;

@@ -22,16 +22,20 @@ export function checkSchedule(
   }
 }
 
-/** Like `admitCron`, but help that names a dialect also says where one can be set. */
+/** Like `admitCron`, but a help names no field that only a CronJob has. */
 function admitForContainer(text: string): ParseResult<unknown> {
   const result = admitCron(text);
-  if (result.ok) return result;
-  const diagnostics = result.diagnostics.map((one) =>
-    one.help?.includes("dialect")
-      ? { ...one, help: `${one.help}; only a CronJob has a dialect` }
-      : one,
-  );
-  return { ok: false, diagnostics };
+  if (result.ok) return { ...result, warnings: result.warnings.map(forContainer) };
+  return { ok: false, diagnostics: result.diagnostics.map(forContainer) };
+}
+
+const CRONJOB_FIELD = /\b(timezone|everySeconds|monthlyPosition|dialect)\b/;
+
+function forContainer(diagnostic: Diagnostic): Diagnostic {
+  const help = diagnostic.help?.replace(/; with dst Once.*|, or everySeconds$/, "");
+  if (help === undefined) return diagnostic;
+  const instead = "use a CronJob for this: a module's schedule has five plain fields, in UTC";
+  return { ...diagnostic, help: CRONJOB_FIELD.test(help) ? instead : help };
 }
 
 /** What there is instead of `@reboot`. */

@@ -1,4 +1,7 @@
-import { type Diagnostic, type Position, quote } from "@mesh/input";
+import type { ZoneSource } from "@mesh/cron";
+import { type Diagnostic, type Instant, type Position, quote } from "@mesh/input";
+import { problemOf } from "../manifest/check-container.ts";
+import { checkManifestDates } from "../manifest/check-dates.ts";
 import { checkPlain } from "../manifest/parse.ts";
 import type { Manifest } from "../model/manifest.ts";
 import { findCause } from "./causes.ts";
@@ -10,6 +13,10 @@ import { fromYaml, type LocatedDiagnostic, type Source, withRange } from "./loca
 export interface YamlOptions {
   /** The name of the file, which each diagnostic then includes. */
   readonly file?: string | undefined;
+  /** Also warns of a CronJob that has ended by then, or that a clock change skips or doubles. */
+  readonly now?: Instant | undefined;
+  /** Where those checks look up time zones; the data of the JavaScript engine if absent. */
+  readonly zones?: ZoneSource | undefined;
 }
 
 /** The manifest, absent if a diagnostic is an error. The diagnostics include warnings. */
@@ -44,7 +51,8 @@ export function parseManifestsYaml(text: string, options: YamlOptions = {}): Par
   return parseDocuments(text, readYaml(text, { many: true }), options);
 }
 
-function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): ParsedYamls {
+function parseDocuments(text: string, yaml: YamlText, options: YamlOptions): ParsedYamls {
+  const { file, now, zones } = options;
   const source: Source = { text, lines: yaml.lines };
   const diagnostics = yaml.findings.map((finding) => fromYaml(source, finding));
   const manifests: Manifest[] = [];
@@ -56,6 +64,10 @@ function parseDocuments(text: string, yaml: YamlText, { file }: YamlOptions): Pa
     // Every document of such a file would get the same error.
     if (findings[0]?.code === "manifest.foreign") break;
     if (manifest === undefined) continue;
+    for (const found of now === undefined ? [] : checkManifestDates(manifest, { now, zones })) {
+      const path = (found.pointer ?? "").split("/").slice(1);
+      diagnostics.push(withRange(source, document.root, { ...problemOf(found), path }));
+    }
     const repeated = repeatedName(source, document, manifest);
     const id = manifest.kind + repeated.found;
     const first = names.get(id);

@@ -22,7 +22,14 @@ interface ValidateOptions extends GivenFiles {
 }
 
 /** The warnings that are newer than `--strict`, under which a manifest must keep passing. */
-const NEWER_WARNINGS = ["run.before-file", "schedule.queue-drops-runs", "timing.cycle-start"];
+const NEWER_WARNINGS = [
+  "run.before-file",
+  "schedule.queue-drops-runs",
+  "timing.cycle-start",
+  "timing.never",
+  "schedule.clock-change",
+  "schedule.dialect-clock-change",
+];
 
 /** `mesh validate FILE…`: reports what `apply` would reject, without a server. */
 export function addValidateCommand(program: Command, s: Surroundings): void {

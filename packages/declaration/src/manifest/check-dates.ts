@@ -1,0 +1,24 @@
+import { checkSchedule } from "@mesh/concurrency";
+import type { ZoneSource } from "@mesh/cron";
+import type { Diagnostic, Instant } from "@mesh/input";
+import type { Manifest } from "../model/manifest.ts";
+
+const DATED = ["timing.never", "schedule.clock-change", "schedule.dialect-clock-change"];
+
+/**
+ * The warnings of `checkSchedule` that depend on the date, for a CronJob from `parseManifest`: no
+ * occurrence is left, or a clock change skips or doubles one. `dst: Once` prevents the latter.
+ */
+export function checkManifestDates(
+  manifest: Manifest,
+  options: { readonly now: Instant; readonly zones?: ZoneSource | undefined },
+): readonly Diagnostic[] {
+  if (manifest.kind !== "CronJob") return [];
+  const { kind: _, jobTemplate: __, ...schedule } = manifest;
+  return checkSchedule(schedule, options).filter(
+    ({ code, severity }) =>
+      severity === "warning" &&
+      DATED.includes(code) &&
+      !(code === "schedule.clock-change" && schedule.dst === "Once"),
+  );
+}
