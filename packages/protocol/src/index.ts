@@ -44,6 +44,7 @@ export type {
   AboutView,
   ApplyAnswer,
   ApplyCronJobOptions,
+  ApplyEffects,
   ApplyJobOptions,
   AttentionItem,
   AttentionView,

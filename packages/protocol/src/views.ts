@@ -225,6 +225,8 @@ export interface ApplyJobOptions extends DryRun {
 
 /** With `owner`, a prune for that owner may delete the CronJob. One of another owner is refused. */
 export interface ApplyCronJobOptions extends DryRun {
+  /** Like `dryRun`, but a read-only token may use it. */
+  readonly preview?: boolean | undefined;
   readonly owner?: string | undefined;
 }
 
@@ -261,6 +263,29 @@ export interface ApplyAnswer {
   readonly passedOver?: Interval;
   /** The nodes that have the module. */
   readonly nodes?: readonly string[];
+  readonly effects?: ApplyEffects;
+}
+
+/** What an apply of a CronJob does beyond changing its fields. */
+export interface ApplyEffects {
+  /** It is suspended, and the manifest does not say `suspended`. */
+  readonly staysSuspended?: true;
+  /** All schedules are paused. */
+  readonly isPaused?: true;
+  /** The owner that takes over a CronJob without one. */
+  readonly newOwner?: string;
+  /** It was pruned, and continues with its history. */
+  readonly isRestored?: true;
+  /** Past occurrences whose runs are created at once. */
+  readonly started?: Interval;
+  /** Past occurrences that stay due. */
+  readonly held?: Interval;
+  /** Past occurrences that the policies drop. */
+  readonly dropped?: Interval;
+  /** The runs that the concurrency policy stops. */
+  readonly stopRunIds?: readonly string[];
+  /** The runs that continue, or still start, despite a suspension or a new template. */
+  readonly activeRuns?: readonly ActiveRun[];
 }
 
 /** A CronJob that was resumed. */

@@ -11,9 +11,10 @@ import type { ApplyAnswer } from "@mesh/protocol";
 import { lineDiff, paintDiff } from "../output/line-diff.ts";
 import { printable } from "../output/paint.ts";
 import { tableLines } from "../output/table.ts";
-import { fromNow, localText, utcText } from "../output/times.ts";
+import { fromNow, localText } from "../output/times.ts";
 import type { StepResult } from "../runtime/batch.ts";
 import type { Context } from "../runtime/command-context.ts";
+import { effectLines } from "./effects.ts";
 import { planModule, staleLines, staleServices } from "./stale-services.ts";
 
 /** What changed, or would change: old and new values, and what follows from them. */
@@ -22,23 +23,19 @@ export function describeChanges(
   manifest: Manifest,
   response: ApplyAnswer,
 ): StepResult {
-  const { before, next, passedOver, nodes, warnings } = response;
+  const { before, next, passedOver, effects, nodes, warnings } = response;
   const changes = before === undefined ? [] : compareManifests(before, manifest).changes;
   const notRestarted = nodes?.length ? staleServices(before, manifest) : [];
   const data = {
     ...(before === undefined ? {} : { changes }),
     ...(next === undefined ? {} : { next }),
     ...(passedOver === undefined ? {} : { passedOver }),
+    ...(effects === undefined ? {} : { effects }),
     ...(nodes === undefined ? {} : { nodes }),
     ...(notRestarted.length === 0 ? {} : { notRestarted }),
     ...(warnings.length === 0 ? {} : { warnings }),
   };
   const isChanged = response.outcome !== "unchanged";
-  // The others are those that the file has shown.
-  const missing = warnings.filter(
-    ({ code }) => isChanged && (code === "secret.missing" || code === "node.ahead"),
-  );
-  const warned = missing.map(({ message, help }) => printable(`warning: ${message}; ${help}`));
   const lines =
     manifest.kind === "Module"
       ? [
@@ -48,7 +45,9 @@ export function describeChanges(
       : [...valueLines(context, changes), ...timeLines(context, manifest, response)];
   const all = [
     ...lines,
-    ...[...warned, ...staleLines(notRestarted)].map((line) => context.paint(line, "yellow")),
+    ...[...effectLines(context, manifest, response), ...staleLines(notRestarted)].map((line) =>
+      context.paint(line, "yellow"),
+    ),
   ];
   return { data, lines: all.map((line) => `  ${line}`) };
 }
@@ -93,11 +92,11 @@ function valueText(value: unknown): string {
   return value === "" || value !== value.trim() ? JSON.stringify(value) : printable(value);
 }
 
-/** When a CronJob is due, as it was and as it is now, and what a change leaves out. */
+/** When a CronJob is due, as it was and as it is now. */
 function timeLines(
   { paint, s, lineFor }: Context,
   manifest: Manifest,
-  { outcome, before, next, passedOver }: ApplyAnswer,
+  { outcome, before, next }: ApplyAnswer,
 ): readonly string[] {
   if (manifest.kind !== "CronJob" || next === undefined) return [];
   const zoneOf = (one: Manifest | undefined): string =>
@@ -106,8 +105,16 @@ function timeLines(
     at === undefined ? "-" : localText(at, { timeZone, zones: s.zones });
   const [oldZone, zone] = [zoneOf(before), zoneOf(manifest)];
   const [first] = next.after;
+  const whyNone = (ofSuspension: string): readonly string[] => {
+    const { schedule } = scheduleFromManifest(manifest);
+    const warnings = checkSchedule(schedule, { now: s.now(), zones: s.zones });
+    const ended = warnings.find(({ code }) => code === "timing.never");
+    if (ended === undefined) return [`suspended: ${ofSuspension}`];
+    if (ended.pointer === "/endAt") return ["ended: no occurrence is left up to endAt"];
+    return [outcome === "created" ? "it never runs" : "ended: no occurrence is left"];
+  };
   if (outcome === "created") {
-    if (first === undefined) return ["suspended: no runs are scheduled"];
+    if (first === undefined) return whyNone("no runs are scheduled");
     return [`next ${text(first, zone)} ${zone}, ${fromNow(first, s.now())}`];
   }
   const was = next.before ?? [];
@@ -120,32 +127,13 @@ function timeLines(
     ],
     paint,
   );
-  const resume = lineFor(`resume ${manifest.name}`);
-  const { schedule } = scheduleFromManifest(manifest);
-  const ended = checkSchedule(schedule, { now: s.now(), zones: s.zones }).find(
-    ({ code }) => code === "timing.never",
-  );
-  const whyNone = ended
-    ? `ended: no occurrence is left${ended.pointer === "/endAt" ? " up to endAt" : ""}`
-    : `suspended: ${resume} starts runs again`;
   return [
     ...table,
-    ...(first === undefined ? [whyNone] : []),
+    ...(first === undefined
+      ? whyNone(`${lineFor(`resume ${manifest.name}`)} starts runs again`)
+      : []),
     "the change applies only to future occurrences",
-    ...(passedOver === undefined ? [] : [passedOverLine(passedOver)]),
   ];
-}
-
-function passedOverLine({
-  count,
-  countIsExact,
-  firstAt,
-  lastAt,
-}: NonNullable<ApplyAnswer["passedOver"]>): string {
-  if (count === 1) return `the occurrence at ${utcText(firstAt)} will not run`;
-  const many = `${countIsExact ? "" : "more than "}${count}`;
-  const span = `from ${utcText(firstAt)} to ${utcText(lastAt)}`;
-  return `${many} occurrences ${span} will not run`;
 }
 
 /** What a node does with the module, resource by resource, each with what changes in it. */

@@ -1,4 +1,5 @@
-import { readdir, stat } from "node:fs/promises";
+import type { Dirent } from "node:fs";
+import { readdir, realpath, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { Diagnostic, Manifest, Position } from "@mesh/declaration";
 import { formatDiagnostic, parseManifestsYaml } from "@mesh/declaration/yaml";
@@ -72,9 +73,10 @@ export async function readManifestFiles(
   const files: string[] = [];
   for (const file of given) files.push(...(await filesAt(file, s, looking)));
   const read: ManifestFile[] = [];
+  const dates = { now: s.now(), zones: s.zones };
   for (const file of files) {
     const source = await readGivenText(file, s);
-    read.push({ file: nameOfGiven(file), source, ...parseManifestsYaml(source) });
+    read.push({ file: nameOfGiven(file), source, ...parseManifestsYaml(source, dates) });
   }
   return withRepeated(read);
 }
@@ -183,11 +185,7 @@ async function filesAt(
   { recursive = false }: Looking,
 ): Promise<readonly string[]> {
   if (file === "-") return [file];
-  const isFolder = await stat(resolve(s.workingDirectory, file)).then(
-    (found) => found.isDirectory(),
-    () => false,
-  );
-  if (!isFolder) return [file];
+  if (!(await isFolder(file, s))) return [file];
   const found = await manifestsIn(file, s, recursive);
   if (found.length > 0) return found;
   const deeper = recursive ? [] : await manifestsIn(file, s, true);
@@ -196,22 +194,62 @@ async function filesAt(
   throw badInput("usage.file", `${file} has no file *.yaml, *.yml or *.json`, help);
 }
 
-async function manifestsIn(
-  folder: string,
-  s: Surroundings,
-  recursive: boolean,
-): Promise<readonly string[]> {
+const isFolder = (path: string, s: Surroundings): Promise<boolean> =>
+  stat(resolve(s.workingDirectory, path)).then(
+    (found) => found.isDirectory(),
+    () => false,
+  );
+
+const isHidden = ({ name }: Dirent): boolean => name.startsWith(".") || name === "node_modules";
+
+async function entriesOf(folder: string, s: Surroundings): Promise<readonly Dirent[]> {
   const entries = await readdir(resolve(s.workingDirectory, folder), { withFileTypes: true }).catch(
     (error: Error) => {
       throw cannot("file", `${folder} cannot be read: ${error.message}`);
     },
   );
+  return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+async function manifestsIn(
+  folder: string,
+  s: Surroundings,
+  recursive: boolean,
+): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const entry of await entriesOf(folder, s)) {
     const path = join(folder, entry.name);
-    const isHidden = entry.name.startsWith(".") || entry.name === "node_modules";
     if (!entry.isDirectory()) found.push(...(/\.(ya?ml|json)$/.test(entry.name) ? [path] : []));
-    else if (recursive && !isHidden) found.push(...(await manifestsIn(path, s, true)));
+    else if (recursive && !isHidden(entry)) found.push(...(await manifestsIn(path, s, true)));
   }
   return found;
+}
+
+/**
+ * The folders below the given ones that hold manifests and are not read: subfolders without `-R`,
+ * and links to folders.
+ */
+export async function unreadFolders(
+  given: readonly string[],
+  s: Surroundings,
+  { recursive = false }: Looking,
+): Promise<readonly string[]> {
+  const real = (file: string): Promise<string> =>
+    realpath(resolve(s.workingDirectory, file)).catch(() => file);
+  const files = await Promise.all(given.map((file) => filesAt(file, s, { recursive })));
+  const read = new Set(await Promise.all(files.flat().map(real)));
+  const unread: string[] = [];
+  const visit = async (folder: string): Promise<void> => {
+    for (const entry of await entriesOf(folder, s).catch(() => [])) {
+      const path = join(folder, entry.name);
+      if (isHidden(entry) || !(await isFolder(path, s))) continue;
+      if (recursive && entry.isDirectory()) await visit(path);
+      else {
+        const found = await manifestsIn(path, s, true).catch(() => [path]);
+        if ((await Promise.all(found.map(real))).some((one) => !read.has(one))) unread.push(path);
+      }
+    }
+  };
+  for (const file of given) await visit(file);
+  return unread;
 }

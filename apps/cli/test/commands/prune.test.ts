@@ -49,7 +49,7 @@ it("an owner adopts a CronJob, and a pruned one returns with its history", async
   const first = await uid();
   await run(`apply ${owner()} --dry-run`, cron("a"));
   expect((await run(`apply ${prune()}`, job())).out).not.toContain("pruned");
-  expect((await run(`apply ${owner()}`, cron("a"))).out).toBe("cronjob/a unchanged");
+  expect((await run(`apply ${owner()}`, cron("a"))).out).toContain("now belongs to the owner");
   expect((await run(`apply ${prune()}`, job())).out).toContain("cronjob/a pruned");
   expect((await run(`apply ${prune()}`, cron("a"))).out).toContain("cronjob/a created");
   expect(await uid()).toBe(first);

@@ -74,7 +74,9 @@ it("an earlier import keeps its name, and its secret until the new one is set", 
   expect((await run("diff", web)).exitCode).toBe(0);
   expect((await run("create", web)).exitCode).toBe(1);
   for (const _ of [1, 2]) {
-    expect((await run("apply --prune --owner web", web)).out).toBe("cronjob/backup unchanged");
+    expect((await run("apply --prune --owner web", web)).out).toMatch(
+      /^cronjob\/backup unchanged(\n .*owner.*)?$/,
+    );
   }
   expect(await stored()).toEqual(["backup web backup", `${DB} db ${DB}`]);
   await server.client.setSecret(namespace, WEB, { PGPASSWORD: "new" });

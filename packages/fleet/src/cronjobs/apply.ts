@@ -12,8 +12,11 @@ import type { Fleet } from "../model/fleet.ts";
 import { workOf } from "../model/job-spec.ts";
 import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
+import { effectsOf } from "./effects.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
-import { refuseOtherOwner } from "./owners.ts";
+import { isTakenOver } from "./owners.ts";
+
+const EDIT_WARNING = /^(timing\.(run-|cycle-moved|never)|schedule\.dialect-clock-change)/;
 
 /** Creates a CronJob, and throws if the name is in use. */
 export async function createCronJob(
@@ -43,39 +46,37 @@ export async function applyCronJob(
   { dryRun, owner }: { readonly dryRun: boolean; readonly owner?: string | undefined },
 ): Promise<ApplyAnswer> {
   await requireNamespace(fleet, namespace);
-  if (owner !== undefined) await refuseOtherOwner(fleet, { namespace, name: manifest.name, owner });
+  const { name } = manifest;
+  const isAdopted = owner !== undefined && (await isTakenOver(fleet, { namespace, name, owner }));
   const options = { mustBeNew: false, dryRun, owner };
   const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
   const { before: known, after, passedOver } = edited;
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
-  // The manifest's own warnings are in `found`; these need the stored schedule or the date.
-  const ofEdit = edited.warnings.filter(
-    ({ code }) => code.startsWith("timing.run-") || code === "schedule.dialect-clock-change",
-  );
-  const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
   const now = fleet.scheduler.now();
   const { zones } = fleet.scheduler;
+  // The manifest's own warnings are in `found`; these need the stored schedule or the date.
+  const ofEdit = edited.warnings.filter(({ code }) =>
+    code === "schedule.clock-change" ? manifest.dst !== "Once" : EDIT_WARNING.test(code),
+  );
+  const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
+  const before = known && manifestOf(known);
+  const changes = before && compareManifests(before, manifest).changes;
+  const newOwner = isAdopted ? owner : undefined;
+  const effects = await effectsOf(fleet, { manifest, edited, changes, newOwner });
+  const common = { warnings, ...(passedOver && { passedOver }), ...(effects && { effects }) };
   const next = { after: nextOf(after, now, zones) };
-  if (known === undefined) {
-    if (!dryRun) emit(fleet, namespace, manifest.name, "created");
-    return { outcome: "created", warnings, next };
+  if (known === undefined || before === undefined) {
+    if (!dryRun) emit(fleet, namespace, name, "created");
+    return { outcome: "created", ...common, next };
   }
-  const before = manifestOf(known);
   // Another spelling is stored as well, but it changes nothing.
-  if (compareManifests(before, manifest).changes.length === 0) {
-    return { outcome: "unchanged", warnings };
-  }
-  if (!dryRun) emit(fleet, namespace, manifest.name, "updated");
+  if (changes?.length === 0) return { outcome: "unchanged", ...common };
+  if (!dryRun) emit(fleet, namespace, name, "updated");
   const wasNext = nextOf(known.spec, now, zones);
   const isSame = wasNext.join() === next.after.join();
-  return {
-    outcome: "updated",
-    warnings,
-    before,
-    ...(isSame ? {} : { next: { before: wasNext, ...next } }),
-    ...(passedOver === undefined ? {} : { passedOver }),
-  };
+  const times = isSame ? {} : { next: { before: wasNext, ...next } };
+  return { outcome: "updated", ...common, before, ...times };
 }
 
 function zoneWarnings(

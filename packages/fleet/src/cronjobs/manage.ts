@@ -156,6 +156,16 @@ export function templateOf(name: string, template: JobTemplate): CronJobView["jo
   return { image, ...rest };
 }
 
+/** The runs of a schedule that have not ended. */
+export async function activeRunsOf(
+  { scheduler }: Fleet,
+  { namespace, runs }: ScheduleRecord,
+): Promise<readonly ActiveRun[]> {
+  const keys = (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
+  const jobs = await scheduler.jobs.load(keys);
+  return jobs.toSorted((a, b) => (a.id < b.id ? -1 : 1)).flatMap(activeOf);
+}
+
 function activeOf(job: StoredJob | undefined): readonly ActiveRun[] {
   if (job === undefined) return [];
   const { scheduledAt: occurrenceAt } = factsOf(job);

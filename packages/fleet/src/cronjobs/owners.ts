@@ -20,13 +20,14 @@ export async function pruneCronJobs(
   return { pruned };
 }
 
-/** Throws if the CronJob exists and has another owner. */
-export async function refuseOtherOwner(
+/** Whether the owner takes over a CronJob that has none. Throws if it has another. */
+export async function isTakenOver(
   { scheduler }: Fleet,
   { namespace, name, owner }: Record<"namespace" | "name" | "owner", string>,
-): Promise<void> {
+): Promise<boolean> {
   const [known] = await scheduler.schedules.list({ namespace, name, limit: 1 });
-  if (known?.owner === undefined || known.owner === owner) return;
+  if (known === undefined || known.owner === owner) return false;
+  if (known.owner === undefined) return true;
   const text = `CronJob ${name} belongs to the owner ${quote(known.owner)}`;
   const help = "rename it, or first remove it from that owner's files and apply them with --prune";
   throw refusal(409, "cronjob.other-owner", text, help);

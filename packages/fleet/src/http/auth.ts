@@ -33,6 +33,8 @@ declare module "fastify" {
     isOpen?: boolean;
     /** The response holds secret values, so a read-only token is refused. */
     revealsSecrets?: boolean;
+    /** With `preview=true` the route changes nothing, so a read-only token may call it. */
+    allowsPreview?: boolean;
     /** The response is a stream that lasts until the server stops. */
     isEndless?: boolean;
   }
@@ -111,7 +113,9 @@ export function actorOf(caller: Caller): string {
 
 /** Decided by the method, so that a new route is closed to read-only tokens by default. */
 function requireHarmless(request: FastifyRequest): void {
-  if (isRead(request) && !request.routeOptions.config.revealsSecrets) return;
+  const { revealsSecrets, allowsPreview } = request.routeOptions.config;
+  if (isRead(request) && !revealsSecrets) return;
+  if (allowsPreview && (request.query as { preview?: unknown }).preview === "true") return;
   const action = isRead(request) ? "read secret values" : "make changes";
   const message = `the token of ${actorOf(request.caller)} is read-only and cannot ${action}`;
   throw refusal(403, "auth.read-only", message, "use a token with full access");

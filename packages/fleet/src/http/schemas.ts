@@ -89,7 +89,11 @@ const owner = v.pipe(
   // biome-ignore lint/suspicious/noControlCharactersInRegex: an owner is printed and stored
   v.regex(/^[^\x00-\x1f]{1,200}$/, "must have 1 to 200 characters, and no control characters"),
 );
-export const applyCronJobQuery = v.strictObject({ dryRun: yesOrNo, owner: v.optional(owner) });
+export const applyCronJobQuery = v.strictObject({
+  dryRun: yesOrNo,
+  preview: yesOrNo,
+  owner: v.optional(owner),
+});
 export const pruneBody = v.strictObject({ owner, keep: v.array(name) });
 export const applyJobQuery = v.strictObject({ replace: yesOrNo, dryRun: yesOrNo });
 export const runsQuery = v.strictObject({

@@ -111,11 +111,13 @@ export const cronJobRoutes: Routes = (app) => {
     return reply.code(201).send(await createCronJob(fleet, ns, admit("CronJob", body)));
   });
 
-  app.put<Named>(one, async ({ fleet, params: { ns, name }, query, body }) => {
-    const { dryRun, owner } = parseInput(applyCronJobQuery, query);
+  const config = { allowsPreview: true };
+  app.put<Named>(one, { config }, async ({ fleet, params: { ns, name }, query, body }) => {
+    const { dryRun, preview, owner } = parseInput(applyCronJobQuery, query);
     const admitted = admit("CronJob", body);
     checkPathName(name, admitted.manifest.name, "/name");
-    return applyCronJob(fleet, ns, admitted, { dryRun: dryRun === "true", owner });
+    const storesNothing = dryRun === "true" || preview === "true";
+    return applyCronJob(fleet, ns, admitted, { dryRun: storesNothing, owner });
   });
 
   app.get("/v1/owners", async ({ fleet, query }) => {

@@ -136,6 +136,19 @@ describe("a read-only token", () => {
     expect(JSON.parse(world.lines.at(-1) ?? "")).toMatchObject({ status: 403, actor: "viewer" });
   });
 
+  it("previews the apply of a CronJob, which stores nothing, but makes no dry run", async () => {
+    const world = await startWorld();
+    const viewer = world.clientOf(VIEWER);
+    const jobTemplate = { image: "busybox" };
+    const manifest = { kind: "CronJob", name: "new", schedule: "0 9 * * *", jobTemplate } as const;
+    const apply = (options: object) => viewer.applyCronJob("default", manifest, options);
+    expect((await apply({ preview: true, dryRun: false })).outcome).toBe("created");
+    for (const options of [{ dryRun: true }, { preview: false }])
+      await expect(apply(options)).rejects.toMatchObject({ status: 403 });
+    await expect(viewer.cronJob("default", "new")).rejects.toMatchObject({ status: 404 });
+    expect(await world.newEvents()).toEqual([]);
+  });
+
   it("reads every other route, and none reveals a secret or a token", async () => {
     const world = await startWorld();
     for (const route of reads.filter((one) => !/\/(backup|live)$/.test(one))) {

@@ -15,6 +15,7 @@ import {
 } from "../schedules/edit.ts";
 import { trigger } from "../schedules/manual-runs.ts";
 import { applyOwned, pruneOwned } from "../schedules/owners.ts";
+import { previewSchedule, type SchedulePreview } from "../schedules/preview.ts";
 import { scheduleDecider } from "../schedules/tick.ts";
 import type { ListedRun, RunFilter, ScheduleFilter } from "../stores/listing.ts";
 import type { NameSearch, StoredJob } from "./jobs.ts";
@@ -34,6 +35,8 @@ export interface ScheduleOperations {
     namespace: string,
     options: { readonly owner: string; readonly dryRun: boolean },
   ): Promise<Edited>;
+  /** What the schedule in the `record` of an edit does at once. Stores nothing. */
+  preview(record: ScheduleRecord): Promise<SchedulePreview>;
   /** Removes the owner's schedules that `keep` lacks, as `sync` does. Returns their names. */
   prune(
     namespace: string,
@@ -93,6 +96,7 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
   return {
     apply: (cronJob, namespace, options) => applySchedule(runtime, cronJob, namespace, options),
     applyOwned: (cronJob, namespace, options) => applyOwned(runtime, cronJob, namespace, options),
+    preview: (record) => previewSchedule(runtime, record),
     prune: (namespace, options) => pruneOwned(runtime, namespace, options),
     owners: () => sql.query(sql.scheduleOwners, []),
     suspend: (key) => suspend(runtime, key),

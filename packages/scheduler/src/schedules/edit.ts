@@ -76,6 +76,10 @@ export interface Edited extends Applied {
   /** Absent if it is new. */
   readonly before?: { readonly spec: ScheduleSpec; readonly template: string } | undefined;
   readonly after: ScheduleSpec;
+  /** The schedule as the edit stores it. Absent if nothing is stored. */
+  readonly record?: ScheduleRecord | undefined;
+  /** Whether a schedule that its owner had removed continues. */
+  readonly isRestored?: boolean | undefined;
 }
 
 interface ApplyOptions {
@@ -113,7 +117,8 @@ export async function applySchedule(
     (facts) => {
       if (mustBeNew && facts !== undefined) return { answer: undefined };
       const { change, warnings = [], ...edit } = planEdit(runtime, schedule, facts);
-      const edited = { ...edit, warnings: [...warnings, ...warningsOf(runtime, spec)] };
+      const all = [...warnings, ...warningsOf(runtime, spec)];
+      const edited = { ...edit, record: change?.record, warnings: all };
       return { answer: edited, change: dryRun ? undefined : change };
     },
     transaction,
@@ -169,7 +174,7 @@ function invalidName(name: string): Diagnostic {
   return problem("name.invalid", "/name", message, { found: quote(name), help });
 }
 
-export interface PlannedEdit extends Omit<Edited, "warnings"> {
+export interface PlannedEdit extends Omit<Edited, "warnings" | "record" | "isRestored"> {
   readonly change?: ScheduleChange | undefined;
   /** About the edit itself, not about the new spec. */
   readonly warnings?: readonly Diagnostic[] | undefined;

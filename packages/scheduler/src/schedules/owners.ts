@@ -23,6 +23,7 @@ export async function applyOwned(
     before,
     after,
     passedOver,
+    change,
     warnings = [],
   } = await partsOf(runtime.store).editSchedules(
     { namespace, owner, names: [identity.name] },
@@ -32,9 +33,10 @@ export async function applyOwned(
     },
   );
   if (!dryRun) emitPassedOver(runtime, identity, passedOver);
-  const edited = { after, passedOver, warnings: [...warnings, ...warningsOf(runtime, spec)] };
+  const all = [...warnings, ...warningsOf(runtime, spec)];
+  const edited = { after, passedOver, record: change?.record, warnings: all };
   return outcome === "restored"
-    ? { ...edited, outcome: "created" }
+    ? { ...edited, outcome: "created", isRestored: true }
     : { ...edited, outcome, before };
 }
 

@@ -1,8 +1,9 @@
 import { compareManifests, type JobManifest, type Manifest } from "@mesh/declaration";
-import type { ApplyAnswer } from "@mesh/protocol";
+import type { ApplyAnswer, CronJobView } from "@mesh/protocol";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { describeChanges, valueLines } from "../../describe/changes.ts";
+import { activeRunLines } from "../../describe/effects.ts";
 import { badInput, CommandError } from "../../errors/command-error.ts";
 import { frameLines, refused } from "../../errors/report.ts";
 import { nameOfJob } from "../../follow/job.ts";
@@ -25,6 +26,8 @@ import type { Surroundings } from "../../runtime/surroundings.ts";
 import {
   checkOwnerOptions,
   cronJobNames,
+  NOTHING_PRUNED,
+  noteUnreadFolders,
   type OwnerOptions,
   ownerOption,
   previewPrune,
@@ -64,8 +67,10 @@ function addApply(program: Command, s: Surroundings): void {
     )
     .action(async (more: string[], options: ApplyOptions, command: Command) => {
       const context = contextOf(command, s);
-      const read = await readGoodManifests(filesOf("apply", options, more), s, options);
+      const files = filesOf("apply", options, more);
+      const read = await readGoodManifests(files, s, options);
       checkOwnerOptions(options, read);
+      await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read);
       // The preview refuses an old server and another owner's CronJob before anything changes.
       const previewed = await previewPrune(context, given, options);
@@ -78,11 +83,14 @@ function addApply(program: Command, s: Surroundings): void {
         };
         return { name: manifestName(manifest), run };
       });
+      let isApplied = false;
       try {
-        await oneByOne(context, steps, "applied", () =>
-          pruneOthers(context, given, previewed, options),
-        );
+        await oneByOne(context, steps, "applied", () => {
+          isApplied = true;
+          return pruneOthers(context, given, previewed, options);
+        });
       } finally {
+        if (options.prune && !isApplied) s.terminal.err(NOTHING_PRUNED);
         warnOfUnpinned(context, changed);
         if (options.dryRun && !context.json) s.terminal.out(nothingDone);
       }
@@ -144,20 +152,30 @@ async function applyOne(
 }
 
 async function pruneOthers(
-  { client, namespace, paint }: Context,
+  context: Context,
   given: readonly GivenManifest[],
-  previewed: readonly string[],
+  previewed: readonly CronJobView[],
   { prune, owner, dryRun }: ApplyOptions,
 ): Promise<readonly StepResult[]> {
+  const { client, namespace, paint } = context;
   if (!prune || owner === undefined) return [];
   const keep = cronJobNames(given);
+  const views = new Map(previewed.map((view) => [view.schedule.spec.name, view]));
   const pruned = dryRun
-    ? previewed
+    ? [...views.keys()]
     : (await client.pruneCronJobs(namespace, { owner, keep })).pruned;
-  return pruned.map((name) => ({
-    data: { name: `cronjob/${name}`, outcome: "pruned", ...(dryRun ? { dryRun } : {}) },
-    lines: [`cronjob/${name} ${paint(dryRun ? "would be pruned" : "pruned", "yellow")}`],
-  }));
+  return pruned.map((name) => {
+    const activeRuns = views.get(name)?.active ?? [];
+    const effects = activeRuns.length > 0 && { effects: { activeRuns } };
+    const lines = activeRunLines(context, activeRuns).map((line) => `  ${line}`);
+    return {
+      data: { name: `cronjob/${name}`, outcome: "pruned", ...(dryRun && { dryRun }), ...effects },
+      lines: [
+        `cronjob/${name} ${paint(dryRun ? "would be pruned" : "pruned", "yellow")}`,
+        ...lines,
+      ],
+    };
+  });
 }
 
 /** Adds the differences to the error for a Job that already exists with another definition. */

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { parseTargets } from "../../client/names.ts";
 import { pathText } from "../../describe/claim.ts";
+import { activeRunLines } from "../../describe/effects.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { isNotFound } from "../../errors/report.ts";
 import { resolveNames } from "../../import/resolve-names.ts";
@@ -128,9 +129,7 @@ async function deleteOne(context: Context, { resource, name }: Target): Promise<
       // A CronJob that cannot be read must still be deletable.
       const { active } = await client.cronJob(namespace, name).catch(() => ({ active: [] }));
       await client.deleteCronJob(namespace, name);
-      const runs = active.filter(({ status }) => status !== "stopping");
-      const cancel = (id: string): string => context.lineFor(`cancel ${id}`);
-      return [done, ...runs.map(({ id }) => `  a run continues; to stop it: ${cancel(id)}`)];
+      return [done, ...activeRunLines(context, active).map((line) => `  ${line}`)];
     }
     case "modules":
       await client.deleteModule(name);

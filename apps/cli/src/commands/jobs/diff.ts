@@ -1,7 +1,8 @@
 import { compareManifests, type Manifest } from "@mesh/declaration";
 import { formatManifestYaml } from "@mesh/declaration/yaml";
-import type { CronJobView } from "@mesh/protocol";
+import { type ApplyAnswer, type CronJobView, isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
+import { activeRunLines, effectLines, runOnceLines } from "../../describe/effects.ts";
 import { type StaleService, staleLines, staleServices } from "../../describe/stale-services.ts";
 import { CommandError } from "../../errors/command-error.ts";
 import { failureOf, isNotFound } from "../../errors/report.ts";
@@ -22,7 +23,14 @@ import { printable } from "../../output/paint.ts";
 import type { Context } from "../../runtime/command-context.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
-import { checkOwnerOptions, type OwnerOptions, ownerOption, previewPrune } from "./prune.ts";
+import {
+  checkOwnerOptions,
+  NOTHING_PRUNED,
+  noteUnreadFolders,
+  type OwnerOptions,
+  ownerOption,
+  previewPrune,
+} from "./prune.ts";
 
 /** `mesh diff`: what an apply would change, as a unified diff. */
 export function addDiffCommand(program: Command, s: Surroundings): void {
@@ -43,36 +51,93 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
     .addHelpText("after", examples("mesh diff -f backup.yaml", "mesh diff -R -f schedules/"))
     .action(async (more: string[], options: GivenFiles & OwnerOptions, command: Command) => {
       const context = contextOf(command, s);
-      const read = await readGoodManifests(filesOf("diff", options, more), s, options);
+      const files = filesOf("diff", options, more);
+      const read = await readGoodManifests(files, s, options);
       checkOwnerOptions(options, read);
+      await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read).catch(comparisonFailed);
-      const compared = [];
-      for (const one of given) {
-        const before = await storedOf(context, one);
-        const notRestarted = await runningStale(context, before, one.manifest);
-        compared.push({ ...one, before, notRestarted });
-      }
-      const pruned = await prunedBy(context, given, options).catch(comparisonFailed);
-      const different = compared.filter(({ before, manifest }) => differs(before, manifest));
+      const pruned = await previewPrune(context, given, options).catch(comparisonFailed);
+      const compared: Compared[] = [];
+      for (const one of given) compared.push(await compare(context, one, options));
       const data = [
-        ...compared.map(({ before, manifest, notRestarted }) => ({
-          name: manifestName(manifest),
-          differs: differs(before, manifest),
-          ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
-          ...(notRestarted.length === 0 ? {} : { notRestarted }),
+        ...compared.map(dataOf),
+        ...pruned.map((view) => ({
+          name: manifestName(manifestOf(view)),
+          differs: true,
+          pruned: true,
+          ...(view.active.length > 0 && { effects: { activeRuns: view.active } }),
         })),
-        ...pruned.map((one) => ({ name: manifestName(one), differs: true, pruned: true })),
       ];
+      const different = compared.filter(({ before, manifest }) => differs(before, manifest));
       show(context, data, () => [
-        ...different.flatMap(({ file, manifest, before, notRestarted }) => [
+        ...different.flatMap(({ file, manifest, before, notes }) => [
           ...titleLines(context.paint, manifestName(manifest), { file, isNew: !before }),
           ...diffLines(before, manifest).map((line) => paintDiff(line, context.paint)),
-          ...staleLines(notRestarted).map((line) => context.paint(line, "yellow")),
+          ...notes.map((line) => context.paint(line, "yellow")),
         ]),
-        ...pruned.flatMap((one) => removalLines(context.paint, one)),
+        ...pruned.flatMap((view) => removalLines(context, view)),
       ]);
+      // Standard output stays empty when nothing differs.
+      for (const { manifest, notes } of compared.filter((one) => !different.includes(one)))
+        for (const note of notes) s.terminal.err(`note: ${manifestName(manifest)}: ${note}`);
+      if (options.prune && compared.some(({ isRefused }) => isRefused))
+        s.terminal.err(NOTHING_PRUNED);
       if (different.length + pruned.length > 0) throw new CommandError(somethingDiffers);
     });
+}
+
+/** A manifest, what the server has under its name, and what an apply would do. */
+interface Compared extends GivenManifest {
+  readonly before: Manifest | undefined;
+  readonly notRestarted?: readonly StaleService[];
+  readonly effects?: ApplyAnswer["effects"];
+  readonly isRefused?: boolean;
+  /** The effects that the differences do not show. */
+  readonly notes: readonly string[];
+}
+
+async function compare(
+  context: Context,
+  given: GivenManifest,
+  { owner }: OwnerOptions,
+): Promise<Compared> {
+  const { client, namespace } = context;
+  const { manifest } = given;
+  const before = await storedOf(context, given);
+  const compared = { ...given, before };
+  if (manifest.kind === "Job") {
+    const isRefused = before !== undefined && differs(before, manifest);
+    const note = "apply refuses a changed Job, unless it has finished and you add --replace";
+    return { ...compared, isRefused, notes: isRefused ? [note] : [] };
+  }
+  if (manifest.kind === "Module") {
+    // A module that no node has runs nothing.
+    const stored = before && (await client.module(manifest.module).catch(comparisonFailed));
+    if (!stored?.nodes.length) return { ...compared, notes: [] };
+    const notRestarted = staleServices(before, manifest);
+    const notes = [...runOnceLines(before, manifest), ...staleLines(notRestarted)];
+    return { ...compared, notRestarted, notes };
+  }
+  try {
+    const answer = await client.applyCronJob(namespace, manifest, { preview: true, owner });
+    return { ...compared, effects: answer.effects, notes: effectLines(context, manifest, answer) };
+  } catch (error) {
+    if (!isApiError(error) || error.status >= 500) return comparisonFailed(error);
+    const [{ message, pointer } = { ...error.error, pointer: "" }] = error.error.diagnostics ?? [];
+    if (error.status === 403 || pointer === "/preview")
+      return { ...compared, notes: ["the server is too old to preview its effects"] };
+    return { ...compared, isRefused: true, notes: [printable(`apply refuses it: ${message}`)] };
+  }
+}
+
+function dataOf({ before, manifest, notRestarted = [], effects }: Compared): object {
+  return {
+    name: manifestName(manifest),
+    differs: differs(before, manifest),
+    ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
+    ...(notRestarted.length === 0 ? {} : { notRestarted }),
+    ...(effects && { effects }),
+  };
 }
 
 /** The diff has been printed, so only the exit code is left to report. */
@@ -108,18 +173,6 @@ async function storedOf(
   }
 }
 
-/** A module that no node has runs no service. */
-async function runningStale(
-  { client }: Context,
-  before: Manifest | undefined,
-  manifest: Manifest,
-): Promise<readonly StaleService[]> {
-  const stale = staleServices(before, manifest);
-  if (stale.length === 0 || manifest.kind !== "Module") return [];
-  const { nodes } = await client.module(manifest.module).catch(comparisonFailed);
-  return nodes.length === 0 ? [] : stale;
-}
-
 function comparisonFailed(error: unknown, subject?: string): never {
   const failure = failureOf(error, subject);
   throw failure === undefined ? error : new CommandError({ ...failure, exitCode: 2 });
@@ -129,24 +182,14 @@ function manifestOf({ schedule, jobTemplate }: CronJobView): Manifest {
   return { kind: "CronJob", ...schedule.spec, jobTemplate };
 }
 
-/** The stored CronJobs that an apply with these options would delete. */
-async function prunedBy(
-  context: Context,
-  given: readonly GivenManifest[],
-  options: OwnerOptions,
-): Promise<readonly Manifest[]> {
-  const pruned: Manifest[] = [];
-  for (const name of await previewPrune(context, given, options)) {
-    pruned.push(manifestOf(await context.client.cronJob(context.namespace, name)));
-  }
-  return pruned;
-}
-
-function removalLines(paint: Paint, manifest: Manifest): readonly string[] {
+function removalLines(context: Context, view: CronJobView): readonly string[] {
+  const { paint } = context;
+  const manifest = manifestOf(view);
   return [
     paint(`--- ${manifestName(manifest)} on the server`, "bold"),
     paint("+++ /dev/null", "bold"),
     ...lineDiff(formatManifestYaml(manifest), "").map((line) => paintDiff(line, paint)),
+    ...activeRunLines(context, view.active).map((line) => paint(line, "yellow")),
   ];
 }
 

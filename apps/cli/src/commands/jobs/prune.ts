@@ -1,7 +1,8 @@
 import { quote } from "@mesh/input";
-import { isApiError } from "@mesh/protocol";
+import { type CronJobView, isApiError } from "@mesh/protocol";
 import { badInput, cannot } from "../../errors/command-error.ts";
-import type { GivenManifest } from "../../input/manifest-files.ts";
+import { type GivenManifest, type Looking, unreadFolders } from "../../input/manifest-files.ts";
+import { printable } from "../../output/paint.ts";
 import type { Context } from "../../runtime/command-context.ts";
 
 /** The options that `apply` and `diff` share. */
@@ -14,6 +15,8 @@ export const ownerOption = [
   "--owner <name>",
   "who applies these CronJobs, such as the name of a repository",
 ] as const;
+
+export const NOTHING_PRUNED = "note: nothing is pruned unless every manifest is applied";
 
 /** Throws for options that are incomplete, or that would prune everything by mistake. */
 export function checkOwnerOptions(
@@ -34,15 +37,28 @@ export function checkOwnerOptions(
   }
 }
 
+/** Says which folders a prune has not read, because it takes their CronJobs for removed. */
+export async function noteUnreadFolders(
+  { s }: Context,
+  files: readonly string[],
+  options: OwnerOptions & Looking,
+): Promise<void> {
+  for (const folder of options.prune ? await unreadFolders(files, s, options) : []) {
+    const fix = `add ${options.recursive ? "" : "-R, or "}-f ${folder}`;
+    const what = `the folder ${folder} is not read, so its CronJobs count as removed`;
+    s.terminal.err(printable(`note: ${what}; ${fix}`));
+  }
+}
+
 /**
- * Returns the names that a prune would delete; none without `--prune`. Throws if the server has no
- * owners, or if a given CronJob has another owner.
+ * Returns the CronJobs that a prune would delete; none without `--prune`. Throws if the server has
+ * no owners, or if a given CronJob has another owner.
  */
 export async function previewPrune(
   context: Context,
   given: readonly GivenManifest[],
   { owner, prune }: OwnerOptions,
-): Promise<readonly string[]> {
+): Promise<readonly CronJobView[]> {
   if (owner === undefined) return [];
   const { client, namespace, s } = context;
   const { cronJobs } = await client.owners().catch((error: unknown) => {
@@ -64,7 +80,11 @@ export async function previewPrune(
     const others = [...new Set(elsewhere.map((one) => one.namespace))].join(", ");
     s.terminal.err(`note: only ${namespace} is pruned; this owner also has CronJobs in ${others}`);
   }
-  return here.filter((one) => one.owner === owner && !keep.has(one.name)).map(({ name }) => name);
+  const pruned = new Set(
+    here.flatMap((one) => (one.owner === owner && !keep.has(one.name) ? one.name : [])),
+  );
+  const views = pruned.size === 0 ? [] : await client.cronJobs(namespace);
+  return views.filter(({ schedule }) => pruned.has(schedule.spec.name));
 }
 
 /** The names that a prune must keep. */
