@@ -27,7 +27,7 @@ const sections: readonly Section[] = [
     folders: ["library", "examples/embed", "examples/tasks"],
     order: `quickstart tutorial jobs handlers children flow-control schedules transactions
       workers postgres sqlite sql dashboard nestjs nextjs observability testing production
-      migrating`,
+      migrating bullmq`,
   },
   {
     text: "Fleet",
