@@ -6,6 +6,7 @@ import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
+import { expectDashboardAt } from "../test/support/mounts.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { type Consumer, installPacked } from "./packed.ts";
 
@@ -20,6 +21,8 @@ const NODE = process.env.MESH_TEST_NODE_24 ?? process.execPath;
 const LOOPBACK = "-H 127.0.0.1 -p 0";
 const POLL = { timeout: 60_000 };
 const ADMIN = { headers: { cookie: "user=ada" } };
+/** Paths at which the recipe's route is mounted too. */
+const MOUNTS = ["/api", "/api/jobs"];
 
 /** A handler that returns `edition`. With the input "hold", it runs until the file "go" exists. */
 const mailOf = (edition: number): string => `
@@ -122,6 +125,10 @@ describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("the recipe of the Next.js gu
     consumer = await installPacked([...NEXT, "pg", "@types/pg"]);
     for (const [, file = "", code = ""] of blocks) {
       write(file.replace("next.config", "recipe.config"), code);
+      for (const mount of file.startsWith("app/jobs/") ? MOUNTS : []) {
+        const up = "../".repeat(mount.split("/").length + 1);
+        write(file.replace("/jobs", mount), code.replace("../../../", up));
+      }
     }
     for (const [file, code] of Object.entries(application)) write(file, code);
   }, 600_000);
@@ -146,8 +153,7 @@ describe.runIf(process.env.MESH_TEST_POSTGRES_URL)("the recipe of the Next.js gu
     for (const path of ["/route", "/page"]) {
       expect(await resultOf(await enqueue(path))).toEqual({ edition: 0, attempt: 1 });
     }
-    expect(await (await get("/jobs/", ADMIN)).text()).toContain('src="page.js"');
-    expect((await get("/jobs/page.js", ADMIN)).status).toBe(200);
+    for (const mount of ["/jobs", ...MOUNTS]) await expectDashboardAt(mount, get, "user=ada");
     expect((await get("/jobs/api/schedules")).status).toBe(401);
     await observer.apply({ name: "yearly", schedule: "0 2 1 1 *", jobTemplate: { work: "mail" } });
     const headers = { ...ADMIN.headers, "content-type": "application/json" };

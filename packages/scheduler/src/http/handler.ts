@@ -70,8 +70,7 @@ export function pageHandler(
     // Open to everybody, since it holds no data. Its path may have an `/api/` of the service in it.
     const file = method === "GET" ? await pageFile(pathname) : undefined;
     if (file !== undefined) return file;
-    const isBrowser = request.headers.get("accept")?.includes("text/html") ?? false;
-    if (method === "GET" && isBrowser && !pathname.includes("/api/")) {
+    if (method === "GET" && asksForPage(request, pathname)) {
       // The document's relative URLs need the trailing slash.
       const last = pathname.slice(pathname.lastIndexOf("/") + 1);
       return new Response(null, { status: 307, headers: { location: `${last}/` } });
@@ -101,6 +100,18 @@ export function pageHandler(
     return new Response(null, { status, headers });
   };
   return Object.assign(handler, { close: live.close, reopen: live.reopen });
+}
+
+/**
+ * Whether a browser is opening this path. The handler does not know where it is mounted, and
+ * `/api/jobs` can be the mount as well as a route, so only `accept` tells them apart. Some HTTP
+ * clients accept HTML by default, but only a browser names XHTML.
+ */
+function asksForPage({ headers }: Request, pathname: string): boolean {
+  const accept = headers.get("accept") ?? "";
+  if (!accept.includes("text/html")) return false;
+  if (!pathname.includes("/api/")) return true;
+  return accept.includes("application/xhtml+xml") && !accept.includes("application/json");
 }
 
 /**

@@ -238,8 +238,8 @@ export async function handleApi(
  * schedule may have that name. No route may end like another that has a name before its end.
  */
 export function pathsIn({ pathname }: URL): readonly string[] {
-  const parts = pathname.split("/api/");
-  return parts.slice(1).map((_, i) => parts.slice(i + 1).join("/api/"));
+  // A lookbehind, because two matches share a slash in `/api/api/`.
+  return Array.from(pathname.matchAll(/(?<=\/api\/)/g), ({ index }) => pathname.slice(index));
 }
 
 async function aboutOf({ ready, about }: ApiParts, permission: Permission): Promise<About> {

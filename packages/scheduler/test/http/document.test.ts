@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Scheduler } from "../../src/index.ts";
 import { recipesOf, temporaryFolder, typeErrors } from "../support/examples.ts";
+import { expectDashboardAt, MOUNTS, type Send } from "../support/mounts.ts";
 
 const { Authorization: shared = "", ...frameworks } = recipesOf("docs/library/dashboard.md");
 
@@ -17,8 +18,6 @@ const own = {
       return cookie === null ? undefined : { isAdmin: cookie === "user=ada" };
     }`,
 };
-
-type Send = (path: string, init: RequestInit) => Response | Promise<Response>;
 
 async function serve(listener: RequestListener): Promise<Send> {
   const server = createServer(listener);
@@ -58,6 +57,28 @@ function write(folder: string, files: Readonly<Record<string, string>>): readonl
   });
 }
 
+/** The guide has no example for a server without a router. */
+const NODE = "node:http";
+const withoutRouter = `import { toExpress } from "@mesh/scheduler";
+  import { scheduler } from "./scheduler.ts";
+  export const app = toExpress(scheduler.handler);`;
+
+/** Runs an example with `path` in place of `/jobs`, and with the schedule `nightly`. */
+async function mount(name: string, path: string): Promise<Send> {
+  const folder = temporaryFolder();
+  const shares = shared.replace('"service.db"', '":memory:"');
+  const example = (frameworks[name] ?? withoutRouter)
+    .replace('"/jobs"', `"${path || "/"}"`)
+    .replace('"/jobs/*"', `"${path}/*"`);
+  write(folder, { ...own, "scheduler.ts": shares, "a.ts": example });
+  const load = (file: string) => import(/* @vite-ignore */ join(folder, file));
+  const { scheduler }: { readonly scheduler: Scheduler } = await load("scheduler.ts");
+  onTestFinished(() => scheduler.stop());
+  await scheduler.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate: { work: "mail" } });
+  const open = reach[name] ?? (({ app }: { app: RequestListener }) => serve(app));
+  return open((await load("a.ts")) as never);
+}
+
 describe("the examples of the dashboard guide", () => {
   it("compile unchanged", () => {
     const folder = temporaryFolder();
@@ -67,32 +88,24 @@ describe("the examples of the dashboard guide", () => {
     expect(typeErrors(write(folder, Object.fromEntries(examples)))).toEqual([]);
   }, 120_000);
 
-  it.each(Object.entries(reach))(
-    "%s serves the dashboard to authorized users",
-    async (name, open) => {
-      const folder = temporaryFolder();
-      const scheduler = shared.replace('"service.db"', JSON.stringify(join(folder, "a.db")));
-      write(folder, { ...own, "scheduler.ts": scheduler, "a.ts": frameworks[name] ?? "" });
-      const send = await open((await import(/* @vite-ignore */ join(folder, "a.ts"))) as never);
-      const { scheduler: one } = (await import(
-        /* @vite-ignore */ join(folder, "scheduler.ts")
-      )) as {
-        readonly scheduler: Scheduler;
-      };
-      onTestFinished(() => one.stop());
-      const jobTemplate = { work: "mail" };
-      await one.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
+  it.each(Object.keys(reach))("%s serves the dashboard to authorized users", async (name) => {
+    const send = await mount(name, "/jobs");
+    expect((await send("/jobs/api/schedules", {})).status).toBe(401);
+    const post = { method: "POST", headers: { "content-type": "application/json" } };
+    const as = (cookie: string) => ({ headers: { ...post.headers, cookie } });
+    const page = await send("/jobs/", as("user=bob"));
+    expect(page.headers.get("content-security-policy")).toContain("default-src 'none'");
+    expect(await page.text()).toContain('src="page.js"');
+    const trigger = "/jobs/api/schedules/nightly/trigger";
+    expect((await send(trigger, { ...post, ...as("user=bob") })).status).toBe(403);
+    const triggered = await send(trigger, { ...post, ...as("user=ada") });
+    expect(await triggered.json()).toEqual({ jobId: expect.stringMatching(/^nightly-/) });
+  });
+});
 
-      expect((await send("/jobs/api/schedules", {})).status).toBe(401);
-      const post = { method: "POST", headers: { "content-type": "application/json" } };
-      const as = (cookie: string) => ({ headers: { ...post.headers, cookie } });
-      const page = await send("/jobs/", as("user=bob"));
-      expect(page.headers.get("content-security-policy")).toContain("default-src 'none'");
-      expect(await page.text()).toContain('src="page.js"');
-      const trigger = "/jobs/api/schedules/nightly/trigger";
-      expect((await send(trigger, { ...post, ...as("user=bob") })).status).toBe(403);
-      const triggered = await send(trigger, { ...post, ...as("user=ada") });
-      expect(await triggered.json()).toEqual({ jobId: expect.stringMatching(/^nightly-/) });
-    },
-  );
+describe.each([...Object.keys(reach), NODE])("with %s", (name) => {
+  it.each(MOUNTS)("a browser opens the dashboard at %j without the last slash", async (path) => {
+    const send = await mount(name, path);
+    await expectDashboardAt(path, send, "user=ada");
+  });
 });

@@ -106,6 +106,20 @@ it.each([
   expect([head.status, [...head.headers], head.body]).toEqual([status, [...get.headers], null]);
 });
 
+it.each([
+  "*/*",
+  "application/json",
+  "application/json, text/html, application/xhtml+xml",
+  // The default of Java's HttpURLConnection.
+  "text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2",
+])("a program that accepts %s is not redirected from a route", async (accept) => {
+  const { handler } = await dashboard(() => "read");
+  const get = (path: string) =>
+    handler(new Request(`http://localhost${path}`, { headers: { accept } }));
+  expect(await (await get("/api/jobs")).json()).toEqual([]);
+  expect((await get("/api/v1/api/queue")).status).toBe(404);
+});
+
 it("HEAD needs the same permission as GET", async () => {
   const { handler } = await dashboard(() => false);
   const response = await handler(new Request("http://localhost/api/jobs", { method: "HEAD" }));
