@@ -15,6 +15,9 @@ export type ScheduleOptions = Omit<CronJobInput, "jobTemplate"> & {
   readonly jobTemplate?: Omit<JobTemplate, "work"> | undefined;
 };
 
+/** A method decorator that works with and without `experimentalDecorators`. */
+type Decorator = MethodDecorator & ((method: object, context: { readonly kind: "method" }) => void);
+
 /** What the decorators of one method declare. */
 export interface Declaration {
   readonly work?: { readonly name: string; readonly options: WorkOptions } | undefined;
@@ -29,31 +32,34 @@ export function InjectScheduler(): PropertyDecorator & ParameterDecorator {
 }
 
 /** Makes a method the handler of the Jobs with this `work` name. It gets a `HandlerContext`. */
-export function Work(name: string, options: WorkOptions = {}): MethodDecorator {
+export function Work(name: string, options: WorkOptions = {}): Decorator {
   if (typeof name !== "string" || typeof options !== "object" || "handler" in Object(options)) {
     throw new TypeError('@Work takes a name, and options without a handler: write @Work("mail")');
   }
-  return declaring(({ work, schedules }) => {
+  return declaring("@Work", ({ work, schedules }) => {
     if (work === undefined) return { work: { name, options }, schedules };
     throw new TypeError(`@Work("${name}") shares a method with "${work.name}": add a method`);
   });
 }
 
 /** Runs a method on a schedule. Without `@Work`, the handler is named after the schedule. */
-export function Schedule(options: ScheduleOptions): MethodDecorator {
+export function Schedule(options: ScheduleOptions): Decorator {
   if (typeof options?.name !== "string" || "work" in Object(options.jobTemplate)) {
     const example = '@Schedule({ name: "nightly", schedule: "0 2 * * *" })';
     throw new TypeError(`@Schedule takes a name, and no jobTemplate.work: write ${example}`);
   }
-  return declaring(({ work, schedules }) => ({ work, schedules: [options, ...schedules] }));
+  return declaring("@Schedule", ({ work, schedules }) => ({
+    work,
+    schedules: [options, ...schedules],
+  }));
 }
 
 /** Makes a method the `onFailed` of the handler with this name. It receives the `FailedJob`. */
-export function OnFailed(work: string): MethodDecorator {
+export function OnFailed(work: string): Decorator {
   if (typeof work !== "string") {
     throw new TypeError('@OnFailed takes the name of a handler: write @OnFailed("mail")');
   }
-  return declaring(({ schedules, onFailedOf = [] }) => ({
+  return declaring("@OnFailed", ({ schedules, onFailedOf = [] }) => ({
     schedules,
     onFailedOf: [work, ...onFailedOf],
   }));
@@ -61,24 +67,67 @@ export function OnFailed(work: string): MethodDecorator {
 
 /** The decorated methods of an instance or prototype, including inherited ones. */
 export function declarationsOf(target: unknown): ReadonlyMap<string | symbol, Declaration> {
-  if (typeof target !== "object" || target === null) return new Map();
-  return new Map([...declarationsOf(Object.getPrototypeOf(target)), ...ownDeclarations(target)]);
+  const holders = prototypeChain(target).flatMap((one) => [one, ...methodsOf(one)]);
+  return new Map(holders.flatMap((holder) => [...ownDeclarations(holder)]));
 }
 
-function ownDeclarations(target: object): Map<string | symbol, Declaration> {
-  return Reflect.getOwnMetadata(DECLARATIONS, target) ?? new Map();
+/** An object after its prototypes. */
+function prototypeChain(target: unknown): readonly object[] {
+  if (typeof target !== "object" || target === null) return [];
+  return [...prototypeChain(Object.getPrototypeOf(target)), target];
 }
 
-/** Metadata is kept on the prototype, because another decorator may replace the function. */
-function declaring(change: (before: Declaration) => Declaration): MethodDecorator {
-  return (target, method, descriptor) => {
-    if (typeof target === "function" || typeof descriptor?.value !== "function") {
-      const fix = "use an instance method, and enable experimentalDecorators";
-      throw new TypeError(`@Work and @Schedule cannot decorate ${String(method)}: ${fix}`);
-    }
-    const declarations = ownDeclarations(target);
+/** The functions of a class's prototype, read without calling a getter. */
+function methodsOf(target: object): readonly object[] {
+  if (!Object.hasOwn(target, "constructor")) return [];
+  return Reflect.ownKeys(target)
+    .map((key) => Object.getOwnPropertyDescriptor(target, key)?.value)
+    .filter((value) => typeof value === "function");
+}
+
+function ownDeclarations(holder: object): Map<string | symbol, Declaration> {
+  return Reflect.getOwnMetadata(DECLARATIONS, holder) ?? new Map();
+}
+
+/**
+ * A legacy decorator keeps its metadata on the prototype, because another decorator may replace the
+ * function. A standard decorator does not get the prototype, so it keeps it on the function.
+ */
+function declaring(decorator: string, change: (before: Declaration) => Declaration): Decorator {
+  const refusal = (method: string | symbol, reason: string): TypeError =>
+    new TypeError(`${decorator} cannot decorate ${String(method)}: ${reason}`);
+
+  function declare(holder: object, method: string | symbol, problem: string | undefined): void {
+    if (problem !== undefined) throw refusal(method, `${problem}; use an instance method`);
+    const declarations = ownDeclarations(holder);
     const before = declarations.get(method) ?? { schedules: [] };
     declarations.set(method, { ...before, ...change(before) });
-    Reflect.defineMetadata(DECLARATIONS, declarations, target);
+    Reflect.defineMetadata(DECLARATIONS, declarations, holder);
+  }
+
+  return (target: object, member: string | symbol | object, descriptor?: PropertyDescriptor) => {
+    if (typeof member !== "object") {
+      return declare(target, member, legacyProblem(target, descriptor));
+    }
+    const context = member as ClassMethodDecoratorContext;
+    declare(target, context.name, standardProblem(context));
+    context.addInitializer(function () {
+      if (prototypeChain(this).flatMap(methodsOf).includes(target)) return;
+      throw refusal(context.name, `another decorator replaces it; put ${decorator} above it`);
+    });
   };
+}
+
+/** A getter is accepted, because a decorator that binds a method replaces it by one. */
+function legacyProblem(target: object, descriptor?: PropertyDescriptor): string | undefined {
+  if (typeof target === "function") return "it is static, or a class";
+  if (descriptor === undefined || "initializer" in descriptor) return "it is a field";
+  if (typeof (descriptor.get ?? descriptor.value) === "function") return undefined;
+  return "it is a setter, or a decorator below it returned no function";
+}
+
+function standardProblem(context: DecoratorContext): string | undefined {
+  if (context.kind !== "method") return `it is a ${context.kind}`;
+  if (context.static) return "it is static";
+  return context.private ? "it is private" : undefined;
 }

@@ -78,13 +78,19 @@ function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider
 
 function handlerOf(provider: Provider, method: string | symbol) {
   return async (context: JobContext | FailedJob): Promise<unknown> => {
-    if (provider.isDependencyTreeStatic() && !provider.isTransient) {
-      return provider.instance[method](context);
-    }
-    // Each attempt is a request of its own, in which `REQUEST` is the context.
-    const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;
-    const contextId = ContextIdFactory.create();
-    moduleRef.registerRequestByContextId(context, contextId);
-    return (await moduleRef.resolve(provider.token, contextId))[method](context);
+    const isSingleton = provider.isDependencyTreeStatic() && !provider.isTransient;
+    const instance = isSingleton ? provider.instance : await resolveFor(provider, context);
+    const handler: unknown = instance[method];
+    if (typeof handler === "function") return handler.call(instance, context);
+    const name = `${String(provider.name)}.${String(method)}`;
+    throw new TypeError(`${name} is not a function: decorate a method, not a getter`);
   };
+}
+
+/** Each attempt is a request of its own, in which `REQUEST` is the context. */
+function resolveFor(provider: Provider, context: JobContext | FailedJob): Promise<unknown> {
+  const moduleRef = provider.host?.getProviderByKey(ModuleRef).instance as ModuleRef;
+  const contextId = ContextIdFactory.create();
+  moduleRef.registerRequestByContextId(context, contextId);
+  return moduleRef.resolve(provider.token, contextId);
 }

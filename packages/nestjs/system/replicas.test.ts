@@ -81,45 +81,66 @@ it.skipIf(!url)("an ESM and a CommonJS replica run each occurrence once, and dra
   expect(jobs.rows).toEqual(Array(2).fill({ status: "succeeded", attempts: 1 }));
 });
 
-const [example = "", guarded = "", tested = ""] = Array.from(
+const [example = "", guarded = "", onFastify = "", tested = ""] = Array.from(
   read("../../../docs/library/nestjs.md").matchAll(/```ts\n(.*?)```/gs),
   ([, source]) => source,
 );
 
-it("the manual's guard admits only admins, and an open dashboard lets SIGTERM end it", async () => {
-  mkdirSync(output, { recursive: true });
-  const users =
-    'exports.userOf = async (cookie) => cookie && { isAdmin: cookie === "user=admin" };';
-  writeFileSync(join(output, "users.cjs"), users);
-  const main = `
-    import { NestFactory } from "@nestjs/core";
-    const app = await NestFactory.create(AppModule, { logger: ["error"] });
-    await app.enableShutdownHooks().listen(0, "127.0.0.1");
-    process.send(await app.getUrl());`;
-  const { child, exited } = launch(guarded.replace("users.js", "users.cjs") + main, "guard.mjs");
-  const [address] = await Promise.race([once(child, "message"), exited]);
-  const send = (cookie: string, path: string, method = "GET") => {
-    const headers = { cookie, accept: "text/html", "content-type": "application/json" };
-    return fetch(`${address}/jobs${path}`, {
-      method,
-      headers,
-      body: method === "GET" ? null : "{}",
-    });
-  };
-  const statuses = (cookie: string) =>
-    Promise.all([
-      ...["", "/", "/page.js", "/api/jobs"].map((path) => send(cookie, path)),
-      send(cookie, "/api/resume-all", "POST"),
-    ]).then((responses) => responses.map(({ status }) => status));
-  expect(await statuses("")).toEqual(Array(5).fill(403));
-  expect(await statuses("user=guest")).toEqual(Array(5).fill(403));
-  expect(await statuses("user=admin")).toEqual(Array(5).fill(200));
+const BROWSER = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
 
-  const live = await send("user=admin", "/api/live");
-  child.kill("SIGTERM");
-  expect(await live.text()).toContain("data: ");
-  expect(await exited).toEqual([null, "SIGTERM"]);
-});
+const ADAPTERS = {
+  Express: { source: guarded, module: "@nestjs/platform-express" },
+  Fastify: {
+    source: guarded.replace(/^@Controller.*?^}\n/ms, onFastify),
+    module: "@nestjs/platform-fastify",
+  },
+};
+
+it.each([
+  ["Express", ""],
+  ["Express", "/api"],
+  ["Fastify", ""],
+  ["Fastify", "/api"],
+] as const)(
+  "on %s with the prefix %j, the manual's dashboard admits only admins, and ends on SIGTERM",
+  async (adapter, prefix) => {
+    mkdirSync(output, { recursive: true });
+    const users =
+      'exports.userOf = async (cookie) => cookie && { isAdmin: cookie === "user=admin" };';
+    writeFileSync(join(output, "users.cjs"), users);
+    const { source, module } = ADAPTERS[adapter];
+    const main = `
+      import { NestFactory } from "@nestjs/core";
+      import { ${adapter}Adapter as Adapter } from "${module}";
+      const app = await NestFactory.create(AppModule, new Adapter(), { logger: ["error"] });
+      await app.setGlobalPrefix("${prefix}").enableShutdownHooks().listen(0, "127.0.0.1");
+      process.send(await app.getUrl());`;
+    const { child, exited } = launch(source.replace("users.js", "users.cjs") + main, "guard.mjs");
+    const [address] = await Promise.race([once(child, "message"), exited]);
+    const mount = `${address}${prefix}/jobs`;
+    const send = (cookie: string, path: string, method = "GET") => {
+      const accept = path.startsWith("/api/") ? "*/*" : BROWSER;
+      const headers = { cookie, accept, "content-type": "application/json" };
+      return fetch(mount + path, { method, headers, body: method === "GET" ? null : "{}" });
+    };
+    const statuses = (cookie: string) =>
+      Promise.all([
+        ...["", "/", "/page.js", "/api/jobs"].map((path) => send(cookie, path)),
+        send(cookie, "/api/resume-all", "POST"),
+      ]).then((responses) => responses.map(({ status }) => status));
+    expect(await statuses("")).toEqual(Array(5).fill(403));
+    expect(await statuses("user=guest")).toEqual(Array(5).fill(403));
+    expect(await statuses("user=admin")).toEqual(Array(5).fill(200));
+    const page = await send("user=admin", "");
+    expect([page.url, await page.text()]).toEqual([`${mount}/`, expect.stringMatching("page.js")]);
+    expect(await (await send("user=admin", "/api/resume-all", "POST")).json()).toEqual({});
+
+    const live = await send("user=admin", "/api/live");
+    child.kill("SIGTERM");
+    expect(await live.text()).toContain("data: ");
+    expect(await exited).toEqual([null, "SIGTERM"]);
+  },
+);
 
 it("the manual's test passes", async () => {
   const { child, exited } = launch(tested, "test.mjs");

@@ -133,6 +133,59 @@ it("runs children by name and by definition, and receives a message", async () =
   expect((await scheduler.waitFor(id)).result).toEqual(["a", 4, "yes"]);
 });
 
+type Method = (this: unknown, context: JobContext) => unknown;
+
+const traced = (method: Method): Method =>
+  function (context) {
+    return `traced ${method.call(this, context)}`;
+  };
+
+it.each<[string, (method: Method) => PropertyDescriptor]>([
+  ["a function", (method) => ({ value: traced(method) })],
+  [
+    "a getter that binds it",
+    (method) => ({
+      get() {
+        return traced(method).bind(this);
+      },
+    }),
+  ],
+])("calls the wrapper where a decorator replaces the method by %s", async (_, replace) => {
+  const Wrap = (_: object, __: string, { value }: PropertyDescriptor) => replace(value);
+  class Wrapped {
+    readonly name = "mail";
+    @Work("above")
+    @Wrap
+    above() {
+      return this.name;
+    }
+    @Wrap
+    @Work("below")
+    below() {
+      return this.name;
+    }
+  }
+  const { scheduler } = await boot([Wrapped]);
+  for (const work of ["above", "below"]) {
+    const { id } = await scheduler.enqueue({ work });
+    expect((await scheduler.waitFor(id)).result).toBe("traced mail");
+  }
+});
+
+it("fails a Job whose decorated getter returns no function", async () => {
+  class Settings {
+    @Work("size")
+    get size() {
+      return 3;
+    }
+  }
+  const { scheduler } = await boot([Settings]);
+  const { id } = await scheduler.enqueue({ work: "size" });
+  await expect
+    .poll(async () => (await scheduler.job(id))?.message, { timeout: 20_000 })
+    .toContain("Settings.size is not a function");
+});
+
 it("syncs a schedule with a dialect and the name of a method", async () => {
   class Cleanup {
     @Schedule({ name: "Cleanup.run", schedule: "0 0 09 1 JAN *", dialect: "cron-parser" })
@@ -188,6 +241,9 @@ it("ends handlers before any provider is destroyed, even one of the root module"
   expect(seen).toEqual(["started", "ended", "destroyed"]);
 });
 
+/** The context that a standard decorator gets. */
+const standard = (fields: object) => ({ kind: "method", name: "run", ...fields }) as never;
+
 it.each<[string, () => unknown]>([
   ["Mail.send in App and Sub.send in App", () => boot([Mail, class Sub extends Mail {}])],
   ["the work option and Mail.send", () => boot([Mail], [mesh({ work: { mail() {} } })])],
@@ -214,6 +270,12 @@ it.each<[string, () => unknown]>([
   ["@Schedule takes a name", () => Schedule("* * * * *" as never)],
   ["@Work takes a name", () => Work({} as never)],
   ["use an instance method", () => Work("a")(Mail, "a", { value() {} })],
+  ["@Work cannot decorate a: it is a field", () => Work("a")({}, "a", undefined as never)],
+  ["@OnFailed cannot decorate a: it is static", () => OnFailed("a")(Mail, "a", { value() {} })],
+  ["a decorator below it returned no function", () => Work("a")({}, "a", { value: {} })],
+  ["run: it is static", () => Work("a")(() => {}, standard({ static: true }))],
+  ["run: it is private", () => Work("a")(() => {}, standard({ private: true }))],
+  ["run: it is a field", () => Work("a")(undefined as never, standard({ kind: "field" }))],
 ])("refuses a mistake with: %s", async (message, mistake) => {
   await expect(async () => mistake()).rejects.toThrow(message);
 });
