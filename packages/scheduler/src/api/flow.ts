@@ -1,4 +1,6 @@
+import { nearestName, quote } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
+import { knownRecords } from "../inspect/queue-names.ts";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
 import type { When } from "../model/enqueued-job.ts";
@@ -8,6 +10,7 @@ import type { WorkByName } from "../model/handler-context.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Scope } from "../stores/flow.ts";
+import { isUndeclared } from "../stores/queue-directory.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
@@ -43,7 +46,8 @@ export interface WorkerView {
 export interface FlowCalls<W extends WorkByName> {
   /**
    * Keeps all processes from starting Jobs of a handler's queue or group. Running Jobs finish. Of
-   * two pauses the one that ends later holds, so call `resumeWork` first to shorten one.
+   * two pauses the one that ends later holds, so call `resumeWork` first to shorten one. A name
+   * that neither this process nor any worker has declared gives the warning `unknownWorkPaused`.
    */
   pauseWork<D = never, Any extends keyof W & string = Unchecked>(
     name: (keyof W & string) | ByDefinition<D, Any>,
@@ -74,8 +78,11 @@ export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): 
       const until = optionalInstantOf(options.until, "until", now) ?? FOREVER;
       // A pause that has already ended must not emit `work.paused`.
       if (until <= now) return;
+      const declared = (await knownRecords(runtime)).filter((record) => !isUndeclared(record));
       await partsOf(runtime.store).flow.setPause(scope, { until, reason: options.reason });
       announce(runtime, "paused", name, options);
+      const names = declared.map(({ work }) => work);
+      if (!names.includes(name)) warnOfUnknownName(runtime, name, names);
     },
     async resumeWork(name, options = {}) {
       const scope = scopeOf("resumeWork", name, options);
@@ -118,6 +125,14 @@ function scopeOf(call: "pauseWork" | "resumeWork", work: string, options: WorkSc
     throw typeError("invalidArgument", `${rule}: remove namespace, or add a group`);
   }
   return { work, groupKey: groupKeyOf(namespaceOf(options), options.group) };
+}
+
+/** The pause is stored all the same, because it may be meant for a handler of the next deploy. */
+function warnOfUnknownName({ store, emit }: Runtime, work: string, known: readonly string[]): void {
+  const nearest = nearestName(work, known);
+  const help = nearest ? `did you mean ${quote(nearest)}?` : "check the name against queues()";
+  const message = `${quote(work)} was paused, but no worker has declared that name: ${help}`;
+  emit({ type: "worker.warning", code: "unknownWorkPaused", at: store.now(), work, message });
 }
 
 function announce(
