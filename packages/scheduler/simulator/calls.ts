@@ -98,7 +98,12 @@ function jobAt(argument: string, { requests, attempts }: Journal, namespace?: st
 /** With `cursor`, the query continues the last list. */
 function nextPage({ cursor, ...query }: Options, { calls }: Journal): object {
   const last = cursor && calls.findLast(({ method, result }) => method === "jobs" && result);
-  return last ? { ...(last.args[0] as object), cursor: (last.result as JobsPage).cursor } : query;
+  if (!last) return query;
+  return {
+    ...(last.args[0] as object),
+    offset: undefined,
+    cursor: (last.result as JobsPage).cursor,
+  };
 }
 
 function abortSoon({ process }: Host): AbortSignal {

@@ -259,6 +259,14 @@ const transaction = some<TransactionPlan>({ ms: one(0, 300, 4_000), rollsBack: y
 const briefTransaction = one<TransactionPlan[]>({ ms: 20 });
 const enqueueOptions = some({ namespace, transaction }, 0.2);
 const bulk = some<BulkFilter>({ ...filter, dryRun: yes }, 0.15);
+const jobsQuery = some({
+  ...filter,
+  limit: count,
+  cursor: yes,
+  order: one("newest", "oldest"),
+  offset: one(0, 1, 3),
+  includeProgress: yes,
+});
 const ofSchedule = { namespace, key };
 const range = some({ ...ofSchedule, from: instant, to: instant, only: one("missed") }, 0.2, [
   "from",
@@ -299,7 +307,7 @@ export const CALLS: {
   cancel: [6, job, some({ namespace, transaction }, 0.2)],
   retry: [4, job, inNamespace],
   rerun: [2, job, inNamespace],
-  jobs: [1, some({ ...filter, limit: count, cursor: yes })],
+  jobs: [1, jobsQuery],
   counts: [1, inNamespace],
   retryMany: [2, bulk],
   cancelMany: [1, bulk],

@@ -75,6 +75,7 @@ export function postgresStore(
     groupClaims: groupClaims(clocked),
     wakeGroups: postgresGroupWaker(clocked),
     requests: postgresRequests(database, calls),
+    adaptJobData: withAnyStepName,
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,
@@ -84,7 +85,6 @@ export function postgresStore(
       run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
     ...batchWrites(calls, call),
   });
-  const jobData = store.jobData && withAnyStepName(store.jobData);
   const transactions: TransactionTracker<CallerRun> = {
     track: (transaction) => within(transaction),
     statuses: (runs) =>
@@ -96,7 +96,6 @@ export function postgresStore(
   return {
     ...(isClockReal ? withDatabaseClock(store, clock) : store),
     longKeptJobs: sqlLongKeptJobs(clocked),
-    jobData,
     guardCall,
     transactions,
   };

@@ -1,20 +1,4 @@
-import type pg from "pg";
-import { postgresStore } from "../src/postgres.ts";
-import { byteBoundContract, bytesIn } from "../test/contracts/byte-bounds.ts";
-import { postgresFixture } from "./postgres-fixture.ts";
+import { byteBoundContract } from "../test/contracts/byte-bounds.ts";
+import { meteredPostgres } from "./metered-postgres.ts";
 
-byteBoundContract("PostgreSQL", (now, meter) => {
-  const { newPool, schema } = postgresFixture();
-  const pool = newPool();
-  pool.on("connect", (client) => {
-    const query = client.query.bind(client);
-    const metered = async (config: pg.QueryConfig, values?: unknown[]): Promise<unknown> => {
-      meter.sent(bytesIn(config.values ?? []));
-      const result = await query(config, values);
-      meter.received(result.rows ?? []);
-      return result;
-    };
-    Object.assign(client, { query: metered });
-  });
-  return postgresStore(pool, { schema, now });
-});
+byteBoundContract("PostgreSQL", meteredPostgres);

@@ -202,7 +202,7 @@ export function jobCalls<W extends WorkByName>(
 
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
 export interface ManageCalls {
-  /** Returns a page of the matching Jobs, the newest first. */
+  /** Returns a page of the matching Jobs, by default the newest first. */
   jobs<D = never, Any extends string = Unchecked>(
     query?: JobsQuery | FilterByDefinition<JobsQuery, D, Any>,
   ): Promise<JobsPage>;

@@ -5,7 +5,12 @@ import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
 import type { QueueCalls } from "../api/queues.ts";
 import { cached } from "../inspect/cache.ts";
-import { DASHBOARD_FIELDS, type DashboardFilter, FILTER_FIELDS } from "../inspect/filter.ts";
+import {
+  DASHBOARD_FIELDS,
+  type DashboardFilter,
+  FILTER_FIELDS,
+  LIST_FIELDS,
+} from "../inspect/filter.ts";
 import { type Naming, readQueueJob } from "../inspect/job-page.ts";
 import {
   MAX_ERRORS_READ,
@@ -133,7 +138,7 @@ export function queueRoutes(
     ),
     post(/^queue\/promote$/, BULK, ({ ready }, _, query) => stepOf(ready, "promote", query)),
     post(/^queue\/delete$/, BULK, ({ ready }, _, query) => stepOf(ready, "delete", query)),
-    get(/^job-list$/, Object.keys(FILTER_FIELDS.jobs), (_, __, query) =>
+    get(/^job-list$/, Object.keys(LIST_FIELDS), (_, __, query) =>
       calls.jobs({ ...filterOf(query), ...limitOf(query) }),
     ),
     get(/^counts$/, NAMESPACE, (_, __, query) => calls.counts(query)),

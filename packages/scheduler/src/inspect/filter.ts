@@ -1,5 +1,5 @@
 import type { Check, Instant } from "@mesh/input";
-import { flag, isInstant, mapOf, oneOf, quote, wholeNumber } from "@mesh/input";
+import { flag, isInstant, mapOf, oneOf, problem, quote, wholeNumber } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import { JOB_FILTERS, type JobFilterField } from "@mesh/views";
 import type { When } from "../model/enqueued-job.ts";
@@ -98,15 +98,30 @@ const FILTER = {
   search: text,
 };
 
+/** The Jobs that an offset skips are read, so a deep page would be slow. */
+const MAX_OFFSET = 10_000;
+
+const offset: Check = (value, pointer, problems) => {
+  if (!(typeof value === "number" && value > MAX_OFFSET)) {
+    return wholeNumber(0, MAX_OFFSET)(value, pointer, problems);
+  }
+  const message = `must be a whole number from 0 to ${MAX_OFFSET}`;
+  const help = "to go further, pass the cursor of the previous page instead";
+  problems.push(problem("limit.range", pointer, message, { found: quote(value), help }));
+};
+
+/** The fields of `jobs` that its HTTP route takes too. */
+export const LIST_FIELDS: Readonly<Record<string, Check>> = {
+  ...FILTER,
+  status: anyStatus,
+  isDue: flag,
+  cursor: anyValue,
+  limit: wholeNumber(1, 1000),
+};
+
 /** The fields that each call accepts. */
 export const FILTER_FIELDS: Readonly<Record<FilterCall, Readonly<Record<string, Check>>>> = {
-  jobs: {
-    ...FILTER,
-    status: anyStatus,
-    isDue: flag,
-    cursor: anyValue,
-    limit: wholeNumber(1, 1000),
-  },
+  jobs: { ...LIST_FIELDS, order: oneOf(["newest", "oldest"]), offset, includeProgress: flag },
   counts: { namespace: namespaceName },
   retryMany: { ...FILTER, status: oneOf(["failed"]), dryRun: flag },
   cancelMany: { ...FILTER, status: oneOf(["pending", "running"]), isDue: flag, dryRun: flag },
@@ -243,6 +258,24 @@ export function parseCursor(cursor: unknown): JobPosition {
   if (isInstant(position.createdAt) && formatCursor(position) === cursor) return position;
   const fix = "pass the cursor of the previous page, or omit it";
   throw typeError("invalidArgument", `cursor ${quote(cursor)} is not valid: ${fix}`);
+}
+
+/** Where a page begins: `skip` matching Jobs after a position, or after the start of the list. */
+export interface PageStart {
+  readonly after: JobPosition | undefined;
+  readonly skip: number;
+}
+
+/** A cursor, with the number of Jobs to skip after a dot if there are any. */
+export function formatPageStart({ after, skip }: PageStart): string {
+  return `${after === undefined ? "" : formatCursor(after)}${skip > 0 ? `.${skip}` : ""}`;
+}
+
+export function parsePageStart(cursor: unknown): PageStart {
+  const [, position, skip] =
+    /^(.*)\.([1-9]\d*)$/.exec(typeof cursor === "string" ? cursor : "") ?? [];
+  if (!(Number(skip) <= MAX_OFFSET)) return { after: parseCursor(cursor), skip: 0 };
+  return { after: position === "" ? undefined : parseCursor(position), skip: Number(skip) };
 }
 
 /** Whether the Job had its present status at an earlier time, too. */

@@ -1,10 +1,13 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
 import { sumOf } from "../model/collections.ts";
+import { typeError } from "../model/errors.ts";
 import { flowColumns } from "../model/flow-keys.ts";
-import { byKeyText, type JobRecord } from "../model/records.ts";
+import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
+import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
+import { readProgress } from "../stores/custom/progress.ts";
 import {
   type FilterScan,
   isCutBySize,
@@ -17,11 +20,11 @@ import {
 } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
-import type { JobsFilter, ResolvedFilter, Selection } from "./filter.ts";
-import { formatCursor, parseCursor, selectionOf } from "./filter.ts";
+import type { JobsFilter, PageStart, ResolvedFilter, Selection } from "./filter.ts";
+import { formatPageStart, parseCursor, parsePageStart, selectionOf } from "./filter.ts";
 import { jobRow, type Naming } from "./job-page.ts";
 import { resolveFilter } from "./queue-names.ts";
-import { type JobDetails, jobDetails } from "./views.ts";
+import { type JobDetails, type JobReports, jobDetails } from "./views.ts";
 
 /** The argument of `jobs`. */
 export interface JobsQuery extends JobsFilter {
@@ -29,11 +32,23 @@ export interface JobsQuery extends JobsFilter {
   readonly cursor?: string | undefined;
   /** From 1 to 1000; 100 by default. */
   readonly limit?: number | undefined;
+  /**
+   * Which Jobs come first, by creation time; `newest` by default. With `unique`, `newest` begins
+   * with the unfinished Jobs. Pass the same order with each `cursor`.
+   */
+  readonly order?: "newest" | "oldest" | undefined;
+  /**
+   * How many matching Jobs to skip, from 0 to 10 000. It is refused together with `cursor`. With
+   * any offset, a search reads up to 50 times as far, to fill the page.
+   */
+  readonly offset?: number | undefined;
+  /** Adds the latest `progress` of each Job that has reported any, with one more statement. */
+  readonly includeProgress?: boolean | undefined;
 }
 
-/** A page of Jobs, the newest first. */
+/** A page of Jobs. */
 export interface JobsPage {
-  readonly items: readonly JobDetails[];
+  readonly items: readonly (JobDetails & Pick<JobReports, "progress">)[];
   /** Absent on the last page. */
   readonly cursor?: string;
   /** A search, or a list of large inputs, reached its bound early. Continue with `cursor`. */
@@ -47,6 +62,9 @@ export type JobCounts = Readonly<Record<string, Readonly<Record<JobStatus, numbe
 const EXTRA_CANDIDATES = 3_000;
 const MAX_BYTES = 8_000_000;
 const SCAN_SIZE = 750;
+/** A page with an offset takes at most this many bounded reads. Each skips up to `SKIP_SIZE`. */
+const MAX_READS = 50;
+const SKIP_SIZE = 1_000;
 
 export const NO_JOBS: JobCounts[string] = {
   pending: 0,
@@ -57,18 +75,81 @@ export const NO_JOBS: JobCounts[string] = {
 };
 
 export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<JobsPage> {
-  const { limit = 100 } = query;
-  const { records, next } = await findJobs(
-    runtime,
-    await resolveFilter(runtime, { ...query, limit }),
-  );
-  const items: JobDetails[] = [];
+  const { limit = 100, includeProgress } = query;
+  const { records, next, skip = 0 } = await findPage(runtime, { ...query, limit });
+  const progress = includeProgress ? await readProgress(runtime.store, records) : undefined;
+  const items: JobsPage["items"][number][] = [];
   // Each record is released once it is parsed, so that the page is not in memory twice.
   for (let record = records.shift(); record !== undefined; record = records.shift()) {
-    items.push(listedJob(runtime.redactor?.job(record) ?? record));
+    const job = listedJob(runtime.redactor?.job(record) ?? record);
+    const stored = progress?.get(keyText(record));
+    items.push(stored === undefined ? job : { ...job, progress: decodeOutcome(stored).value });
   }
-  if (next === undefined) return { items };
-  return { items, cursor: formatCursor(next), ...(items.length < limit && { isPartial: true }) };
+  if (next === undefined && skip === 0) return { items };
+  const cursor = formatPageStart({ after: next, skip });
+  return { items, cursor, ...(items.length < limit && { isPartial: true }) };
+}
+
+/** The next page begins `skip` Jobs after `next`. */
+type FoundPage = FoundJobs & { readonly skip?: number };
+
+async function findPage(
+  runtime: Runtime,
+  { cursor, order, offset, ...given }: JobsQuery & { readonly limit: number },
+): Promise<FoundPage> {
+  if (cursor !== undefined && offset !== undefined) {
+    const fix = "remove offset, because the cursor already continues after it";
+    throw typeError("invalidArgument", `offset and cursor cannot be combined: ${fix}`);
+  }
+  const filter = await resolveFilter(runtime, given);
+  const start =
+    cursor === undefined ? { after: undefined, skip: offset ?? 0 } : parsePageStart(cursor);
+  const hasOffset = offset !== undefined || start.skip > 0;
+  if (order === undefined && !hasOffset) return findJobs(runtime, { ...filter, cursor });
+  const direction = order === "oldest" ? "asc" : "desc";
+  return findFrom(runtime, filter, {
+    ...start,
+    order: direction,
+    maxReads: hasOffset ? MAX_READS : 1,
+  });
+}
+
+/** Up to `limit` matching Jobs from a start, which counts them in the sequence of `findJobs`. */
+async function findFrom(
+  runtime: Runtime,
+  filter: FindQuery,
+  {
+    order,
+    maxReads,
+    ...start
+  }: PageStart & Pick<FilterScan, "order"> & { readonly maxReads: number },
+): Promise<FoundPage> {
+  const { limit, unique, status } = filter;
+  const all = selectionOf(runtime, filter);
+  const isUnfinished = status === "pending" || status === "running";
+  const hasHolders = unique !== undefined && (order === "desc" || isUnfinished);
+  const holders = hasHolders && !start.after ? await findHolders(runtime, filter, all) : [];
+  const end = start.skip + limit;
+  const records = (order === "asc" ? holders.toReversed() : holders).slice(start.skip, end);
+  if (holders.length > end) return { records, skip: end };
+  if (hasHolders && isUnfinished) return { records };
+
+  const selection = hasHolders ? finishedOf(all) : all;
+  let { after } = start;
+  let skip = Math.max(0, start.skip - holders.length);
+  for (let reads = 0; reads < maxReads; reads += 1) {
+    // Skipped Jobs are read as a bulk call reads them, so that large ones never fill the heap.
+    const isBulk = skip > 0;
+    const size = isBulk ? Math.min(skip, SKIP_SIZE) : limit - records.length;
+    const options = { order, after, isBulk };
+    const found = await scanJobs(runtime, { ...filter, limit: size }, selection, options);
+    if (isBulk) skip -= found.records.length;
+    else records.push(...found.records);
+    after = found.next;
+    if (after === undefined) return { records };
+    if (records.length === limit || sumOf(records, oversizeOf) >= MAX_LIST_BYTES) break;
+  }
+  return { records, next: after, skip };
 }
 
 type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };
@@ -99,12 +180,15 @@ export async function findJobs(
   const isFirstPage = (cursor ?? options.after) === undefined;
   const holders = isFirstPage ? await findHolders(runtime, query, selection) : [];
   if (status === "pending" || status === "running") return { records: [...holders] };
-  const matches = (job: JobRecord): boolean =>
-    isTerminalJob(job.status as JobStatus) && selection.matches(job);
   const rest = { ...query, limit: Math.max(0, limit - holders.length) };
-  const { records, next } = await scanJobs(runtime, rest, { ...selection, matches }, options);
+  const { records, next } = await scanJobs(runtime, rest, finishedOf(selection), options);
   return { records: [...holders, ...records], next };
 }
+
+const finishedOf = ({ scan, matches }: Selection): Selection => ({
+  scan,
+  matches: (job) => isTerminalJob(job.status as JobStatus) && matches(job),
+});
 
 /** The selected Jobs that hold the filter's unique key: at most one for each handler. */
 async function findHolders(

@@ -15,6 +15,7 @@ import {
 import type { ChildSummaries } from "./child-summaries.ts";
 import type { ExchangeRequest } from "./exchange.ts";
 import type { FlowStore, Scope, WorkPause } from "./flow.ts";
+import type { JobDataStore } from "./job-data.ts";
 import { MAX_LIST_BYTES } from "./listing.ts";
 import type { QueuedCount, RetryWindow } from "./monitor.ts";
 import type { RequestStore } from "./requests.ts";
@@ -44,6 +45,7 @@ export interface InternalStore {
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
   /** Those of the Jobs that are too large for a list's statement, with their `bytesOf`. */
   largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
+  readonly progress: InternalProgress;
   /** Present where Jobs can be enqueued from SQL. */
   readonly requests?: RequestStore | undefined;
   readonly sweeps: SweepStore;
@@ -71,6 +73,14 @@ export interface InternalPauses {
   extend(scope: Scope, pause: WorkPause): Promise<boolean>;
   /** The public method that this stands in for, unless a wrapper has replaced it. */
   readonly replaces: FlowStore["setPause"];
+}
+
+/** What `JobDataStore` lacks. Call it through `custom/`. */
+export interface InternalProgress {
+  /** The stored progress of those of the Jobs that have any, by `keyText`, in one statement. */
+  read(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
+  /** The public method that this stands in for, unless a wrapper has replaced it. */
+  readonly replaces: JobDataStore["read"];
 }
 
 export interface WaitParts {

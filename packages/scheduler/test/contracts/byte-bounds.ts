@@ -134,6 +134,7 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       const rest = await scheduler.jobs({ limit: 200, cursor });
       expect([items.length, isPartial, rest.items.length]).toEqual([200, undefined, 10]);
       expect(items.every(({ result }) => result === TEXT)).toBe(true);
+      expect((await scheduler.jobs({ offset: 205 })).items).toHaveLength(5);
       const asOf = new Date(clock.now).toISOString();
       const step = await post("queue/delete", { status: "succeeded", asOf });
       expect(step.count).toBeLessThan(COUNT / 2);

@@ -1,46 +1,16 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { type SqliteDatabase, sqliteStore } from "../../src/sqlite.ts";
+import { sqliteStore } from "../../src/sqlite.ts";
 import { memoryStore } from "../../src/testing.ts";
-import { byteBoundContract, bytesIn } from "../contracts/byte-bounds.ts";
+import { byteBoundContract } from "../contracts/byte-bounds.ts";
 import { largeInputContract } from "../contracts/large-inputs.ts";
+import { meteredSqlite } from "../support/metered-sqlite.ts";
 
 largeInputContract("memory", memoryStore);
 largeInputContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 
-byteBoundContract("SQLite", (now, meter) => {
-  /** The parameters of the open transaction. */
-  let bytes = 0;
-  const count = (text: string, values: readonly unknown[] = []): void => {
-    bytes = /^begin/i.test(text) ? 0 : bytes + bytesIn(values);
-    meter.sent(bytes);
-  };
-  class Metered implements SqliteDatabase {
-    readonly #database: SqliteDatabase = new DatabaseSync(":memory:");
-    close = (): unknown => this.#database.close();
-    exec(text: string): unknown {
-      count(text);
-      return this.#database.exec(text);
-    }
-    prepare(text: string): ReturnType<SqliteDatabase["prepare"]> {
-      const statement = this.#database.prepare(text);
-      return {
-        all(...values) {
-          count(text, values);
-          const rows = statement.all(...values);
-          meter.received(rows as object[]);
-          return rows;
-        },
-        run(...values) {
-          count(text, values);
-          return statement.run(...values);
-        },
-      };
-    }
-  }
-  return sqliteStore(":memory:", { now, driver: Metered });
-});
+byteBoundContract("SQLite", meteredSqlite);
 
 it("a SQLite without octet_length claims and lists Jobs too", async () => {
   class Before343 extends DatabaseSync {

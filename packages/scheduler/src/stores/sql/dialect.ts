@@ -6,7 +6,7 @@ import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange, QueueStore } from "../exchange.ts";
 import type { FlowTransaction } from "../flow.ts";
-import type { NewEdge } from "../job-data.ts";
+import type { JobDataStore, NewEdge } from "../job-data.ts";
 import type { FilterScan } from "../listing.ts";
 import type { RequestScope, RequestStore } from "../requests.ts";
 import type { InsertOptions, Store } from "../store.ts";
@@ -153,6 +153,8 @@ export interface RequestDriver extends RequestStore {
 
 /** The operations that each database implements itself. */
 export interface JobDriver {
+  /** Wraps the methods for steps and reports in what only this database needs. */
+  readonly adaptJobData?: ((data: JobDataStore) => JobDataStore) | undefined;
   readonly requests?: RequestDriver;
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;

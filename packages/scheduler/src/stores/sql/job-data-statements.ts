@@ -54,7 +54,7 @@ const HAS_ENDED = "is_awaited and status in ('succeeded', 'cancelled')";
 /** The statements on `job_data` and `dependencies`; `i` is the batch of rows in $1. */
 export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
-  const { requests, asId } = dialect;
+  const { requests, asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
   /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
   const write = (guard: string): string => `insert into ${data} (
@@ -75,6 +75,13 @@ export function jobDataStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
       where d.kind in ('step', 'progress')`,
+
+    /** $1 has namespaces and $2 ids, as JSON. SQLite would run a batch once for each key. */
+    progress: `select namespace, id, created_at as "createdAt", value from ${data}
+      where namespace ${among(`select value from ${jsonValues("$1")}`)}
+        and id ${among(`select value from ${jsonValues("$2")}`)}
+        and kind = 'progress'
+      ${INDEX_ORDER}`,
 
     writeStep: write(`version = $4 ${rowLock("for share")}`),
 

@@ -1,11 +1,12 @@
 import { groupBy } from "../../model/collections.ts";
-import type { JobKey } from "../../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
+import type { InternalProgress } from "../internal.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { entryValues, SPENT_EDGE } from "./job-data-statements.ts";
+import { entryValues, jobDataStatements, SPENT_EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
@@ -89,5 +90,23 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       });
     },
     forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),
+  };
+}
+
+type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "value">;
+
+export function sqlProgress(database: SqlDatabase, { read }: JobDataStore): InternalProgress {
+  const { progress } = jobDataStatements(database);
+  return {
+    replaces: read,
+    async read(jobs) {
+      const valuesOf = (field: keyof JobKey): string =>
+        JSON.stringify([...new Set(jobs.map((job) => job[field]))]);
+      const values = [valuesOf("namespace"), valuesOf("id")];
+      const rows = await select<ProgressRow>(database.run, progress, values);
+      const wanted = byKeyText(jobs);
+      const own = rows.filter((row) => wanted.get(keyText(row))?.createdAt === row.createdAt);
+      return new Map(own.map((row) => [keyText(row), row.value]));
+    },
   };
 }

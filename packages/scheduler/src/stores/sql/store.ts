@@ -7,7 +7,7 @@ import { clockRecovery, watchedClock } from "./clock-recovery.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { failureGroupMethods } from "./failure-groups.ts";
 import { sqlFlow, sqlPauses } from "./flow.ts";
-import { sqlJobData } from "./job-data.ts";
+import { sqlJobData, sqlProgress } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
@@ -39,6 +39,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   };
   const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
+  const plainData = sqlJobData(database, driver);
+  const jobData = driver.adaptJobData?.(plainData) ?? plainData;
   const { locked, latestRuns } = jobDataStatements(database);
   const { waits, internal: internalWaits } = sqlWaits(database, driver, jobs.loadJobs);
   const internal: InternalStore = {
@@ -50,6 +52,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
       ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
       : undefined,
     largeSizes: largeSizesReader(database),
+    progress: sqlProgress(database, jobData),
     requests: driver.requests,
     sweeps: sqlSweeps(database),
     latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),
@@ -77,7 +80,7 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     ...jobs,
     flow,
     waits,
-    jobData: sqlJobData(database, driver),
+    jobData,
     ...assignmentMethods(database),
     ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),
     ...scheduleMethods(database, driver),

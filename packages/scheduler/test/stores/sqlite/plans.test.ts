@@ -86,6 +86,10 @@ it.each([
   expect(plan).not.toMatch(/SCAN mesh_|TEMP B-TREE/);
 });
 
+it("progress seeks the data of each Job", () => {
+  expect(planOf(statements.progress)).toMatch(/SEARCH mesh_job_data .*\(namespace=\? AND id=\?/);
+});
+
 it.each([
   ["firstJobs", "sorted", "g"],
   ["orderedHead", "sorted", "g"],

@@ -1,0 +1,4 @@
+import { pagingContract } from "../test/contracts/paging.ts";
+import { meteredPostgres } from "./metered-postgres.ts";
+
+pagingContract("PostgreSQL", meteredPostgres);
