@@ -163,7 +163,7 @@ async function acceptContainerReports(
     where (not ${name}.is_ended and excluded.is_ended)
       or (excluded.key like 'step:%' and excluded.at > ${name}.at)
     returning key`;
-  for (const report of reports) {
+  for (const report of reports.map(withCause)) {
     const { module, container, record } = report;
     const { output: _, ...details } = { output: undefined, ...record };
     const row = {
@@ -186,6 +186,17 @@ async function acceptContainerReports(
       data: { node, module, container, ...details },
     });
   }
+}
+
+/**
+ * Agents of every release give "it was missed" as the reason of a missed occurrence, which names no
+ * cause. A step needs no server and waits for no run, so only the node itself can miss one.
+ */
+function withCause(report: ContainerReport): ContainerReport {
+  if (report.kind !== "run" || report.record.outcome !== "missed") return report;
+  if (!report.record.reason.startsWith("it was missed")) return report;
+  const reason = "the node's agent was not running, or its clock jumped forward";
+  return { ...report, record: { ...report.record, reason } };
 }
 
 /** A run is one row from start to end; a skip or a missed interval is one by its first instant. */

@@ -21,7 +21,7 @@ type FailedRecord = Extract<RunRecord, { outcome: "failed" }>;
 type MissedRecord = Extract<RunRecord, { outcome: "missed" }>;
 
 const SAME_CONTAINER = "r.node = c.node and r.module = c.module and r.container = c.container";
-/** Missed occurrences are listed for this long, as those of a CronJob are. */
+/** Missed occurrences are listed for at most this long, as those of a CronJob are. */
 const MISSED_WINDOW_MS = 24 * 60 * 60_000;
 const MAX_MISSED_ROWS = 1_000;
 
@@ -145,11 +145,17 @@ async function blockedStreaks({ database, scheduler }: Fleet) {
   return rows as unknown as readonly (Streak & { key: string })[];
 }
 
-/** Each step's recently missed occurrences, with the reason of the newest. */
+/**
+ * Each step's recently missed occurrences, with the reason of the newest. A step has no backfill,
+ * so its next success is what clears them.
+ */
 async function missedStreaks({ database, scheduler }: Fleet) {
+  const runs = database.table("container_runs");
   // The first condition selects the index. A row's `at` is the start of what may be a long outage.
-  const text = `select node, module, container, record from ${database.table("container_runs")}
+  const text = `select node, module, container, record from ${runs} c
     where outcome in ('failed', 'missed') and outcome || '' = 'missed'
+      and not exists (select 1 from ${runs} r
+        where ${SAME_CONTAINER} and r.outcome = 'succeeded' and r.at > c.at)
     order by at desc limit ${MAX_MISSED_ROWS}`;
   const streaks = new Map<string, Step & Omit<MissedRecord, "outcome">>();
   for (const row of await database.run(text, [])) {

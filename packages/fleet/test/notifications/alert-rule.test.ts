@@ -275,6 +275,37 @@ describe.each([
   });
 });
 
+describe("a step's missed occurrences", () => {
+  it("are a problem until a later run has succeeded", async () => {
+    const bench = await startWatched();
+    const { miss, next, end } = await step(bench, HOUR);
+    await next();
+    await end(0);
+    await miss();
+    await next();
+    expect(await bench.problems()).toEqual(["missed"]);
+    await end(1);
+    expect(await bench.problems()).toEqual(["failed", "missed"]);
+    await next();
+    await end(0);
+    expect(await bench.problems()).toEqual([]);
+    await miss();
+    expect(await bench.mesh.attention()).toMatchObject([{ condition: "missed", count: 1 }]);
+  });
+
+  it("name their cause in the alert, the problem, the run and the event", async () => {
+    const bench = await startWatched();
+    await (await step(bench, HOUR)).miss();
+    const reason = "the node's agent was not running, or its clock jumped forward";
+    const message = expect.stringContaining(reason);
+    expect(bench.program.got).toMatchObject([{ type: "missed", reason, message }]);
+    expect(await bench.mesh.attention()).toMatchObject([{ message: reason }]);
+    expect(await bench.mesh.runs({ module: "shop" })).toMatchObject([{ record: { reason } }]);
+    const events = await bench.mesh.events({ after: 0, limit: 100 });
+    expect(events.filter(({ type }) => type === "container.missed")).toMatchObject([{ message }]);
+  });
+});
+
 describe("occurrences that missed: Latest merges", () => {
   async function startSync(spec: object) {
     const bench = await startWatched();
