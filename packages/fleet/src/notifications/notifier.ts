@@ -3,6 +3,7 @@ import type { ReceiverResult } from "@mesh/protocol";
 import type { Columns, Controller, Row } from "@mesh/scheduler/control-plane";
 import { insertRows, unqualified } from "../db/rows.ts";
 import type { Fleet } from "../model/fleet.ts";
+import { NODE_STATE_KINDS } from "../model/notice.ts";
 import { clearResolvedAlerts, noteOverdue } from "../problems/overdue.ts";
 import {
   type Endpoint,
@@ -150,7 +151,7 @@ async function announce(
   }));
   if (items.length === 0) return;
   const text = `${insertRows(database, database.table("receivers"), RECEIVER)}
-    on conflict (name) do update set seen_at = excluded.seen_at`;
+    on conflict (name) do update set wants = excluded.wants, seen_at = excluded.seen_at`;
   await database.run(text, [{ columns: RECEIVER, items }]);
 }
 
@@ -198,10 +199,14 @@ async function takeNotices(fleet: Fleet) {
 function messagesFor(row: Row, notices: readonly QueuedNotice[], nextAt: number) {
   const wanted = JSON.parse(row.wants as string) as Wants;
   const messages = new Map<string, { count: number; notice: string; cause: string | undefined }>();
+  // A node's states share one subject, so that a delayed "is back" never follows the next outage.
+  const followsNodes = wanted.on?.includes("node-recovered") ?? true;
   for (const { scheduleUid, notice } of notices) {
     if (!wants(wanted, notice)) continue;
-    const count = (messages.get(scheduleUid)?.count ?? 0) + 1;
-    messages.set(scheduleUid, { count, notice: JSON.stringify(notice), cause: causeOf(notice) });
+    const isState = followsNodes && NODE_STATE_KINDS.has(notice.type);
+    const subject = isState ? `node:${notice.node}` : scheduleUid;
+    const count = (messages.get(subject)?.count ?? 0) + 1;
+    messages.set(subject, { count, notice: JSON.stringify(notice), cause: causeOf(notice) });
   }
   return [...messages].map(([scheduleUid, message]) => ({
     receiver: row.name,

@@ -1,5 +1,6 @@
 import { isActive } from "@mesh/scheduler/control-plane";
 import type { Fleet } from "../model/fleet.ts";
+import { findNode, isWorking } from "../nodes/registry.ts";
 import { type Alert, alertOf, type Scheduled, type Step, stepOf } from "./alert-rule.ts";
 import { blockedKey, blockingRunOf } from "./blocked.ts";
 import { blockedStepKey, findStepRun } from "./containers.ts";
@@ -13,13 +14,38 @@ export interface Recovery {
   readonly notice: Alert;
 }
 
-/**
- * The recoveries among the keys of `open_problems` that are about to be deleted: schedules and
- * containers whose blocking runs have ended. One that is failing has not recovered.
- */
-export async function findRecoveries(
+/** The keys of `open_problems` that are about to be deleted, and those that stay. */
+type Keys = Readonly<Record<"closed" | "open", readonly string[]>>;
+
+/** The recoveries among the closed problems, at most one for each schedule, step and node. */
+export async function findRecoveries(fleet: Fleet, keys: Keys): Promise<readonly Recovery[]> {
+  return [...(await unblockedSchedules(fleet, keys)), ...(await recoveredNodes(fleet, keys))];
+}
+
+/** The key of the problem of a node that takes no tasks. */
+const OUTAGE_KEY = /^(?:unreachable|lost|unhealthy):([^:]+)/;
+
+/** Nodes that work again. An outage also closes when it gets worse, or its node is removed. */
+async function recoveredNodes(fleet: Fleet, { closed, open }: Keys): Promise<readonly Recovery[]> {
+  const nodeOf = (key: string): string | undefined => OUTAGE_KEY.exec(key)?.[1];
+  const stillOpen = new Set(open.map(nodeOf));
+  const recoveries = new Map<string, Recovery>();
+  for (const key of closed) {
+    const node = nodeOf(key);
+    if (node === undefined || stillOpen.has(node)) continue;
+    const record = await findNode(fleet, node);
+    if (record === undefined || !isWorking(record)) continue;
+    const message = `Node ${node} is ${key.startsWith("unhealthy:") ? "healthy again" : "back"}`;
+    const notice = { type: "node-recovered", message, namespace: "", schedule: "", node } as const;
+    recoveries.set(node, { closedKey: key, key, notice });
+  }
+  return [...recoveries.values()];
+}
+
+/** Schedules and steps whose blocking runs have ended. One that is failing has not recovered. */
+async function unblockedSchedules(
   fleet: Fleet,
-  { closed, open }: Readonly<Record<"closed" | "open", readonly string[]>>,
+  { closed, open }: Keys,
 ): Promise<readonly Recovery[]> {
   const blocked = new Set(open.map((key) => blockingRunOf(key)?.uid));
   const recoveries = new Map<string, Recovery>();

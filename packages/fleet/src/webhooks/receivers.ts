@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { stringMap } from "../admission/string-map.ts";
 import { isSameJson } from "../db/json.ts";
-import { KINDS, type Notice } from "../model/notice.ts";
+import { KINDS, type Notice, OPT_IN_KINDS } from "../model/notice.ts";
 import { FORMATS, type Format } from "./formats.ts";
 import { isSigningSecret } from "./signature.ts";
 
@@ -10,7 +10,7 @@ const names = v.optional(v.array(v.pipe(v.string(), v.minLength(1))));
 
 /**
  * The fields of a receiver that select notices. Their parsed values are part of the receiver's
- * stored name, so a default belongs in `wants`: one given here would orphan pending messages.
+ * stored name, so a default belongs in `endpointsOf`: one here would orphan pending messages.
  */
 export const filters = {
   on: v.optional(v.array(v.picklist(KINDS))),
@@ -95,6 +95,9 @@ export interface Endpoint {
   readonly isChat: boolean;
 }
 
+/** What a program gets without `on`. It is stored as a list, which older servers obey too. */
+const PROGRAM_KINDS = KINDS.filter((kind) => !OPT_IN_KINDS.has(kind));
+
 /** One endpoint for each distinct receiver, with unique names and labels. */
 export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
@@ -108,11 +111,12 @@ export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[]
     const { host, pathname, search } = new URL(url);
     // Without a path or query, the host is the whole URL.
     const usesHost = pathname + search !== "/" && endpoints.every(({ label }) => label !== host);
+    const isChat = (receiver.format ?? formatOf(url)) !== "json";
     endpoints.push({
       receiver,
-      wants,
+      wants: isChat ? wants : { ...wants, on: wants.on ?? PROGRAM_KINDS },
       name: twins === 0 ? hash : `${hash}-${twins}`,
-      isChat: (receiver.format ?? formatOf(url)) !== "json",
+      isChat,
       label: usesHost ? host : `notify.${index}`,
     });
   }
