@@ -45,7 +45,12 @@ it("a restore runs no old step, and applying the current module ends the hold", 
   await restoreState({ dataDir }, { backup });
   server = await start(server.port);
   await expect.poll(() => run("status"), SOON).toContain("another version of shop");
+  expect(await run("describe node web")).toMatch(
+    /^Modules that differ.*\n.*\n +shop +.*another version/m,
+  );
+  expect(await run("get nodes")).toMatch(/LEASE +DIFFERING\n.* shop$/);
   await deploy("v2");
   await untilCurrent();
+  expect((await run("get nodes")) + (await run("describe node web"))).not.toMatch(/differ/i);
   expect(steps()).toBe("v1\nv2\n");
 }, 60_000);

@@ -58,6 +58,7 @@ export type {
   HealthView,
   JobView,
   JoinToken,
+  ModuleDifference,
   ModuleView,
   NodeView,
   OutputPiece,

@@ -49,6 +49,8 @@ export interface CronJobView {
   readonly schedule: ScheduleState;
   readonly jobTemplate: CronJobManifest["jobTemplate"];
   readonly active: readonly ActiveRun[];
+  /** Who applied it with an owner. A prune for that owner may delete it. */
+  readonly owner?: string;
   readonly nextAt?: number;
   /** The outcome of the latest occurrence that has ended or was missed. */
   readonly lastOutcome?: "succeeded" | "failed" | "cancelled" | "missed";
@@ -141,6 +143,8 @@ export interface NodeView {
   readonly generation: number;
   /** It has newer modules than the server, as after a restore, and gets no declaration. */
   readonly ahead?: boolean;
+  /** With `ahead`, the differences that remain to be resolved. An older agent reports none. */
+  readonly differingModules?: readonly ModuleDifference[];
   readonly status?: NodeStatus;
   /** Absent if its policy offers no folder, network or user. */
   readonly offers?: {
@@ -148,6 +152,12 @@ export interface NodeView {
     readonly networks: readonly string[];
     readonly users?: readonly string[];
   };
+}
+
+/** A module that a declaration would replace, remove or add without the operator's decision. */
+export interface ModuleDifference {
+  readonly module: string;
+  readonly kind: "version" | "onlyOnNode" | "onlyOnServer";
 }
 
 /** With this token new nodes can join, until it expires. */

@@ -33,6 +33,7 @@ export function cronJobLines(
       [
         ["name", spec.name],
         ["namespace", view.namespace],
+        ["owner", view.owner],
         ["schedule", spec.schedule || describeTiming(spec, { keepExpression: true })],
         ["dialect", spec.dialect],
         ["meaning", cron.ok ? `${describeTiming(spec)}.` : undefined],

@@ -1,4 +1,4 @@
-import type { ClaimView, EventView, NodeView } from "@mesh/protocol";
+import type { ClaimView, EventView, ModuleDifference, NodeView } from "@mesh/protocol";
 import { cpuText, currentText, memoryText } from "../output/columns.ts";
 import type { Column } from "../output/table.ts";
 import { fieldLines, tableLines } from "../output/table.ts";
@@ -55,10 +55,30 @@ export function nodeLines(
       problems.length === 0 ? [] : tableLines(problems, problemColumns, paint),
       paint,
     ),
+    ...section("Modules that differ from the server's", differenceLines(context, view), paint),
     ...section("Claims", claims.length === 0 ? [] : tableLines(claims, claimTable, paint), paint),
     ...section("Events", eventLines(context, events), paint),
   ];
 }
+
+function differenceLines({ paint, lineFor }: Context, view: NodeView): readonly string[] {
+  if (!view.ahead) return [];
+  const lines = view.differingModules
+    ? tableLines(view.differingModules, differenceColumns, paint)
+    : ["unknown: the agent or the server is too old to report them"];
+  return [...lines, `for the commands that resolve this: ${lineFor("status")}`];
+}
+
+const DIFFERENCES: Readonly<Record<ModuleDifference["kind"], string>> = {
+  version: "the node has another version",
+  onlyOnNode: "only the node has it",
+  onlyOnServer: "the node no longer has it",
+};
+
+const differenceColumns: readonly Column<ModuleDifference>[] = [
+  { title: "MODULE", text: ({ module }) => module },
+  { title: "DIFFERENCE", text: ({ kind }) => DIFFERENCES[kind] },
+];
 
 const USER_OF_JOBS = "the agent's user; an unprivileged user if that is root, except in mesh dev";
 

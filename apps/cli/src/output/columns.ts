@@ -70,6 +70,8 @@ export const cronJobColumns = ({
   ...(reader.timeZone === "UTC" ? [] : [localNext(reader)]),
 ];
 
+export const ownerColumn: Column<CronJobView> = { title: "OWNER", text: ({ owner }) => owner };
+
 const localNext = (reader: Clockface): Column<CronJobView> => ({
   title: `NEXT (${reader.timeZone})`,
   text: ({ nextAt }) => (nextAt === undefined ? undefined : localText(nextAt, reader)),
@@ -123,6 +125,11 @@ export const nodeColumns = ({ now }: Reading): readonly Column<NodeView>[] => [
   { title: "MODULES", text: ({ modules }) => modules.join(",") },
   { title: "LEASE", text: ({ leaseExpiresAt }) => fromNow(leaseExpiresAt, now) },
 ];
+
+export const differingColumn: Column<NodeView> = {
+  title: "DIFFERING",
+  text: ({ differingModules }) => differingModules?.map(({ module }) => module).join(","),
+};
 
 export const runColumns: readonly Column<RunView>[] = [
   { title: "OF", text: (run) => runOwner(run) },

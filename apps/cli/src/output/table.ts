@@ -42,6 +42,14 @@ export function tableLines<Row>(
   ];
 }
 
+/** The column if a row has a value for it, so that a table without one keeps its shape. */
+export function columnIfUsed<Row>(
+  rows: readonly Row[],
+  column: Column<Row>,
+): readonly Column<Row>[] {
+  return rows.some((row) => column.text(row) !== undefined) ? [column] : [];
+}
+
 /** `key  value` lines with aligned values; entries without a value are left out. */
 export function fieldLines(
   fields: readonly (readonly [string, string | number | undefined])[],

@@ -29,6 +29,23 @@ describe("mesh get", () => {
     }
   }, 60_000);
 
+  it("shows a CronJob's owner in a last column, as describe does in a field", async () => {
+    const { client, mesh, restart, stop } = await startTestServer();
+    onTestFinished(stop);
+    const out = async (line: string) => (await mesh(line.split(" "))).out;
+    const jobTemplate = { image: "busybox:1" };
+    const yearly = { kind: "CronJob", schedule: "0 3 1 1 *", jobTemplate } as const;
+    await client.applyCronJob("default", { ...yearly, name: "by-hand" });
+    expect((await out("get cronjobs")) + (await out("describe by-hand"))).not.toMatch(/owner/i);
+    await client.applyCronJob("default", { ...yearly, name: "dump" }, { owner: "platform-repo" });
+    await restart();
+    expect(await out("get cronjobs")).toMatch(/ OWNER\nby-hand .* -\ndump .* platform-repo$/);
+    expect(await out("describe dump")).toMatch(/^owner +platform-repo$/m);
+    expect(JSON.parse(await out("describe dump -o json")).owner).toBe("platform-repo");
+    const listed: { owner?: string }[] = JSON.parse(await out("get cronjobs -o json"));
+    expect(listed.map(({ owner }) => owner)).toEqual([undefined, "platform-repo"]);
+  });
+
   it("shows a read-only token who made a change", async () => {
     const [deploy, viewer] = ["deploy-0123456789", "viewer-0123456789"];
     const { mesh, stop } = await startTestServer({

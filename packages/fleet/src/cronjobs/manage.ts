@@ -139,14 +139,15 @@ async function viewsOf(
   const jobs = new Map(found.map((job) => [keyText(job), job]));
   const outcomes = await fleet.scheduler.schedules.lastOutcomes(records.map(({ uid }) => uid));
   return records.map((record) => {
-    const { namespace, name, template, runs } = record;
+    const { namespace, name, template, runs, owner } = record;
     const jobTemplate = templateOf(name, readStored<JobTemplate>(template, { work: "" }));
     const active = (JSON.parse(runs) as readonly string[]).flatMap((id) =>
       activeOf(jobs.get(keyText({ namespace, id }))),
     );
     const lastOutcome = outcomes.get(record.uid);
     const last = lastOutcome && { lastOutcome };
-    return { namespace, jobTemplate, active, ...last, ...scheduleOf(fleet, record) };
+    const owned = owner === undefined ? {} : { owner };
+    return { namespace, jobTemplate, active, ...owned, ...last, ...scheduleOf(fleet, record) };
   });
 }
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Diagnostic, HostDeclaration } from "@mesh/declaration";
-import type { PollRequest } from "@mesh/protocol";
+import type { ModuleDifference, PollRequest } from "@mesh/protocol";
 import type { Row, Run } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
@@ -32,12 +32,6 @@ interface AgentState {
 /** What an operator's command decides about a module. */
 type Choice = "version" | "assignment";
 
-/** A module that a declaration would replace, remove or add without the operator's decision. */
-export interface Difference {
-  readonly module: string;
-  readonly kind: "version" | "onlyOnNode" | "onlyOnServer";
-}
-
 export const newHold = (knownGeneration: number): Hold => ({
   knownGeneration,
   version: [],
@@ -51,12 +45,12 @@ export const holdOf = ({ hold }: Pick<NodeRecord, "hold">): Hold | undefined =>
 export function differences(
   { agent, version, assignment }: Hold,
   { modules }: HostDeclaration,
-): readonly Difference[] | undefined {
+): readonly ModuleDifference[] | undefined {
   if (agent?.modules === undefined) return undefined;
   const onNode = new Map(agent.modules.map(({ module, hash }) => [module, hash]));
   const onServer = new Map(modules.map((one) => [one.module, hashOf(one)]));
   const names = [...new Set([...onNode.keys(), ...onServer.keys()])].sort();
-  return names.flatMap((module): readonly Difference[] => {
+  return names.flatMap((module): readonly ModuleDifference[] => {
     if (onNode.get(module) === onServer.get(module)) return [];
     if (onNode.has(module) && onServer.has(module)) {
       return version.includes(module) ? [] : [{ module, kind: "version" }];

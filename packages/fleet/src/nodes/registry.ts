@@ -8,7 +8,7 @@ import { fromRow, selectList } from "../db/rows.ts";
 import { NODE, type NodeRecord } from "../db/tables.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { demandOf } from "../model/job-spec.ts";
-import { holdOf } from "./hold.ts";
+import { differences, holdOf } from "./hold.ts";
 
 /** The most nodes that are read at once. */
 const MAX_NODES = 10_000;
@@ -93,11 +93,18 @@ export async function readNodes(fleet: Fleet, nodes: readonly NodeRecord[]) {
       leaseExpiresAt: Math.min(seenAt, scheduler.now()) + settings.leaseSeconds * 1000,
       modules: modules.flatMap((row) => (row.node === name ? [row.module as string] : [])),
       generation: node.generation,
-      ...(holdOf(node)?.agent === undefined ? {} : { ahead: true }),
+      ...aheadOf(node),
       ...(status === undefined ? {} : { status: status }),
       ...(offers === undefined ? {} : { offers }),
     };
   });
+}
+
+function aheadOf(node: NodeRecord): Pick<NodeView, "ahead" | "differingModules"> {
+  const hold = holdOf(node);
+  if (hold?.agent === undefined) return {};
+  const differingModules = differences(hold, declarationOf(node));
+  return { ahead: true, ...(differingModules && { differingModules }) };
 }
 
 /** The resources that the tasks of each node request. */

@@ -1,5 +1,6 @@
+import type { ModuleDifference } from "@mesh/protocol";
 import type { NodeRecord } from "../db/tables.ts";
-import { type Difference, differences, holdOf } from "../nodes/hold.ts";
+import { differences, holdOf } from "../nodes/hold.ts";
 import { declarationOf } from "../nodes/registry.ts";
 import { type Problem, since } from "./problem.ts";
 
@@ -29,7 +30,7 @@ export function nodeAhead(record: NodeRecord): readonly Problem[] {
   ];
 }
 
-function adviceFor({ module, kind }: Difference, node: string): string {
+function adviceFor({ module, kind }: ModuleDifference, node: string): string {
   const target = `${module} --node ${node}`;
   switch (kind) {
     case "version":

@@ -89,6 +89,22 @@ describe.each(["before", "after"])("the operator acts %s the agent reconnects", 
   });
 });
 
+it("a held node lists the modules that differ, until each is resolved", async () => {
+  const bench = await restored();
+  const differing = async () => (await bench.mesh.nodes())[0]?.differingModules;
+  expect(await differing()).toBeUndefined();
+  await bench.mesh.poll(pollOf(4, ["shop@2", "wiki@1"]));
+  expect(await differing()).toEqual([
+    { module: "blog", kind: "onlyOnServer" },
+    { module: "shop", kind: "version" },
+    { module: "wiki", kind: "onlyOnNode" },
+  ]);
+  await operate(bench, ["apply shop@2", "unassign blog"]);
+  expect(await differing()).toEqual([{ module: "wiki", kind: "onlyOnNode" }]);
+  await operate(bench, ["apply wiki@1", "assign wiki"]);
+  expect(await differing()).toBeUndefined();
+});
+
 it("an old agent is held across a restart, runs Jobs, and is released by a sync", async () => {
   const file = join(temporaryFolder(), "mesh.db");
   const first = await restored({ file });

@@ -9,17 +9,19 @@ import { parseCount, parsePast } from "../../input/instants.ts";
 import { parseResource } from "../../input/resources.ts";
 import {
   cronJobColumns,
+  differingColumn,
   eventColumns,
   jobColumns,
   moduleColumns,
   nodeColumns,
+  ownerColumn,
   type Reading,
   runColumns,
   taskColumns,
 } from "../../output/columns.ts";
 import { examples } from "../../output/help.ts";
 import type { Column } from "../../output/table.ts";
-import { tableLines } from "../../output/table.ts";
+import { columnIfUsed, tableLines } from "../../output/table.ts";
 import { localText } from "../../output/times.ts";
 import type { Context } from "../../runtime/command-context.ts";
 import { contextOf, show } from "../../runtime/command-context.ts";
@@ -180,7 +182,10 @@ async function listResource(
       const { pause } = await client.about();
       if (!context.json)
         for (const line of pauseLines(context, pause)) context.s.terminal.out(line);
-      const columns = cronJobColumns({ ...reading, isPaused: pause !== undefined });
+      const columns = [
+        ...cronJobColumns({ ...reading, isPaused: pause !== undefined }),
+        ...columnIfUsed(cronJobs, ownerColumn),
+      ];
       return list(cronJobs, columns, noneHere(context, "CronJobs"));
     }
     case "tasks":
@@ -195,7 +200,8 @@ async function listResource(
     }
     case "nodes": {
       const nodes = await these(names, client.node, client.nodes);
-      return list(nodes, nodeColumns(reading), "no nodes: no agent has registered");
+      const columns = [...nodeColumns(reading), ...columnIfUsed(nodes, differingColumn)];
+      return list(nodes, columns, "no nodes: no agent has registered");
     }
     case "claims": {
       const claims = await these(
@@ -243,9 +249,7 @@ async function listRuns(outer: Context, given: GetOptions, limit: number): Promi
   const runs = await context.client.runs({ ...of, ...filter, limit: limit + 1 });
   const again =
     failed && !context.json ? await doneAgain(context, { ...of, ...filter }) : () => undefined;
-  const columns = runs.some((run) => again(run) !== undefined)
-    ? [...runColumns, { title: "RERUN AS", text: again }]
-    : runColumns;
+  const columns = [...runColumns, ...columnIfUsed(runs, { title: "RERUN AS", text: again })];
   const what = only === "" ? "ran" : only.replace("missed", "was missed").replace(",", " or ");
   const none =
     only === "" && filter.since === undefined
