@@ -155,6 +155,10 @@ const CRONJOBS: Operations = {
     body: requestSchema(triggerBody),
     response: ref("CronJobView"),
   },
+  [`GET ${crons}/{name}/active-runs`]: {
+    does: "Returns the runs that have not ended, also those of a deleted CronJob",
+    response: ref("ActiveRunsView"),
+  },
   [`GET ${crons}/{name}/decisions`]: {
     does: "Lists stored decisions with their evidence, newest first",
     query: limited(decisionsQuery),

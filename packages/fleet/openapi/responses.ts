@@ -1,4 +1,5 @@
 import type {
+  ActiveRunsView,
   ApplyAnswer,
   AttentionItem,
   ClaimView,
@@ -45,6 +46,7 @@ export interface Responses {
   readonly ClaimView: ClaimView;
   readonly ContainerRunView: ContainerRunView;
   readonly CronJobView: CronJobView;
+  readonly ActiveRunsView: ActiveRunsView;
   readonly DecisionView: DecisionView;
   readonly ErrorAnswer: ErrorAnswer;
   readonly EventView: EventView;

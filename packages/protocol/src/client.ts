@@ -22,6 +22,7 @@ import { ALL, type ListPage, lister } from "./lists.ts";
 import { parse } from "./parse.ts";
 import { at, withQuery } from "./paths.ts";
 import type {
+  ActiveRunsView,
   ApplyAnswer,
   ApplyCronJobOptions,
   ApplyJobOptions,
@@ -114,6 +115,7 @@ export interface MeshClient extends DashboardCalls {
   pruneCronJobs(namespace: string, options: PruneOptions): Promise<PruneAnswer>;
   cronJobs(namespace: string): Promise<readonly CronJobView[]>;
   cronJob(namespace: string, name: string): Promise<CronJobView>;
+  activeRuns(namespace: string, name: string): Promise<ActiveRunsView>;
   deleteCronJob(namespace: string, name: string): Promise<void>;
   suspendCronJob(namespace: string, name: string): Promise<CronJobView>;
   resumeCronJob(
@@ -254,6 +256,7 @@ export function createClient(options: {
     pruneCronJobs: (ns, o) => call("POST", at("namespaces", ns, "prune"), o),
     cronJobs: (ns) => list(cron(ns), ALL),
     cronJob: (ns, name) => call("GET", cron(ns, name)),
+    activeRuns: (ns, name) => call("GET", cron(ns, name, "active-runs")),
     deleteCronJob: (ns, name) => call("DELETE", cron(ns, name)),
     suspendCronJob: (ns, name) => call("POST", cron(ns, name, "suspend")),
     resumeCronJob: (ns, name, o) => call("POST", cron(ns, name, "resume"), { ...o }),

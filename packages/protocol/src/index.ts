@@ -42,6 +42,7 @@ export { ApiError, isApiError, isLinkError, LinkError, type LinkErrorCode } from
 export { BaseStartError } from "./start-error.ts";
 export type {
   AboutView,
+  ActiveRunsView,
   ApplyAnswer,
   ApplyCronJobOptions,
   ApplyEffects,

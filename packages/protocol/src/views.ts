@@ -58,6 +58,13 @@ export interface CronJobView {
   readonly problem?: string;
 }
 
+/** The runs that have not ended, of the CronJob with a name and of deleted ones that had it. */
+export interface ActiveRunsView {
+  readonly active: readonly ActiveRun[];
+  /** No CronJob has the name now. */
+  readonly isDeleted: boolean;
+}
+
 /** A stored decision with its evidence: the facts from which it can be computed again. */
 export interface DecisionView {
   readonly id: number;

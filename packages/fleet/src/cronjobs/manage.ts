@@ -7,7 +7,7 @@ import {
   triggerName,
 } from "@mesh/concurrency";
 import { activeRun } from "@mesh/jobs";
-import type { CronJobView, DecisionView, ResumeAnswer } from "@mesh/protocol";
+import type { ActiveRunsView, CronJobView, DecisionView, ResumeAnswer } from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";
 import {
   factsOf,
@@ -195,24 +195,48 @@ function scheduleOf(
   }
 }
 
-/** The newest decisions, with their evidence. */
+/** The most deleted CronJobs of one name that are read. */
+const MAX_DELETED = 1_000;
+
+/** The CronJob with this name, if any, and then the deleted ones that had it, latest first. */
+async function holdersOf(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+): Promise<readonly [ScheduleRecord, ...ScheduleRecord[]]> {
+  await requireNamespace(fleet, namespace);
+  const { schedules } = fleet.scheduler;
+  const current = await schedules.list({ namespace, name, limit: 1 });
+  const deleted = await schedules.list({ namespace, name, isRemoved: true, limit: MAX_DELETED });
+  const latestFirst = deleted.toSorted(({ deletedAt: a = 0 }, { deletedAt: b = 0 }) => b - a);
+  const [latest, ...earlier] = [...current, ...latestFirst];
+  if (latest === undefined) throw await notFound(fleet, "CronJob", name, { namespace });
+  return [latest, ...earlier];
+}
+
+/** The runs that have not ended. They outlast a deletion, also if the name is used again. */
+export async function readActiveRuns(
+  fleet: Fleet,
+  namespace: string,
+  name: string,
+): Promise<ActiveRunsView> {
+  const holders = await holdersOf(fleet, namespace, name);
+  // A later holder of the name can have reused the id of a run that was removed.
+  const active = new Map<string, ActiveRun>();
+  for (const record of holders) {
+    for (const run of await activeRunsOf(fleet, record)) active.set(run.id, run);
+  }
+  return { active: [...active.values()], isDeleted: holders[0].deletedAt !== undefined };
+}
+
+/** The newest decisions, with their evidence. They stay readable after a deletion. */
 export async function readDecisions(
   fleet: Fleet,
   namespace: string,
   name: string,
   query: PageQuery,
 ): Promise<Page<DecisionView>> {
-  await requireNamespace(fleet, namespace);
-  const { schedules } = fleet.scheduler;
-  const [known] = await schedules.list({ namespace, name, limit: 1 });
-  // Decisions stay readable after the schedule is deleted.
-  const removed =
-    known === undefined
-      ? await schedules.list({ namespace, name, isRemoved: true, limit: 100 })
-      : [];
-  const latest = [...removed].sort(({ deletedAt: a = 0 }, { deletedAt: b = 0 }) => b - a);
-  const { uid } = known ?? latest[0] ?? {};
-  if (uid === undefined) throw await notFound(fleet, "CronJob", name, { namespace });
+  const [{ uid }] = await holdersOf(fleet, namespace, name);
   const page = await readEvidence(fleet, uid, query);
   const items = page.items.flatMap(({ text }) => {
     try {

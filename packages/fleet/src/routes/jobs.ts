@@ -2,6 +2,7 @@ import { admit, checkPathName } from "../admission/manifests.ts";
 import { applyCronJob, createCronJob } from "../cronjobs/apply.ts";
 import {
   deleteCronJob,
+  readActiveRuns,
   readCronJob,
   readCronJobs,
   readDecisions,
@@ -159,6 +160,11 @@ export const cronJobRoutes: Routes = (app) => {
   app.post<Named>(`${one}/trigger`, async ({ fleet, params: { ns, name }, query, body }) => {
     parseInput(noQuery, query);
     return triggerCronJob(fleet, ns, name, parseInput(triggerBody, body ?? undefined));
+  });
+
+  app.get<Named>(`${one}/active-runs`, async ({ fleet, params: { ns, name }, query }) => {
+    parseInput(noQuery, query);
+    return readActiveRuns(fleet, ns, name);
   });
 
   app.get<Named>(`${one}/decisions`, async ({ fleet, params: { ns, name }, query }) => {

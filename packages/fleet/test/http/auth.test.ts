@@ -56,6 +56,7 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["POST", "/v1/namespaces/default/cronjobs/x/resume", "operator", { catchUp: true }],
   ["POST", "/v1/namespaces/default/cronjobs/x/trigger", "operator", { id: "1" }],
   ["GET", "/v1/namespaces/default/cronjobs/x/decisions", "operator"],
+  ["GET", "/v1/namespaces/default/cronjobs/x/active-runs", "operator"],
   ["DELETE", "/v1/namespaces/default/cronjobs/x", "operator"],
   ["GET", "/v1/namespaces/default/tasks", "operator"],
   ["GET", "/v1/attention", "operator"],
