@@ -299,7 +299,7 @@ export const taskAssignmentSchema = v.strictObject({
   standsFor: v.optional(v.strictObject({ firstAt: instant, count })),
   /** The Job's own tolerance, which replaces that of the lease. Version 2. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
-  /** Its run's starting deadline has passed, so an agent must not begin it now. Version 4. */
+  /** Its deadline or starting deadline has passed, so an agent must not begin it. Version 4. */
   isLate: v.optional(v.boolean()),
   /** A deadline may pass before the next heartbeat is due, so one is wanted now. Version 7. */
   isDeadlineNear: v.optional(v.boolean()),

@@ -1,4 +1,4 @@
-import type { JobSpec } from "@mesh/jobs";
+import { deadlineOf, type JobSpec } from "@mesh/jobs";
 import { isPastStartDeadline } from "@mesh/jobs/deadlines";
 import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
@@ -57,7 +57,7 @@ export async function assignmentsOf(
     const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
     const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
     const now = fleet.scheduler.now();
-    const isLate = isPastStartDeadline(state, now);
+    const isLate = isPastStartDeadline(state, now) || now >= (deadlineOf(state.job) ?? Infinity);
     const fourth = protocol >= 4 ? withVersion4(third, spec, isLate) : third;
     const fifth = protocol >= 5 ? withVersion5(fourth, spec, variables) : fourth;
     const isDeadlineNear =

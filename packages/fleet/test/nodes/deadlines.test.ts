@@ -127,6 +127,13 @@ describe.each(["activeDeadlineSeconds", "attemptDeadlineSeconds"])("with %s: 15,
     expect(await bench.outcome()).toBe("late");
   });
 
+  it("a task that its node fetches after the Job's deadline is not begun", async () => {
+    const bench = await assigned();
+    await bench.advance(25 * SECOND);
+    const [task] = (await bench.mesh.poll({ node: "a" })).tasks;
+    expect(task?.isLate).toBe(field === "activeDeadlineSeconds" || undefined);
+  });
+
   it("a report cannot end a run in the future", async () => {
     const bench = await assigned();
     await bench.advance(2 * SECOND);

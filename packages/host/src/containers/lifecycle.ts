@@ -23,7 +23,10 @@ export interface SupervisedContainer {
   /** Asks the container to end. The first reason counts, and the shortest grace. */
   stop(reason: StopReason, graceSeconds?: number): Promise<void>;
   isStopping(): boolean;
-  /** True from its exit on, and for an adopted container until it is seen to run. */
+  /**
+   * True for a minute from its exit, and as long for an adopted container that has not been seen to
+   * run. The limit keeps an engine that cannot report the end from holding up a deadline.
+   */
   mayHaveExited(): boolean;
 }
 
@@ -38,6 +41,8 @@ export const STOP_TEXTS: Readonly<Record<StopReason, string>> = {
 
 /** An exit time can come from a file's timestamp, which is rounded down. */
 export const EXIT_TIME_ERROR_MS = 1000;
+
+const MAX_ENDING_MS = 60_000;
 
 const INTERRUPTED_TEXT =
   "it was stopped from outside, or the engine or machine restarted before its end was seen, " +
@@ -88,7 +93,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
   const { engine, clock, signal, outputs } = context;
   let containerId = typeof work.container === "string" ? work.container : undefined;
   let isStarted = false;
-  let mayHaveExited = containerId !== undefined;
+  let exitSeenAt = containerId === undefined ? -Infinity : clock.elapsed();
   const stopper = createStopper(context, work);
   let stopReason = work.earlierStop?.reason;
   let stopRequestedAt = work.earlierStop?.requestedAt ?? Number.POSITIVE_INFINITY;
@@ -131,7 +136,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       work.checkStart?.();
     });
     isStarted = true;
-    mayHaveExited = found?.phase === "exited";
+    if (found?.phase !== "exited") exitSeenAt = -Infinity;
     work.onStarted(id, found?.startedAt ?? clock.now());
     void requestStop().catch(() => undefined);
     return id;
@@ -145,7 +150,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       const id = await start();
       outputs.follow(work.id, id);
       const state = await engine.wait(id, signal);
-      mayHaveExited = true;
+      exitSeenAt = clock.elapsed();
       const times = state.phase === "exited" ? state : undefined;
       finishedAt = times?.finishedAt;
       if (finishedAt !== undefined && times?.startedAt !== undefined)
@@ -179,7 +184,7 @@ export function supervise(context: SupervisorContext, work: Work): SupervisedCon
       return requestStop();
     },
     isStopping: () => stopReason !== undefined,
-    mayHaveExited: () => mayHaveExited,
+    mayHaveExited: () => clock.elapsed() - exitSeenAt < MAX_ENDING_MS,
   };
 }
 

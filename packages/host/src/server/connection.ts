@@ -45,8 +45,7 @@ const MAX_QUICK_POLLS = 20;
 const SLOW_DOWN_MS = 100;
 
 export function createLink(context: LinkContext): Link {
-  const { client, registration, heartbeats } = context;
-  const { node, agentId } = registration;
+  const { client, heartbeats } = context;
   const session: Session = { wholeAt: undefined, registered: false, quickPolls: 0 };
   const [outbox, outputBox] = [createOutbox(context), createOutputBox(context)];
   const empty = async (box: Outbox): Promise<void> => {
@@ -59,7 +58,7 @@ export function createLink(context: LinkContext): Link {
       };
       await sendOutput().catch(() => undefined);
       await outbox.send();
-      await client.heartbeat({ node, agentId, status: context.status() });
+      await client.heartbeat(heartbeatOf(context));
     },
     run: async (begun) => {
       // Nothing else is asked of the server before it knows the node.
@@ -97,32 +96,26 @@ async function register(context: LinkContext, session: Session): Promise<void> {
   const startedTasks = started.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
   const response = await client.register({ ...registration, startedTasks });
   const grant = grantOf(response, sentAt);
-  context.serverClock.set(response.serverTime);
+  context.serverClock.set(response.serverTime, sentAt);
   session.registered = true;
   log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
   onLease(grant);
 }
 
 async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
-  const { client, registration, clock, serverClock, signal, onLease } = context;
+  const { client, clock, serverClock, signal, onLease } = context;
   if (!session.registered) await register(context, session);
-  const deletedClaims = context.deletions.results();
-  const serverTime = serverClock.now();
-  const request: HeartbeatRequest = {
-    node: registration.node,
-    agentId: registration.agentId,
-    status: context.status(),
-    ...(deletedClaims === undefined ? {} : { deletedClaims }),
-    ...(serverTime && { serverTime, endingTasks: context.ending().slice(0, MOST_TASKS) }),
-  };
+  const request = heartbeatOf(context);
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
-    // A server that does not know the node or this agent any more needs a new registration.
-    if (isApiError(error) && error.status === 404) session.registered = false;
+    // A server that does not know the node or this agent any more needs a new registration. So does
+    // one that was rolled back and refuses `serverTime`.
+    const status = isApiError(error) ? error.status : undefined;
+    if (status === 404 || (status === 400 && request.serverTime)) session.registered = false;
     throw error;
   });
   const grant = grantOf(response, sentAt);
-  serverClock.set(response.serverTime);
+  serverClock.set(response.serverTime, sentAt);
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
   context.onOpenRuns(response.openRuns ?? []);
@@ -131,6 +124,19 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   const deadlineMs = Math.max(LEAST_WAIT_MS, nextDeadlineAt - (serverClock.now() ?? 0));
   const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS, deadlineMs);
   await wake.wait(signal, { clock, withinMs });
+}
+
+function heartbeatOf(context: LinkContext): HeartbeatRequest {
+  const { node, agentId } = context.registration;
+  const deletedClaims = context.deletions.results();
+  const serverTime = context.serverClock.now();
+  return {
+    node,
+    agentId,
+    status: context.status(),
+    ...(deletedClaims === undefined ? {} : { deletedClaims }),
+    ...(serverTime && { serverTime, endingTasks: context.ending().slice(0, MOST_TASKS) }),
+  };
 }
 
 async function poll(context: LinkContext, session: Session): Promise<void> {

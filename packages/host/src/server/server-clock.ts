@@ -1,20 +1,28 @@
 import type { Clock } from "../runtime/clock.ts";
 
-/**
- * The server's clock, continued with this host's elapsed time. It is behind by the time that the
- * last lease took to arrive, and does not depend on this host's wall clock.
- */
+/** The server's clock, continued with this host's elapsed time instead of its wall clock. */
 export interface ServerClock {
-  /** Takes the `serverTime` of a lease. A server before protocol 7 sends none, and accepts none. */
-  set(serverTime: number | undefined): void;
+  /**
+   * Takes the `serverTime` of a lease that was requested at the elapsed time `sentAt`. A server
+   * before protocol 7 sends none, and accepts none.
+   */
+  set(serverTime: number | undefined, sentAt: number): void;
   now(): number | undefined;
 }
 
 export function createServerClock(clock: Clock): ServerClock {
   let offsetMs: number | undefined;
   return {
-    set(serverTime) {
-      offsetMs = serverTime === undefined ? undefined : serverTime - clock.elapsed();
+    set(serverTime, sentAt) {
+      // The server read its clock between the request and now. A slow response allows many offsets,
+      // so the known one changes no more than it must.
+      offsetMs =
+        serverTime === undefined
+          ? undefined
+          : Math.max(
+              serverTime - clock.elapsed(),
+              Math.min(offsetMs ?? -Infinity, serverTime - sentAt),
+            );
     },
     now: () => (offsetMs === undefined ? undefined : Math.floor(clock.elapsed() + offsetMs)),
   };

@@ -58,7 +58,7 @@ export interface TasksContext extends TaskSpecContext, SupervisorContext {
   /** Whether the lease allows work to go on. */
   readonly holdsLease: () => boolean;
   readonly onReport: () => void;
-  /** Asks for a heartbeat, by which the server learns when it needs the next. */
+  /** Sends a heartbeat now; its response says when the task's deadline is. */
   readonly onNearDeadline: () => void;
   readonly onFatal: (error: unknown) => void;
 }

@@ -1,4 +1,6 @@
+import { ApiError } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
+import { createServerClock } from "../../src/server/server-clock.ts";
 import { assignment } from "../support/assignments.ts";
 import { createWorld, type World } from "../support/world.ts";
 
@@ -103,4 +105,42 @@ it("an older server is sent no field that it would refuse", async () => {
   const sent = [...world.server.reports(), ...world.server.heartbeatRequests];
   expect(reported(world)).toHaveLength(2);
   expect(sent.flatMap(Object.keys)).not.toContain("serverTime");
+});
+
+it("an agent keeps its lease when its server is rolled back", async () => {
+  const world = createWorld({ behave: () => ({ afterMs: 200_000, exitCode: 0 }) });
+  const { client } = world.server;
+  const { register, heartbeat } = client;
+  world.server.tellTime(START);
+  await world.start();
+  world.server.setTasks([assignment()]);
+  await world.clock.advance(1000);
+  client.register = async (request) => ({ ...(await register(request)), serverTime: undefined });
+  client.heartbeat = async (request) => {
+    if (request.serverTime) throw new ApiError(400, { code: "invalid", message: "unknown field" });
+    return { ...(await heartbeat(request)), serverTime: undefined };
+  };
+  await world.clock.advance(210_000);
+  expect(reported(world).at(-1)).toEqual(["stopped", undefined]);
+});
+
+it("a slow response does not move the server's clock back", async () => {
+  const { clock } = createWorld();
+  const serverClock = createServerClock(clock);
+  serverClock.set(START, 0);
+  await clock.advance(9000);
+  serverClock.set(START + 1000, 1000);
+  expect(serverClock.now()).toBe(START + 9000);
+  serverClock.set(START - HOUR, 9000);
+  expect(serverClock.now()).toBe(START - HOUR);
+});
+
+it("a task whose end the engine cannot confirm holds its deadline up for a minute", async () => {
+  const world = await running();
+  Object.assign(world.engine, { wasInterrupted: () => new Promise(() => {}) });
+  const named = () => world.server.heartbeatRequests.at(-1)?.endingTasks;
+  await world.clock.advance(55_000);
+  expect(named()).toEqual(["t1"]);
+  await world.clock.advance(20_000);
+  expect(named()).toEqual([]);
 });
