@@ -227,18 +227,18 @@ async function manifestsIn(
 
 /**
  * The folders below the given ones that hold manifests and are not read: subfolders without `-R`,
- * and links to folders.
+ * and links to folders. Hidden folders, such as `.github`, are not listed.
  */
 export async function unreadFolders(
   given: readonly string[],
   s: Surroundings,
   { recursive = false }: Looking,
-): Promise<readonly string[]> {
+): Promise<readonly { readonly folder: string; readonly isLink: boolean }[]> {
   const real = (file: string): Promise<string> =>
     realpath(resolve(s.workingDirectory, file)).catch(() => file);
   const files = await Promise.all(given.map((file) => filesAt(file, s, { recursive })));
   const read = new Set(await Promise.all(files.flat().map(real)));
-  const unread: string[] = [];
+  const unread: { folder: string; isLink: boolean }[] = [];
   const visit = async (folder: string): Promise<void> => {
     for (const entry of await entriesOf(folder, s).catch(() => [])) {
       const path = join(folder, entry.name);
@@ -246,7 +246,8 @@ export async function unreadFolders(
       if (recursive && entry.isDirectory()) await visit(path);
       else {
         const found = await manifestsIn(path, s, true).catch(() => [path]);
-        if ((await Promise.all(found.map(real))).some((one) => !read.has(one))) unread.push(path);
+        const isRead = (await Promise.all(found.map(real))).every((one) => read.has(one));
+        if (!isRead) unread.push({ folder: path, isLink: !entry.isDirectory() });
       }
     }
   };

@@ -80,11 +80,17 @@ function write(root: string, folder: Partial<Record<string, File>>): void {
 async function snapshot({ mesh: client }: Bench) {
   const [views, jobs] = [await client.cronJobs("default"), await client.jobs("default")];
   const { cronJobs: owned } = await client.owners();
+  const ledger = await client.runs({ namespace: "default", limit: 1000 });
   return (name: string) => {
+    const notRun = ledger.flatMap((row) =>
+      row.kind === "cronjob" && row.schedule === name && !row.runName ? row.count : [],
+    );
     const view = views.find(({ schedule }) => schedule.spec.name === name);
     const runs = jobs.map(({ state }) => state.job).filter(({ id }) => id.startsWith(`${name}-`));
     return {
       exists: view !== undefined,
+      createdAt: view?.schedule.createdAt ?? Infinity,
+      dropped: notRun.reduce((sum, count) => sum + count, 0),
       isSuspended: view?.schedule.spec.suspended === true,
       command: view?.jobTemplate.command?.join(),
       owner: owned.find((one) => one.name === name)?.owner,
@@ -101,16 +107,19 @@ function claimsOf(text: string, name: string) {
     new RegExp(`^.*(\\n\\+\\+\\+ )?cronjob/${name}\\b`).test(block),
   );
   const said = own.join("\n");
-  const count = (verb: string) => {
-    const [line, number] = new RegExp(`(?:the|(\\d+)) occurrences? .* ${verb}`).exec(said) ?? [];
-    return line === undefined ? 0 : Number(number ?? 1);
-  };
+  const count = (verb: string) =>
+    [...said.matchAll(new RegExp(`(?:the|(\\d+)) occurrences? .* ${verb}`, "g"))].reduce(
+      (sum, [, number = 1]) => sum + Number(number),
+      0,
+    );
   const ids = (pattern: RegExp) => Array.from(said.matchAll(pattern), ([, id]) => id).sort();
   return {
     isPruned: /would be pruned|\+\+\+ \/dev\/null/.test(said),
     staysSuspended: said.includes("stays suspended"),
     isTakenOver: said.includes("now belongs to the owner"),
     started: count("starts? at once"),
+    isRestored: said.includes("pruned earlier"),
+    dropped: count("will not run"),
     isHeld: count("(?:is|are) left waiting") > 0,
     stopped: ids(/the run (\S+) is stopped/g),
     left: ids(/to stop it: mesh cancel (\S+)/g),
@@ -160,6 +169,8 @@ it("a preview names every effect of its apply", { timeout: 600_000 }, async () =
             isPruned,
             staysSuspended: isRead && is.isSuspended && file?.suspended === undefined,
             isTakenOver: was.exists && is.exists && was.owner !== is.owner,
+            isRestored: !was.exists && is.createdAt < bench.clock.now() - MINUTE,
+            dropped: is.dropped - was.dropped,
             started: [...is.runs].filter((id) => !was.runs.has(id)).length,
             stopped: was.active.filter((id) => !is.active.includes(id)).sort(),
             left: leavesRuns ? was.active.filter((id) => is.active.includes(id)).sort() : [],
@@ -170,7 +181,7 @@ it("a preview names every effect of its apply", { timeout: 600_000 }, async () =
             expect(claims, preview).toEqual(effects);
             if (isUnread) expect(preview).toContain(`git/${file.folder} is not read`);
             if (isHeld) expect(is.active.length).toBeGreaterThan(0);
-            if (!was.exists && is.exists)
+            if (is.exists && (!was.exists || isEdited))
               expect(isHeld, preview).toBe(await isHolding(bench, name));
             const happened = Object.entries({ ...effects, isHeld, isUnread });
             for (const [what, value] of happened) if (String(value || "")) seen.add(what);
@@ -191,7 +202,7 @@ it("a preview names every effect of its apply", { timeout: 600_000 }, async () =
   const numRuns = Number(process.env.FC_RUNS ?? 12);
   await fc.assert(property, { numRuns, examples: [EVERY_EFFECT as never] });
   expect([...seen].sort().join(" ")).toBe(
-    "isHeld isPruned isTakenOver isUnread left started staysSuspended stopped",
+    "dropped isHeld isPruned isRestored isTakenOver isUnread left started staysSuspended stopped",
   );
 });
 

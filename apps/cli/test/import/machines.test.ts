@@ -73,9 +73,9 @@ it("an earlier import keeps its name, and its secret until the new one is set", 
   await run("apply", db);
   expect((await run("diff", web)).exitCode).toBe(0);
   expect((await run("create", web)).exitCode).toBe(1);
-  for (const _ of [1, 2]) {
-    expect((await run("apply --prune --owner web", web)).out).toMatch(
-      /^cronjob\/backup unchanged(\n .*owner.*)?$/,
+  for (const note of ['\n  it now belongs to the owner "web", which can prune it', ""]) {
+    expect((await run("apply --prune --owner web", web)).out).toBe(
+      `cronjob/backup unchanged${note}`,
     );
   }
   expect(await stored()).toEqual(["backup web backup", `${DB} db ${DB}`]);

@@ -14,7 +14,7 @@ import { requireNamespace } from "../resources/namespaces.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 import { effectsOf } from "./effects.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
-import { isTakenOver } from "./owners.ts";
+import { checkOwner } from "./owners.ts";
 
 const EDIT_WARNING = /^(timing\.(run-|cycle-moved|never)|schedule\.dialect-clock-change)/;
 
@@ -47,36 +47,33 @@ export async function applyCronJob(
 ): Promise<ApplyAnswer> {
   await requireNamespace(fleet, namespace);
   const { name } = manifest;
-  const isAdopted = owner !== undefined && (await isTakenOver(fleet, { namespace, name, owner }));
+  const isAdopted = owner !== undefined && (await checkOwner(fleet, { namespace, name, owner }));
   const options = { mustBeNew: false, dryRun, owner };
   const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
   const { before: known, after, passedOver } = edited;
+  const before = known && manifestOf(known);
+  const changes = before && compareManifests(before, manifest).changes;
+  // Another spelling is stored as well, but it changes nothing.
+  const outcome = changes === undefined ? "created" : changes.length > 0 ? "updated" : "unchanged";
+  if (!dryRun && outcome !== "unchanged") emit(fleet, namespace, name, outcome);
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
-  const now = fleet.scheduler.now();
-  const { zones } = fleet.scheduler;
   // The manifest's own warnings are in `found`; these need the stored schedule or the date.
   const ofEdit = edited.warnings.filter(({ code }) =>
     code === "schedule.clock-change" ? manifest.dst !== "Once" : EDIT_WARNING.test(code),
   );
   const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
-  const before = known && manifestOf(known);
-  const changes = before && compareManifests(before, manifest).changes;
   const newOwner = isAdopted ? owner : undefined;
   const effects = await effectsOf(fleet, { manifest, edited, changes, newOwner });
   const common = { warnings, ...(passedOver && { passedOver }), ...(effects && { effects }) };
+  if (outcome === "unchanged") return { outcome, ...common };
+  const now = fleet.scheduler.now();
+  const { zones } = fleet.scheduler;
   const next = { after: nextOf(after, now, zones) };
-  if (known === undefined || before === undefined) {
-    if (!dryRun) emit(fleet, namespace, name, "created");
-    return { outcome: "created", ...common, next };
-  }
-  // Another spelling is stored as well, but it changes nothing.
-  if (changes?.length === 0) return { outcome: "unchanged", ...common };
-  if (!dryRun) emit(fleet, namespace, name, "updated");
+  if (known === undefined || before === undefined) return { outcome, ...common, next };
   const wasNext = nextOf(known.spec, now, zones);
   const isSame = wasNext.join() === next.after.join();
-  const times = isSame ? {} : { next: { before: wasNext, ...next } };
-  return { outcome: "updated", ...common, before, ...times };
+  return { outcome, ...common, before, ...(isSame ? {} : { next: { before: wasNext, ...next } }) };
 }
 
 function zoneWarnings(

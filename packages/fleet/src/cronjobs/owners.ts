@@ -20,8 +20,8 @@ export async function pruneCronJobs(
   return { pruned };
 }
 
-/** Whether the owner takes over a CronJob that has none. Throws if it has another. */
-export async function isTakenOver(
+/** Throws if the CronJob has another owner. Returns whether this one takes it over. */
+export async function checkOwner(
   { scheduler }: Fleet,
   { namespace, name, owner }: Record<"namespace" | "name" | "owner", string>,
 ): Promise<boolean> {

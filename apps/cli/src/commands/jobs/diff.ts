@@ -122,10 +122,11 @@ async function compare(
     const answer = await client.applyCronJob(namespace, manifest, { preview: true, owner });
     return { ...compared, effects: answer.effects, notes: effectLines(context, manifest, answer) };
   } catch (error) {
-    if (!isApiError(error) || error.status >= 500) return comparisonFailed(error);
+    if (!isApiError(error)) return comparisonFailed(error);
     const [{ message, pointer } = { ...error.error, pointer: "" }] = error.error.diagnostics ?? [];
-    if (error.status === 403 || pointer === "/preview")
+    if (error.error.code === "auth.read-only" || pointer === "/preview")
       return { ...compared, notes: ["the server is too old to preview its effects"] };
+    if (![400, 404, 409, 413, 422].includes(error.status)) return comparisonFailed(error);
     return { ...compared, isRefused: true, notes: [printable(`apply refuses it: ${message}`)] };
   }
 }

@@ -43,8 +43,8 @@ export async function noteUnreadFolders(
   files: readonly string[],
   options: OwnerOptions & Looking,
 ): Promise<void> {
-  for (const folder of options.prune ? await unreadFolders(files, s, options) : []) {
-    const fix = `add ${options.recursive ? "" : "-R, or "}-f ${folder}`;
+  for (const { folder, isLink } of options.prune ? await unreadFolders(files, s, options) : []) {
+    const fix = isLink ? `add ${options.recursive ? "" : "-R and "}-f ${folder}` : "add -R";
     const what = `the folder ${folder} is not read, so its CronJobs count as removed`;
     s.terminal.err(printable(`note: ${what}; ${fix}`));
   }
