@@ -18,6 +18,7 @@ import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeReportedOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
+import { SERVER_TIME_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
@@ -36,8 +37,10 @@ type ContainerReport = Exclude<Report, TaskReport>;
  */
 export async function acceptReports(fleet: Fleet, request: ReportsRequest): Promise<ReportsAnswer> {
   const { node, reports } = request;
-  await requireOwnAgent(fleet, request);
-  const tasks = reports.filter((report) => report.kind === "task");
+  const { protocol } = await requireOwnAgent(fleet, request);
+  // After an upgrade of the server, a new agent may report before it knows the server's time.
+  const arrival = protocol >= SERVER_TIME_SINCE && { serverTime: fleet.scheduler.now() };
+  const tasks = reports.flatMap((one) => (one.kind === "task" ? { ...arrival, ...one } : []));
   const containers = reports.filter((report) => report.kind !== "task");
   // A reader that sees a run's end must already see whether more output follows.
   await storeReportedOutput(fleet, request);

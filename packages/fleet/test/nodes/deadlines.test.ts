@@ -134,6 +134,14 @@ describe.each(["activeDeadlineSeconds", "attemptDeadlineSeconds"])("with %s: 15,
     expect(task?.isLate).toBe(field === "activeDeadlineSeconds" || undefined);
   });
 
+  it("a new agent's report without a time counts from its arrival", async () => {
+    const bench = await assigned();
+    await bench.report([STARTED]);
+    await bench.advance(25 * SECOND);
+    await bench.report([DONE]);
+    expect(await bench.outcome()).toBe("late");
+  });
+
   it("a report cannot end a run in the future", async () => {
     const bench = await assigned();
     await bench.advance(2 * SECOND);

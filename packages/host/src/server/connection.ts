@@ -37,6 +37,8 @@ const MOST_STOPPING = 1000;
 const MOST_TASKS = 10_000;
 /** The least wait for a deadline. The elapsed time advances in steps, so a wait can end early. */
 const LEAST_WAIT_MS = 20;
+/** A heartbeat that is this late shows that the agent was frozen. The next follows as soon. */
+const LATE_MS = 1000;
 /** The pause before the server is asked again for what could not be accepted. */
 const NOT_TAKEN_MS = 1000;
 /** A poll normally waits for a change. If many in a row return at once, polling slows down. */
@@ -85,6 +87,8 @@ interface Session {
    */
   wholeAt: number | undefined;
   registered: boolean;
+  /** The elapsed time at which the next heartbeat is due. */
+  beatDueAt?: number | undefined;
   /** Polls in a row that returned at once. */
   quickPolls: number;
 }
@@ -105,7 +109,10 @@ async function register(context: LinkContext, session: Session): Promise<void> {
 async function beat(context: LinkContext, session: Session, wake: WakeSignal): Promise<void> {
   const { client, clock, serverClock, signal, onLease } = context;
   if (!session.registered) await register(context, session);
-  const request = heartbeatOf(context);
+  // An agent that was frozen has yet to learn which containers have exited meanwhile.
+  const mayHaveFrozen = clock.elapsed() > (session.beatDueAt ?? Infinity) + LATE_MS;
+  session.beatDueAt = undefined;
+  const request = heartbeatOf(context, mayHaveFrozen);
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
     // A server that does not know the node or this agent any more needs a new registration. So does
@@ -121,21 +128,25 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   context.onOpenRuns(response.openRuns ?? []);
   for (const runId of response.cancelRuns ?? []) context.onCancel(runId);
   const { nextDeadlineAt = Infinity } = response;
-  const deadlineMs = Math.max(LEAST_WAIT_MS, nextDeadlineAt - (serverClock.now() ?? 0));
+  const leftMs = mayHaveFrozen ? LATE_MS : nextDeadlineAt - (serverClock.now() ?? 0);
+  const deadlineMs = Math.max(LEAST_WAIT_MS, leftMs);
   const withinMs = Math.min((grant.leaseSeconds * 1000) / 4, HEARTBEAT_MS, deadlineMs);
+  // The heartbeat after a late one counts, or an overloaded agent would never meet a deadline.
+  if (!mayHaveFrozen) session.beatDueAt = clock.elapsed() + withinMs;
   await wake.wait(signal, { clock, withinMs });
 }
 
-function heartbeatOf(context: LinkContext): HeartbeatRequest {
+function heartbeatOf(context: LinkContext, isUnsure = false): HeartbeatRequest {
   const { node, agentId } = context.registration;
   const deletedClaims = context.deletions.results();
   const serverTime = context.serverClock.now();
+  const ending = isUnsure ? context.journal.tasks().map(({ taskId }) => taskId) : context.ending();
   return {
     node,
     agentId,
     status: context.status(),
     ...(deletedClaims === undefined ? {} : { deletedClaims }),
-    ...(serverTime && { serverTime, endingTasks: context.ending().slice(0, MOST_TASKS) }),
+    ...(serverTime && { serverTime, endingTasks: ending.slice(0, MOST_TASKS) }),
   };
 }
 

@@ -144,3 +144,19 @@ it("a task whose end the engine cannot confirm holds its deadline up for a minut
   await world.clock.advance(20_000);
   expect(named()).toEqual([]);
 });
+
+it("an agent that was frozen vouches for no task until its next heartbeat", async () => {
+  const world = createWorld({ behave: () => ({ afterMs: HOUR, exitCode: 0 }) });
+  const { server, clock } = world;
+  server.tellTime(START);
+  await world.start();
+  server.setTasks([assignment()]);
+  await clock.advance(1000);
+  // Time passes, and no timer fires.
+  const { elapsed } = clock;
+  clock.elapsed = () => elapsed() + 18_000;
+  const before = server.heartbeatRequests.length;
+  await clock.advance(8000);
+  const named = server.heartbeatRequests.slice(before).map(({ endingTasks }) => endingTasks);
+  expect(named).toEqual([["t1"], []]);
+});
