@@ -67,18 +67,34 @@ function diagnosticsOf(code: string, text: string): readonly Diagnostic[] {
   return (code === "manifest.duplicate" ? parseManifestsYaml : parseManifestYaml)(text).diagnostics;
 }
 
+/** The first warning that a CronJob with these fields gets on 2027-01-01. */
+function datedWarning(fields: object): readonly Diagnostic[] {
+  const text = JSON.stringify({ name: "report", ...fields, jobTemplate: { image: IMAGE } });
+  return parseManifestYaml(text, { now: Date.UTC(2027, 0) }).diagnostics.slice(0, 1);
+}
+
+const nightly = { schedule: "30 2 * * *", timezone: "Europe/Berlin" };
+const DATED_EXAMPLES = {
+  "schedule.clock-change": datedWarning(nightly),
+  "schedule.dialect-clock-change": datedWarning({ ...nightly, dialect: "cron-parser" }),
+};
+
 const EXAMPLES: readonly (readonly [string, readonly Diagnostic[]])[] = Object.entries({
   ...Object.fromEntries(
     Object.entries(MANIFEST_EXAMPLES).map(([code, text]) => [code, diagnosticsOf(code, text)]),
   ),
   ...HOST_EXAMPLES,
   ...DATA_EXAMPLES,
+  ...DATED_EXAMPLES,
 }).sort(([a], [b]) => (a < b ? -1 : 1));
 
 const tagged = safeParseManifest({ name: "report", image: "busybox:1.36" });
 
-/** A Job may be unpinned, with a warning: the same code as a module's error. */
-const WARNINGS: typeof EXAMPLES = [["image.not-pinned", tagged.ok ? tagged.warnings : []]];
+/** The codes that are also errors. */
+const WARNINGS: typeof EXAMPLES = [
+  ["image.not-pinned", tagged.ok ? tagged.warnings : []],
+  ["timing.never", datedWarning({ schedule: "0 9 * * *", endAt: "2020-01-01T00:00Z" })],
+];
 
 const DIAGNOSTICS = [...WARNINGS, ...EXAMPLES].flatMap(([code, diagnostics]) =>
   diagnostics.filter((one) => one.code === code),

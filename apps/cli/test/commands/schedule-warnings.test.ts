@@ -84,3 +84,13 @@ it.each([
   const [{ help }] = (result.ok ? result.warnings : result.diagnostics) as [never];
   expect(help).toMatch(/^(?!.*(timezone|dst|everySeconds|monthlyPosition|dialect)).+$/);
 });
+
+it.each([
+  [{ schedule: "H 3 * * *" }, "choose a number"],
+  [{ schedule: "H 3 * * *", dialect: "cron-parser" }, "choose a number"],
+  [{ schedule: "TZ=UTC 0 3 * * *", dialect: "cron-parser" }, "remove it and set timezone instead"],
+])("the help for %j names no argument of a function", (fields, help) => {
+  expect(safeParseManifest(JSON.parse(manifest(fields)))).toMatchObject({
+    diagnostics: [{ help }],
+  });
+});

@@ -18,8 +18,17 @@ export function checkSchedule(
 ): void {
   const help = /^\s*@reboot\b/i.test(text) ? { help: AT_START } : {};
   for (const diagnostic of admitted.ok ? admitted.warnings : admitted.diagnostics) {
-    findings.add(path, { ...problemOf(diagnostic), ...innerOf(text, diagnostic), ...help });
+    const problem = problemOf(forManifest(diagnostic));
+    findings.add(path, { ...problem, ...innerOf(text, diagnostic), ...help });
   }
+}
+
+/** Removes the advice for a caller of `@mesh/cron`, which a manifest cannot follow. */
+function forManifest(diagnostic: Diagnostic): Diagnostic {
+  const { help } = diagnostic;
+  if (help?.includes("a seed")) return { ...diagnostic, help: "choose a number" };
+  if (!help?.includes("timeZone")) return diagnostic;
+  return { ...diagnostic, help: "remove it and set timezone instead" };
 }
 
 /** Like `admitCron`, but a help names no field that only a CronJob has. */

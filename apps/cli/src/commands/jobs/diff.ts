@@ -90,7 +90,7 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
 interface Compared extends GivenManifest {
   readonly before: Manifest | undefined;
   readonly notRestarted?: readonly StaleService[];
-  readonly effects?: ApplyAnswer["effects"];
+  readonly answer?: ApplyAnswer;
   readonly isRefused?: boolean;
   /** The effects that the differences do not show. */
   readonly notes: readonly string[];
@@ -120,7 +120,7 @@ async function compare(
   }
   try {
     const answer = await client.applyCronJob(namespace, manifest, { preview: true, owner });
-    return { ...compared, effects: answer.effects, notes: effectLines(context, manifest, answer) };
+    return { ...compared, answer, notes: effectLines(context, manifest, answer) };
   } catch (error) {
     if (!isApiError(error)) return comparisonFailed(error);
     const [{ message, pointer } = { ...error.error, pointer: "" }] = error.error.diagnostics ?? [];
@@ -131,12 +131,14 @@ async function compare(
   }
 }
 
-function dataOf({ before, manifest, notRestarted = [], effects }: Compared): object {
+function dataOf({ before, manifest, notRestarted = [], answer }: Compared): object {
+  const { effects, passedOver } = answer ?? {};
   return {
     name: manifestName(manifest),
     differs: differs(before, manifest),
     ...(before === undefined ? {} : { changes: compareManifests(before, manifest).changes }),
     ...(notRestarted.length === 0 ? {} : { notRestarted }),
+    ...(passedOver && { passedOver }),
     ...(effects && { effects }),
   };
 }
