@@ -36,13 +36,14 @@ export function releasedReplaysContract(released: ReleasedStore): void {
   it("fails a Job that reads what JSON has lost of a step's result", async () => {
     const { scheduler, runAt } = await setUp();
     await runAt("11:40");
-    for (const [id, type] of [
-      ["reads-response", "Response"],
-      ["reads-bytes", "Uint8Array"],
-    ] as const) {
-      const message = expect.stringContaining(type);
-      expect(await scheduler.job(id)).toMatchObject({ status: "failed", attempts: 1, message });
-    }
+    const failure = { status: "failed", attempts: 1, message: expect.stringContaining("Response") };
+    expect(await scheduler.job("reads-response")).toMatchObject(failure);
+  });
+
+  it("reads the length of a typed array that a step has stored", async () => {
+    const { runAt, outcome } = await setUp();
+    await runAt("11:40");
+    expect(await outcome("reads-bytes")).toBe(2);
   });
 
   it("keeps a caught error after a rate limit, and repeats only the step that caused it", async () => {
