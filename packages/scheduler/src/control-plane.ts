@@ -37,6 +37,7 @@ export type { JobKey, JobRecord, LedgerRecord, ScheduleRecord } from "./model/re
 export { keyText } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
+export type { SchedulePreview } from "./schedules/preview.ts";
 export type { Columns, Row, Run } from "./stores/database.ts";
 export type { JobFilter } from "./stores/listing.ts";
 export type { Topic } from "./stores/notifications.ts";
