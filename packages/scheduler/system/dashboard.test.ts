@@ -1,6 +1,7 @@
 import { postgresStore } from "../src/postgres.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
+import { noWorkerContract } from "../test/contracts/no-worker.ts";
 import { outageContract, outageVolumeContract } from "../test/contracts/outage.ts";
 import { overdueContract } from "../test/contracts/overdue.ts";
 import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
@@ -15,6 +16,7 @@ for (const contract of [
   queueFilterContract,
   largeInputContract,
   overdueContract,
+  noWorkerContract,
   outageContract,
   outageVolumeContract,
 ]) {

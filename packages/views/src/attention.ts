@@ -39,6 +39,9 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     missed: `did not run ${span}`,
     waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
     rateLimited: `has been rate limited since ${since}${count === 1 ? "" : `, for ${jobs}`}`,
+    noWorker: work
+      ? `has had no worker since ${since}, for ${count === 1 ? "1 Job" : jobs}`
+      : `have had no worker since ${since}`,
     problem: "cannot be evaluated",
     blocked: `has been blocked since ${time(firstAt)}`,
     overdue: `has been overdue since ${since}`,

@@ -94,6 +94,7 @@ export interface Mark {
   readonly endedAt?: number | undefined;
   /** Only for a single run, as in `JobRow`. */
   readonly waitingSince?: number | undefined;
+  readonly leaseExpiredAt?: number | undefined;
 }
 
 /** `GET strips?uid=…,…&from=…&to=…&steps=…`: the marks of each schedule, by its uid. */
@@ -112,6 +113,7 @@ export type Attention = {
     | "duplicated"
     | "ahead"
     | "rateLimited"
+    | "noWorker"
     | "missed"
     | "undelivered"
     | undefined;
@@ -202,6 +204,8 @@ export interface JobRow {
   readonly waiting?: string | undefined;
   /** Set while a pending Job is suspended for children, a message, a delayed step or a snooze. */
   readonly waitingSince?: At | undefined;
+  /** Set while a running Job's worker is lost, until another worker takes the Job back. */
+  readonly leaseExpiredAt?: At | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;
   /** The start of the input as JSON; only in `queue/jobs` of a service. */
@@ -220,6 +224,7 @@ export interface JobLink {
   readonly status?: JobStatus | undefined;
   /** As in `JobRow`. */
   readonly waitingSince?: At | undefined;
+  readonly leaseExpiredAt?: At | undefined;
 }
 
 /** A finished step, the outcome of a `receive`, or the creation of children. */
@@ -309,6 +314,7 @@ export interface RunRow {
   readonly status?: JobStatus | undefined;
   /** As in `JobRow`. */
   readonly waitingSince?: At | undefined;
+  readonly leaseExpiredAt?: At | undefined;
   readonly attempts?: number | undefined;
   readonly exitCode?: number | undefined;
   readonly message?: string | undefined;

@@ -5,6 +5,7 @@ import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { type AttentionFold, foldAttention } from "../api/folds.ts";
 import { compareNames, idOf, labelOf } from "../api/schedule-names.ts";
+import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
 import { needsSeconds, timingOf } from "../format/schedule-timing.ts";
 import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
@@ -19,6 +20,9 @@ const LINKS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string
   waiting: "Queued Jobs",
   problem: "Blocking run",
 };
+
+/** The conditions whose message Mesh has written. */
+const OWN_TEXTS: readonly Attention["condition"][] = ["overdue", "noWorker"];
 
 /** How many members of a card are listed at first, and with each "Show more". */
 const MEMBERS = 10;
@@ -69,7 +73,8 @@ export function AllClear(props: { readonly all: readonly ListedSchedule[]; reado
   });
   const [first] = times.sort((a, b) => a.next - b.next);
   const time = first && occurrenceTime(first.next, now, needsSeconds(first.row.spec));
-  const next = first === undefined ? "" : ` Next: ${labelOf(first.row)} at ${time}.`;
+  const condition = useHasNoWorker() ? `, ${IF_WORKER_RUNS}` : "";
+  const next = first === undefined ? "" : ` Next: ${labelOf(first.row)} at ${time}${condition}.`;
   return (
     <p class="card calm">
       {all.length === 0 ? "There are no schedules yet." : `Nothing needs attention.${next}`}
@@ -176,7 +181,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
       ? to.jobList({ status: "failed", work: one.work, namespace })
       : undefined;
   // A Job's own output is shown unchanged.
-  const why = kind === "missed" || one.condition === "overdue" ? asSentence(detail) : detail;
+  const why = kind === "missed" || OWN_TEXTS.includes(one.condition) ? asSentence(detail) : detail;
   return (
     <article class={`card ${kind}`}>
       <div>
@@ -185,7 +190,9 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
         </a>{" "}
         {summary}
         <p class="quiet">
-          {hasQueue && schedule === undefined && one.count === 1 ? `${one.work} · ` : ""}
+          {hasQueue && schedule === undefined && one.count === 1 && one.jobId
+            ? `${one.work} · `
+            : ""}
           {kind === "failed" && one.count > 1 && (exit || why) ? "Latest error: " : ""}
           {exit}
           {exit && why ? " · " : ""}
@@ -236,13 +243,19 @@ function Remedies(props: {
           Cancel Job
         </ActionButton>
       ) : null}
+      {condition === "noWorker" ? (
+        <a class="button" href={to.workers}>
+          View workers
+        </a>
+      ) : null}
       {kind === "missed" ? <ActionButton action={runMissed(one)} /> : null}
     </div>
   );
 }
 
 /** Where more is to be seen of it. */
-function placeOf({ namespace, schedule, jobId }: Attention): string {
+function placeOf({ namespace, schedule, jobId, condition, work }: Attention): string {
+  if (condition === "noWorker") return work === "" ? to.overview : to.handler(work);
   if (schedule !== undefined) return to.schedule(namespace, schedule);
   return jobId === undefined ? to.nodes : to.job(namespace, jobId);
 }

@@ -4,6 +4,7 @@ import { useData } from "../api/connection.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { foldSchedules, type ScheduleFold } from "../api/folds.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
+import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
 import {
   describedZone,
   needsSeconds,
@@ -73,6 +74,7 @@ export function Table(props: {
     steps: String(TIMELINE_STEPS),
   });
   const { value: strips } = useData<Strips>(uids.length === 0 ? undefined : `strips?${query}`);
+  const hasNoWorker = useHasNoWorker();
   const last = useRef<Strips>({});
   if (strips !== undefined) last.current = strips;
   const paused = rows.filter(({ spec }) => spec.suspended).length;
@@ -99,6 +101,7 @@ export function Table(props: {
               trouble={trouble}
               now={now}
               pausedUntil={pausedUntil}
+              hasNoWorker={hasNoWorker}
               onToggle={() => toggle(row)}
             />
           ) : (
@@ -110,6 +113,7 @@ export function Table(props: {
               span={span}
               now={now}
               pausedUntil={row.container ? now : pausedUntil}
+              hasNoWorker={hasNoWorker}
             />
           ),
         )}
@@ -126,9 +130,10 @@ function FoldRow(props: {
   readonly trouble: Trouble;
   readonly now: number;
   readonly pausedUntil: number;
+  readonly hasNoWorker: boolean;
   readonly onToggle: () => void;
 }) {
-  const { fold, place, isPartial, trouble, now, pausedUntil, onToggle } = props;
+  const { fold, place, isPartial, trouble, now, pausedUntil, hasNoWorker, onToggle } = props;
   const { uid, members, isOpen } = fold;
   const [{ namespace, name, spec }] = members;
   const bound = isPartial ? "at least " : "";
@@ -176,6 +181,7 @@ function FoldRow(props: {
       <div class="next numbers">
         {isScheduled ? occurrenceTime(next, now, needsSeconds(spec)) : "–"}
         {isScheduled && <small>{fromNow(next, now)}</small>}
+        {isScheduled && hasNoWorker && <small>{IF_WORKER_RUNS}</small>}
       </div>
     </li>
   );
@@ -194,6 +200,7 @@ function Row({
   span,
   now,
   pausedUntil,
+  hasNoWorker,
 }: {
   readonly row: ListedSchedule;
   readonly place: Place;
@@ -201,6 +208,7 @@ function Row({
   readonly span: Span;
   readonly now: number;
   readonly pausedUntil: number;
+  readonly hasNoWorker: boolean;
 }) {
   const { namespace, spec, problem, waitsForRun, container } = row;
   const name = labelOf(row);
@@ -213,7 +221,7 @@ function Row({
   const hasSeconds = needsSeconds(spec);
   const isScheduled = next !== undefined && next >= pausedUntil;
   const idle = spec.suspended ? "resume to see" : next ? "all are paused" : "no further runs";
-  const isRunning = marks.some(({ kind }) => kind === "running");
+  const isRunning = marks.some(({ kind, leaseExpiredAt }) => kind === "running" && !leaseExpiredAt);
   const timezone = describedZone(spec) ?? viewerZone;
   const zone = timezone === viewerZone ? "" : ` ·\u00a0${timezone.replaceAll("_", " ")}`;
   return (
@@ -251,6 +259,7 @@ function Row({
           {isRunning ? "running" : isScheduled ? fromNow(next, now) : idle}
           {waitsForRun ? ", waiting for a run" : ""}
         </small>
+        {isScheduled && hasNoWorker && <small>{IF_WORKER_RUNS}</small>}
         {isScheduled && spec.spreadSeconds ? (
           <small>+ up to {formatDuration(spec.spreadSeconds * SECOND)}</small>
         ) : null}

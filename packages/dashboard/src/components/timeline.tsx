@@ -116,7 +116,7 @@ export function Strip({
 function styleOf(mark: Drawn, now: number, place: (at: number) => number) {
   const { kind, firstAt, lastAt, startedAt, endedAt } = mark;
   const from = startedAt ?? firstAt;
-  const end = endedAt ?? (kind === "running" ? now : lastAt);
+  const end = endedAt ?? (kind === "running" ? (mark.leaseExpiredAt ?? now) : lastAt);
   const left = place(from);
   return { left: `${left}%`, width: `${Math.max(0, place(end) - left)}%` };
 }

@@ -14,9 +14,17 @@ export const countOf = (count: number, noun: string): string =>
 export const countOfDependents = ({ count, countIsExact }: Dependents): string =>
   `${countIsExact ? "" : "at least "}${countOf(count, "Job")}`;
 
-/** The key in `WORDS` for a Job. A suspended Job has the status `pending`, but is not queued. */
-export const stateOf = (status: string, { waitingSince }: { readonly waitingSince?: unknown }) =>
-  waitingSince === undefined ? status : "waiting";
+/**
+ * The key in `WORDS` for a Job. A suspended Job has the status `pending`, but is not queued, and a
+ * Job whose worker is lost has the status `running`, but does not run.
+ */
+export function stateOf(
+  status: string,
+  job: { readonly waitingSince?: unknown; readonly leaseExpiredAt?: unknown },
+): string {
+  if (job.leaseExpiredAt !== undefined) return "lost";
+  return job.waitingSince === undefined ? status : "waiting";
+}
 
 /** The key in `WORDS` for Jobs that are only known by their status. */
 export const stateOfMany = (status: string): string =>
@@ -28,6 +36,7 @@ export const WORDS: Readonly<Record<string, string>> = {
   waiting: "waiting",
   anyPending: "queued or waiting",
   running: "running",
+  lost: "worker lost",
   succeeded: "succeeded",
   failed: "failed",
   cancelled: "cancelled",

@@ -11,7 +11,7 @@ import { SECOND } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
 import { parseError } from "./error-text.ts";
 
-type Outcome = "running" | "succeeded" | "failed" | "cancelled";
+type Outcome = "running" | "lost" | "succeeded" | "failed" | "cancelled";
 
 /** The attempts, the latest first, each with its error and its place on a shared timeline. */
 export function Attempts({ job, about }: { readonly job: JobPage; readonly about: About }) {
@@ -62,13 +62,14 @@ export function Attempts({ job, about }: { readonly job: JobPage; readonly about
   );
 }
 
-function outcomeOf(attempt: Attempt, { list, status }: JobPage): Outcome {
-  if (attempt.endedAt === undefined) return "running";
+function outcomeOf(attempt: Attempt, { list, status, leaseExpiredAt }: JobPage): Outcome {
+  if (attempt.endedAt === undefined) return leaseExpiredAt === undefined ? "running" : "lost";
   const isFinal = attempt === list.at(-1) && (status === "succeeded" || status === "cancelled");
   return isFinal ? status : "failed";
 }
 
 function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes: boolean): string {
+  if (outcome === "lost") return "its worker is lost";
   const { exitCode = 0, failure, startedAt } = attempt;
   if (outcome === "running") return `running for ${duration}`;
   const when = startedAt === undefined ? "before it started" : `after ${duration}`;

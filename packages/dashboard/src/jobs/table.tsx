@@ -115,5 +115,6 @@ function latestEvent(job: JobRow, now: number): readonly [string, string] {
     if (dueAt && Date.parse(dueAt) > now) return ["due", dueAt];
     return job.waitingSince ? ["since", job.waitingSince] : ["created", createdAt];
   }
+  if (job.leaseExpiredAt) return ["lost", job.leaseExpiredAt];
   return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];
 }

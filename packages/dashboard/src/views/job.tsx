@@ -134,6 +134,7 @@ function Details({ job, about }: Props) {
       <div class="job-columns">
         <div>
           {wait && <Wait job={job} wait={wait} />}
+          {job.leaseExpiredAt && <LostWorker expiredAt={job.leaseExpiredAt} />}
           <UnreadMessages messages={job.unreadMessages} isFinished={!isUnfinished(job)} />
           {job.children && <Children job={job} counts={job.children} />}
           {progress !== undefined && (
@@ -279,6 +280,15 @@ function Wait({ job, wait }: { readonly job: Job; readonly wait: NonNullable<Job
     </Section>
   );
 }
+
+const LostWorker = ({ expiredAt }: { readonly expiredAt: string }) => (
+  <Section name="Why it waits">
+    <p class="card job-wait">
+      Its worker is lost: the lease expired at <ExactTime at={expiredAt} />. The next worker with
+      this handler takes the Job back. <a href={to.workers}>View workers</a>
+    </p>
+  </Section>
+);
 
 function DependentJobs({
   job,

@@ -5,6 +5,7 @@ import { remove, resume, runNow, suspend } from "../api/actions.ts";
 import { useData, useNow } from "../api/connection.ts";
 import { idOf, labelOf } from "../api/schedule-names.ts";
 import { useSchedules } from "../api/schedules.ts";
+import { IF_WORKER_RUNS, useHasNoWorker } from "../api/workers.ts";
 import { ActionButton, ErrorMessage, to } from "../components/kit.tsx";
 import { RunHistory } from "../components/run-history.tsx";
 import { Ticks } from "../components/ticks.tsx";
@@ -210,6 +211,7 @@ function Fortnight({ row, now }: { readonly row: ScheduleRow; readonly now: numb
 
 /** The next occurrences, with the first after a change of clock if one is near. */
 function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number }) {
+  const hasNoWorker = useHasNoWorker();
   if (row.spec.suspended) return null;
   const timezone = describedZone(row.spec) ?? viewerZone;
   const timing = timingOf(row, now);
@@ -218,7 +220,7 @@ function Coming({ row, now }: { readonly row: ScheduleRow; readonly now: number 
   const isElsewhere = timezone !== viewerZone && isTimeZone(timezone);
   return (
     <section>
-      <h2>Upcoming runs</h2>
+      <h2>Upcoming runs{hasNoWorker && `, ${IF_WORKER_RUNS}`}</h2>
       {next.length === 0 ? (
         <p class="card quiet">{timing.hasEnded ? "This schedule has ended." : "None are known."}</p>
       ) : null}

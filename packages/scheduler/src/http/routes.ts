@@ -4,10 +4,11 @@ import type { About, Attention } from "@mesh/views";
 import type { JobCalls } from "../api/jobs.ts";
 import type { BackfillQuery, ScheduleCalls } from "../api/schedules.ts";
 import { attentionOf, stripsOf } from "../inspect/attention.ts";
-import { clearCache } from "../inspect/cache.ts";
-import { isoText, jobPage, type Naming, withWaitingSince } from "../inspect/job-page.ts";
+import { cached, clearCache } from "../inspect/cache.ts";
+import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
 import { rangeError, typeError } from "../model/errors.ts";
+import { findUnserved } from "../monitor/unserved.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Trouble } from "../stores/listing.ts";
 import { checkOnly, namespaceOf } from "../validation/input.ts";
@@ -90,12 +91,16 @@ export const ROUTES: readonly Route[] = [
     const kinds = only === undefined ? {} : { only: only.split(",") as Trouble[] };
     const runs = await calls.runs({ ...query, ...kinds, ...limitOf(query) });
     const rows = runs.map((run) => ({ ...run, why: explainReason(run.reason as OutcomeReason) }));
-    return withWaitingSince((await ready()).store, rows);
+    return withHoldups((await ready()).store, rows);
   }),
-  get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => [
-    ...(await attention()),
-    ...(await attentionOf(await ready(), naming)),
-  ]),
+  get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => {
+    const runtime = await ready();
+    return [
+      ...(await attention()),
+      ...(await cached(runtime, "unserved", () => findUnserved(runtime))),
+      ...(await attentionOf(runtime, naming)),
+    ];
+  }),
   get(/^strips$/, ["uid", "from", "to", "steps"], async ({ ready }, _, query) => {
     const runtime = await ready();
     return stripsOf(runtime, ...stepsOf(query, runtime.store.now()));

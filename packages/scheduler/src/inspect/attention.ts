@@ -4,6 +4,7 @@ import type { Attention, Mark, Strips } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
+import { leaseExpiredAt } from "../model/phase.ts";
 import {
   byKeyText,
   type JobKey,
@@ -24,6 +25,7 @@ import { type Failure, type FailureGroup, findOpenFailures } from "./open-failur
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
 import { summaryOf, whyNotRun } from "./views.ts";
+import { asWoken } from "./woken.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
 
@@ -249,14 +251,14 @@ async function findStrips(
   const keys = [...counts.values()].flatMap((marks): readonly JobKey[] =>
     marks
       .filter(({ count, endedAt }) => count === 1 && endedAt === undefined)
-      // Of a crowded strip, only the last pending runs are read, to tell those that wait.
-      .filter(({ status }) => marks.length <= DRAWN || status === "pending")
+      // Of a crowded strip, only the last unfinished runs are read, to tell what holds them up.
+      .filter(({ status }) => marks.length <= DRAWN || status === "pending" || status === "running")
       .sort((a, b) => a.lastAt - b.lastAt)
       .slice(-DRAWN)
       .flatMap(({ namespace, jobId: id }) => (id === undefined ? [] : [{ namespace, id }])),
   );
   const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
-  const known = byKeyText(jobs);
+  const known = byKeyText(await asWoken(store, jobs));
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
@@ -276,6 +278,7 @@ async function findStrips(
       ...times,
       ...(jobId === undefined || count > 1 ? {} : { jobId }),
       waitingSince: job && waitingSince(job, store.now()),
+      leaseExpiredAt: job && leaseExpiredAt(job, store.now()),
     };
   };
   const overdue = await overdueMarks(runtime, uids, steps);

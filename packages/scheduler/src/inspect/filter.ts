@@ -8,7 +8,7 @@ import { typeError } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
-import type { JobRecord } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type FilterScan, type JobPosition, matchesOptional } from "../stores/listing.ts";
 import {
@@ -66,6 +66,8 @@ export interface DashboardFilter extends JobsFilter {
 export interface ResolvedFilter extends DashboardFilter {
   /** The handlers of `queue`. */
   readonly works: readonly string[] | undefined;
+  /** With `waiting`: the Jobs that count as due because their wait is over, by `keyText`. */
+  readonly woken?: ReadonlyMap<string, unknown> | undefined;
 }
 
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
@@ -199,8 +201,10 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
   const hasError = (record: JobRecord): boolean =>
     error === undefined ||
     lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
+  const stateOf = (record: JobRecord): string =>
+    filter.woken?.has(keyText(record)) ? "due" : queuedStateOf(record, now);
   const isWaiting = (record: JobRecord): boolean =>
-    waiting === "retry" ? isRetrying(record) : queuedStateOf(record, now) === waiting;
+    waiting === "retry" ? isRetrying(record) : stateOf(record) === waiting;
   // The store matches hidden fields too, which would show in how far a search gets.
   const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };

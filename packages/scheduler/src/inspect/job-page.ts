@@ -6,7 +6,7 @@ import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { dueAtOf } from "../model/phase.ts";
+import { dueAtOf, leaseExpiredAt } from "../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
@@ -20,6 +20,7 @@ import { reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
 import { explainJobWait } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
+import { asWoken } from "./woken.ts";
 
 // Jobs as the dashboard shows them.
 
@@ -34,6 +35,8 @@ export interface Naming {
 }
 
 export const PLAIN: Naming = { workOf: ({ work }) => work, attemptId: (_, taskId) => taskId };
+
+type Holdup = Pick<JobRow, "waitingSince" | "leaseExpiredAt">;
 
 export const isoText = (at: Instant): At => new Date(at).toISOString();
 const isoIfKnown = (at: Instant | undefined) => (at === undefined ? undefined : isoText(at));
@@ -61,10 +64,16 @@ export function jobRow(record: JobRecord, naming: Naming, now: Instant): JobRow 
     priority,
     dueAt: waits.length > 0 ? undefined : isoIfKnown(dueAtOf(record)),
     waiting: waits.length > 0 ? describeWaits(waits) : undefined,
-    waitingSince: isoIfKnown(waitingSince(record, now)),
+    ...holdupOf(record, now),
     parent: parentOf(record)?.id,
   };
 }
+
+/** The fields that refine the status of a Job that is suspended, or whose worker is lost. */
+const holdupOf = (job: JobRecord, now: Instant): Holdup => ({
+  waitingSince: isoIfKnown(waitingSince(job, now)),
+  leaseExpiredAt: isoIfKnown(leaseExpiredAt(job, now)),
+});
 
 /** Everything about one Job, or nothing where its record is gone. */
 export async function jobPage(
@@ -79,15 +88,16 @@ export async function jobPage(
 /** A Job's details with what its handler has reported, and why it waits. */
 export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
   const { store } = runtime;
-  const [record] = await store.loadJobs([key]);
-  if (record === undefined) throw unknownJob(key);
+  const [stored] = await store.loadJobs([key]);
+  if (stored === undefined) throw unknownJob(key);
+  const [record = stored] = await asWoken(store, [stored]);
   const entries = await partsOf(store).jobData.read(record);
   const { progress, logs = [], droppedLogs = 0 } = reportsOf(entries);
   const steps = callsOf(entries);
   const parent = parentOf(record);
   const unread = await unreadView(store, { record, mayHaveUnread: store.waits !== undefined });
   const { value: result, error: resultError } = decodeOutcome(record.result);
-  const wait = await explainJobWait(store, record);
+  const wait = await explainJobWait(store, stored);
   const relationsOf = await readRelations(store, [record]);
   return {
     ...(await pageOfJob(runtime, PLAIN, record)),
@@ -129,18 +139,19 @@ async function countChildren(store: Store, job: JobRecord): Promise<QueueJobPage
     : undefined;
 }
 
-/** Adds `waitingSince` to the pending runs, whose Jobs one statement reads. */
-export async function withWaitingSince<Run extends Pick<RunRow, "namespace" | "jobId" | "status">>(
+/** Adds the fields of `holdupOf` to the unfinished runs, whose Jobs one statement reads. */
+export async function withHoldups<Run extends Pick<RunRow, "namespace" | "jobId" | "status">>(
   store: Store,
   runs: readonly Run[],
-): Promise<readonly (Run & Pick<RunRow, "waitingSince">)[]> {
+): Promise<readonly (Run & Holdup)[]> {
   const keyOf = ({ namespace, jobId = "" }: Run): JobKey => ({ namespace, id: jobId });
-  const pending = runs.filter(({ status }) => status === "pending");
-  if (pending.length === 0) return runs;
-  const jobs = byKeyText(await store.loadJobs(pending.map(keyOf)));
+  const isUnfinished = ({ status }: Run): boolean => status === "pending" || status === "running";
+  const keys = runs.filter(isUnfinished).map(keyOf);
+  if (keys.length === 0) return runs;
+  const jobs = byKeyText(await asWoken(store, await store.loadJobs(keys)));
   return runs.map((run) => {
-    const job = run.status === "pending" ? jobs.get(keyText(keyOf(run))) : undefined;
-    return job ? { ...run, waitingSince: isoIfKnown(waitingSince(job, store.now())) } : run;
+    const job = isUnfinished(run) ? jobs.get(keyText(keyOf(run))) : undefined;
+    return job ? { ...run, ...holdupOf(job, store.now()) } : run;
   });
 }
 
@@ -234,7 +245,7 @@ async function linksTo(
       { namespace: other, id: rest.join("/") },
     ];
   });
-  const jobs = byKeyText(await store.loadJobs(keys));
+  const jobs = byKeyText(await asWoken(store, await store.loadJobs(keys)));
   return names.map((id) => {
     const job = jobs.get(keyText({ namespace, id })) ?? jobs.get(id);
     if (job === undefined) return { namespace, id };
@@ -242,7 +253,7 @@ async function linksTo(
       namespace: job.namespace,
       id: job.id,
       status: job.status as JobStatus,
-      waitingSince: isoIfKnown(waitingSince(job, store.now())),
+      ...holdupOf(job, store.now()),
     };
   });
 }

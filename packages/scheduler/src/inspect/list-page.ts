@@ -14,6 +14,7 @@ import { type DashboardFilter, formatCursor, type ResolvedFilter, selectionOf } 
 import { isoText, jobRow, type Naming, PLAIN } from "./job-page.ts";
 import { countJobs, findJobs, NO_JOBS, sumCounts } from "./list.ts";
 import { knownRecords, resolveFilter } from "./queue-names.ts";
+import { asWoken } from "./woken.ts";
 
 // The dashboard's Job list: a page, the counts on its tabs, and the failures by error.
 
@@ -33,7 +34,7 @@ export async function readJobList(
   const others = records.filter((job) => !byId.some((one) => keyText(one) === keyText(job)));
   const shown = [...(query.cursor === undefined ? byId : []), ...others];
   const relationsOf = await readRelations(runtime.store, naming === PLAIN ? shown : []);
-  const items = shown.map((stored) => {
+  const items = (await asWoken(runtime.store, shown)).map((stored) => {
     const record = runtime.redactor?.job(stored) ?? stored;
     return {
       ...jobRow(record, naming, runtime.store.now()),

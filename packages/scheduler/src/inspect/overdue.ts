@@ -14,7 +14,7 @@ import { cached } from "./cache.ts";
 // they are computed from each schedule's state.
 
 /** Long enough for a `runDue` that is called every 15 minutes. */
-const GRACE_MS = 20 * 60_000;
+export const GRACE_MS = 20 * 60_000;
 
 /** The most schedules that are examined, and the most occurrences that are counted for each. */
 const MAX_SCHEDULES = 1_000;

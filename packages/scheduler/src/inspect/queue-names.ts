@@ -5,6 +5,7 @@ import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { type QueueDirectory, queueDirectory } from "../stores/queue-directory.ts";
 import type { DashboardFilter, ResolvedFilter } from "./filter.ts";
+import { findWoken } from "./woken.ts";
 
 // A Job names only its handler, so a filter by queue is one by that queue's present handlers.
 
@@ -26,7 +27,8 @@ export async function resolveFilter<T extends DashboardFilter>(
   if (isDue !== undefined && status !== "pending") {
     throw typeError("invalidArgument", `isDue applies to pending Jobs, found status ${status}`);
   }
-  const filter = isDue === undefined ? given : { ...given, status };
+  const woken = given.waiting === undefined ? undefined : await findWoken(runtime.store);
+  const filter = { ...given, ...(isDue !== undefined && { status }), ...(woken && { woken }) };
   if ((work ?? queue) === undefined) return { ...filter, works: undefined };
   const directory = queueDirectory(await knownRecords(runtime));
   if (work !== undefined) await checkHandler(runtime, directory, work);

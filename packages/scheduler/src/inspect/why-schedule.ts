@@ -17,7 +17,7 @@ import { summarizeError } from "@mesh/views";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
-import { isBlocked } from "../model/phase.ts";
+import { isBlocked, leaseExpiredAt } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { stateOf, utc } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -227,8 +227,12 @@ async function explainRun(
     }
     case "cancelled":
       return "it was cancelled";
-    case "running":
-      return `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`;
+    case "running": {
+      const expiredAt = leaseExpiredAt(job, store.now());
+      return expiredAt === undefined
+        ? `it has been running since ${utc(job.claimedAt ?? state.updatedAt)}`
+        : `its worker is lost: the lease expired at ${utc(expiredAt)}`;
+    }
     case "pending": {
       if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
       if (startWindowMs(read) === 0) return `it ${MISSES_DEADLINE}${detail}`;

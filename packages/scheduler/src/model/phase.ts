@@ -48,6 +48,12 @@ export const isDue = (job: JobRecord, now: Instant): boolean => (dueAtOf(job) ??
 export const leaseEndOf = (job: JobRecord): Instant | undefined =>
   isLeased(job) ? job.dueAt : undefined;
 
+/** When the lease of a running Job expired, if it has: its worker is then presumed lost. */
+export function leaseExpiredAt(job: JobRecord, now: Instant): Instant | undefined {
+  const end = job.status === "running" ? leaseEndOf(job) : undefined;
+  return end !== undefined && end <= now ? end : undefined;
+}
+
 /** The `dueAt` of a Job on a remote worker. */
 export const remoteMark = (phase: "assigned" | "stopping"): Instant =>
   phase === "assigned" ? ASSIGNED : STOPPING;

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import type { WokenJob } from "../inspect/woken.ts";
 import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { TimedQueuedCount } from "../stores/internal.ts";
@@ -73,6 +74,23 @@ export async function takeCensus(
     return { ...stored, rows: merged([...stored.rows, ...added]), isEstimate };
   };
   return new Map(works.map((work) => [work, censusOf(work)]));
+}
+
+/** Counts the Jobs whose wait is over as due, although they are still stored as waiting. */
+export function withWoken(census: Census, woken: readonly WokenJob[]): Census {
+  if (woken.length === 0) return census;
+  const byGroup = groupBy(woken, ({ groupKey }) => groupKey);
+  const rows = census.rows.flatMap((row): readonly TimedQueuedCount[] => {
+    const own = row.state === "snoozed" ? byGroup.get(row.groupKey) : undefined;
+    if (own === undefined) return [row];
+    const count = Math.min(row.count, own.length);
+    const dueSince = earliest(own.map(({ since }) => since));
+    return [
+      { ...row, count: row.count - count },
+      { ...row, state: "due", count, dueSince },
+    ];
+  });
+  return { ...census, rows: merged(rows) };
 }
 
 /** Since when the oldest Job has been due. Undefined unless all were read, and the store says. */

@@ -8,7 +8,8 @@ import {
 import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
-import { groupBy } from "../model/collections.ts";
+import { findWoken } from "../inspect/woken.ts";
+import { earliest, groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
@@ -18,7 +19,7 @@ import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-direct
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf } from "./backlog.ts";
-import { NOTHING_QUEUED, oldestOf, takeCensus } from "./census.ts";
+import { NOTHING_QUEUED, oldestOf, takeCensus, withWoken } from "./census.ts";
 import { type HandlerFacts, type HandlerLoad, readLoads } from "./handler-load.ts";
 
 /** Every handler's entry repeats those of its queue. */
@@ -31,6 +32,7 @@ export async function readOverview(store: Store): Promise<Overview> {
   const counts = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
   const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
+  const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const leases = await flow.leases();
   const leasesByHandler = groupBy(leases, ({ work }) => work);
   const leasesByWorker = groupBy(leases, ({ worker }) => worker);
@@ -52,7 +54,7 @@ export async function readOverview(store: Store): Promise<Overview> {
       work,
       queue,
       paused: new Set(ofQueue(queue, pauses).map(({ groupKey }) => groupKey)),
-      census: censuses.get(work) ?? NOTHING_QUEUED,
+      census: withWoken(censuses.get(work) ?? NOTHING_QUEUED, woken.get(work) ?? []),
       leases: ofQueue(queue, leasesByHandler),
       workers: slotsFor(work, queue, workers, leasesByWorker),
     };
@@ -62,7 +64,8 @@ export async function readOverview(store: Store): Promise<Overview> {
     const { waiting, ...load } = loads[i] as HandlerLoad;
     const backlog = backlogOf(waiting);
     // The `dueAt` of a woken Job is its creation, but its wait was no time in the queue.
-    const dueAt = Math.max(oldest.get(work) ?? Infinity, oldestOf(census) ?? -Infinity);
+    const times = [oldest.get(work), ...(woken.get(work) ?? []).map(({ since }) => since)];
+    const dueAt = Math.max(earliest(times) ?? Infinity, oldestOf(census) ?? -Infinity);
     const pausesByScope = groupBy(ofQueue(queue, pauses), ({ groupKey }) => groupKey);
     return {
       work,

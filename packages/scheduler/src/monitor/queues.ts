@@ -1,6 +1,7 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { FOREVER } from "@mesh/views";
 import { countJobs } from "../inspect/list.ts";
+import { findWoken } from "../inspect/woken.ts";
 import { compare, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
@@ -9,7 +10,7 @@ import { internalOf } from "../stores/internal.ts";
 import type { QueuedCount } from "../stores/monitor.ts";
 import { ofQueue, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
-import { NOTHING_QUEUED, takeCensus } from "./census.ts";
+import { NOTHING_QUEUED, takeCensus, withWoken } from "./census.ts";
 
 /** An entry of `queues()`. */
 export interface QueueView {
@@ -57,6 +58,7 @@ export async function readQueues(
   const totals = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map(Array.from(totals, ([work, { pending }]) => [work, pending]));
   const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
+  const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const whole = (await flow.pauses()).filter(({ groupKey }) => groupKey === NO_GROUP);
   const pauses = groupBy(whole, ({ work }) => work);
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
@@ -70,7 +72,7 @@ export async function readQueues(
       const counts = { ready: 0, delayed: 0, backoff: 0, blocked: 0, running: 0 };
       let isEstimate = false;
       for (const work of queue.handlers) {
-        const census = censuses.get(work) ?? NOTHING_QUEUED;
+        const census = withWoken(censuses.get(work) ?? NOTHING_QUEUED, woken.get(work) ?? []);
         for (const { state, count } of census.rows) counts[COUNTED_AS[state]] += count;
         // Jobs are unexamined only behind a backlog of due ones.
         counts.ready += census.unexamined;

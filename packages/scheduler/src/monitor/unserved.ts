@@ -1,0 +1,102 @@
+import type { Instant } from "@mesh/input";
+import { type Attention, formatCount, type HandlerOverview } from "@mesh/views";
+import { cached } from "../inspect/cache.ts";
+import { isoText } from "../inspect/job-page.ts";
+import { GRACE_MS } from "../inspect/overdue.ts";
+import { findWoken } from "../inspect/woken.ts";
+import { groupBy, sumOf } from "../model/collections.ts";
+import { leaseExpiredAt } from "../model/phase.ts";
+import type { Runtime } from "../runtime/context.ts";
+import { partsOf } from "../stores/custom/fallbacks.ts";
+import type { LeasedJob } from "../stores/flow.ts";
+import type { Store } from "../stores/store.ts";
+import { readRecent } from "./activity.ts";
+import { readOverview } from "./overview.ts";
+
+/** Jobs of one handler that no running worker has. */
+interface Unserved {
+  readonly work: string;
+  readonly count: number;
+  readonly since: Instant;
+  readonly isEstimate?: boolean;
+}
+
+const NAMED_HANDLERS = 3;
+
+/**
+ * The item of "Needs attention" for the Jobs that no running worker can take, if there are any. A
+ * process that calls only `runDue` is no listed worker, so due Jobs count only after the grace
+ * period, while a Job whose lease has expired counts at once.
+ */
+export async function findUnserved(runtime: Runtime): Promise<readonly Attention[]> {
+  const { store, definitions } = runtime;
+  // A control plane, which has no definitions, reports the Jobs that wait for a node itself.
+  if (definitions === undefined || !store.flow || !store.monitor) return [];
+  const served = new Set((await store.flow.workers()).flatMap(({ works }) => works));
+  const lost = await findLost(store, served);
+  const due = await findDue(runtime, served, lost.length > 0);
+  const all = [...lost, ...due];
+  if (all.length === 0) return [];
+  const works = [...new Set(all.map(({ work }) => work))].sort();
+  const lostCount = sumOf(lost, ({ count }) => count);
+  const losses = lostCount === 0 ? "" : `; ${formatCount(lostCount)} had started on a lost worker`;
+  return [
+    {
+      kind: "waiting",
+      condition: "noWorker",
+      namespace: "default",
+      work: works.length === 1 ? (works[0] as string) : "",
+      firstAt: isoText(Math.min(...all.map(({ since }) => since))),
+      // The problem continues, so the item is listed first.
+      lastAt: isoText(store.now()),
+      count: sumOf(all, ({ count }) => count),
+      countIsExact: !all.some(({ isEstimate }) => isEstimate),
+      message: `no running worker has ${nameHandlers(works)}${losses}`,
+    },
+  ];
+}
+
+/** A worker renews all its leases together, so one Job of each worker and handler is read. */
+async function findLost(store: Store, served: ReadonlySet<string>): Promise<readonly Unserved[]> {
+  const leases = await partsOf(store).flow.leases();
+  const orphaned = leases.filter(({ work, worker }) => worker !== "" && !served.has(work));
+  const lost: Unserved[] = [];
+  for (const own of groupBy(orphaned, ({ work, worker }) => `${worker} ${work}`).values()) {
+    const [job] = await store.loadJobs([own[0] as LeasedJob]);
+    const since = job && leaseExpiredAt(job, store.now());
+    if (job && since !== undefined) lost.push({ work: job.work, count: own.length, since });
+  }
+  return lost;
+}
+
+/** After a loss, it is known that something is wrong, so no grace period applies. */
+async function findDue(
+  runtime: Runtime,
+  served: ReadonlySet<string>,
+  hasLoss: boolean,
+): Promise<readonly Unserved[]> {
+  const { store } = runtime;
+  const latest = store.now() - (hasLoss ? 0 : GRACE_MS);
+  // These reads are small, and spare a healthy queue the overview.
+  const oldest = [...(await store.waitingWorks()), ...(await findWoken(store)).values()];
+  if (!oldest.some(({ work, since = Infinity }) => !served.has(work) && since <= latest)) return [];
+  const { handlers } = await cached(runtime, "overview", () => readOverview(store));
+  // Calls of `runDue` that work through a long backlog leave activity.
+  const active = hasLoss ? new Map() : await readRecent(store, GRACE_MS / 60_000);
+  return handlers
+    .map(unservedOf)
+    .filter(({ work, count, since }) => count > 0 && since <= latest && !active.has(work));
+}
+
+const unservedOf = ({ work, backlog, oldestDueAt }: HandlerOverview): Unserved => ({
+  work,
+  count: sumOf(backlog.causes, ({ reason, count }) => (reason === "noWorker" ? count : 0)),
+  since: oldestDueAt === undefined ? Infinity : Date.parse(oldestDueAt),
+  isEstimate: backlog.isEstimate,
+});
+
+function nameHandlers(works: readonly string[]): string {
+  const named = works.slice(0, NAMED_HANDLERS).join(", ");
+  const others = works.length - NAMED_HANDLERS;
+  return `the handler${works.length === 1 ? "" : "s"} ${named}${others > 0 ? ` and ${others} more` : ""}`;
+}
