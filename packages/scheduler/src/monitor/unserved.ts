@@ -98,5 +98,6 @@ const unservedOf = ({ work, backlog, oldestDueAt }: HandlerOverview): Unserved =
 function nameHandlers(works: readonly string[]): string {
   const named = works.slice(0, NAMED_HANDLERS).join(", ");
   const others = works.length - NAMED_HANDLERS;
-  return `the handler${works.length === 1 ? "" : "s"} ${named}${others > 0 ? ` and ${others} more` : ""}`;
+  if (works.length === 1) return `the handler ${named}`;
+  return `the handlers ${named}${others > 0 ? ` and ${others} more` : ""}`;
 }
