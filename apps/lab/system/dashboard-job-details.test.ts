@@ -51,7 +51,7 @@ inChromium("the details of a Job", () => {
     await page.route(/queue\/jobs\/charge-1/, (route) => route.fulfill({ json }));
     await page.goto(`${incident.url}#/jobs/default/charge-1`);
     await waitForText(page, `(pid ${process.pid})`);
-    await waitForText(page, /: the worker was lost$/);
+    await waitForText(page, /^failed, noticed \S+ after its start: the worker was lost$/);
   });
 
   it("rerun a finished Job after a confirmation", async () => {

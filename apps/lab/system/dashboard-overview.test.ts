@@ -307,7 +307,8 @@ inChromium("the dashboard of a queue", () => {
     const { backlog } = await (await page.request.get(`${url}api/queue/overview`)).json();
     expect(backlog.causes).toHaveLength(5);
     expect(await region(page, "Backlog").textContent()).toContain(backlog.summary);
-    expect(await page.getByText("for other reasons").getAttribute("href")).not.toContain("waiting");
+    const others = page.getByText("for other reasons").getByRole("link", { name: "queued Jobs" });
+    expect(await others.getAttribute("href")).not.toContain("waiting");
   });
 
   it("lists a worker, and reports it when none is left", async () => {

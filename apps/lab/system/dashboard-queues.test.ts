@@ -25,7 +25,7 @@ inChromium("queues in the dashboard", () => {
     await expectUsableInEveryLook(page);
     await link(page.getByRole("navigation", { name: "Breadcrumb" }), "Overview").click();
     const cause = link(page.getByRole("region", { name: "Backlog" }), /3 at queue media's rate/);
-    expect(await cause.getAttribute("href")).toMatch(/work=(thumbnail|transcode)/);
+    expect(await cause.getAttribute("href")).toContain("queue=media");
     const marked = page.getByRole("row").filter({ hasText: /queue media.*override/ });
     expect(await marked.count()).toBe(2);
     await link(marked, "transcode").click();

@@ -108,7 +108,7 @@ function View({ route, loaded }: { readonly route: Router; readonly loaded: Load
   if (about === undefined) return <ErrorMessage error={error} />;
   const { hasQueue = false } = about;
   if (view === "nodes" && about.parts.includes("nodes")) return <NodesView />;
-  if (view === "workers" && hasQueue) return <WorkersView />;
+  if (view === "workers" && hasQueue) return <WorkersView params={params} />;
   if (view === "overview" && hasQueue)
     return <OverviewView params={params} onParams={pushParams} />;
   if (view === "jobs") {

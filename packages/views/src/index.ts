@@ -44,6 +44,7 @@ export type {
   Mark,
   Pause,
   QueueJobPage,
+  Refusals,
   RunRow,
   ScheduleRow,
   StepRow,

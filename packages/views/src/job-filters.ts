@@ -9,7 +9,9 @@ export interface JobFilterParameter {
 const PARAMETERS = {
   status: { kind: ["pending", "running", "succeeded", "failed", "cancelled"] },
   isDue: { kind: "boolean" },
-  waiting: { kind: ["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency"] },
+  waiting: {
+    kind: ["due", "delayed", "backoff", "retry", "snoozed", "debounced", "dependency", "queued"],
+  },
   queue: { isCounted: true },
   work: { isCounted: true },
   group: { isCounted: true },

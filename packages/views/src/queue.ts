@@ -170,6 +170,11 @@ export interface JobList {
 /** `GET queue/totals`, with `work`, `namespace`, `group`, `since` and `until`. */
 export interface JobTotals {
   readonly counts: StatusCounts;
+  /**
+   * The Jobs of all statuses, if that is not the sum of `counts`: with `since` or `until`, `failed`
+   * is counted by failure time, and this by creation time.
+   */
+  readonly all?: number | undefined;
   /** The statuses whose count is a lower bound. */
   readonly capped: readonly JobStatus[];
   /** All handlers that have Jobs, whatever the filter. */

@@ -265,6 +265,13 @@ export interface JobPage extends JobRow {
   readonly why: readonly string[];
 }
 
+/** `GET jobs/ID/refusals`: why an action on a finished Job would be refused, and what to do. */
+export interface Refusals {
+  readonly retry?: string | undefined;
+  readonly rerun?: string | undefined;
+  readonly delete?: string | undefined;
+}
+
 /** `GET queue/jobs/ID` */
 export interface QueueJobPage extends JobPage {
   readonly result?: unknown;
@@ -279,6 +286,8 @@ export interface QueueJobPage extends JobPage {
   /** The messages that its handler has not received, oldest first; absent if there are none. */
   readonly unreadMessages?: readonly { readonly name: string; readonly sentAt: At }[] | undefined;
   readonly parentLink?: JobLink | undefined;
+  /** Absent with read-only access. */
+  readonly refusals?: Refusals | undefined;
   /** The Jobs that must succeed first. */
   readonly after: readonly JobLink[];
   /** Its stored children by status; absent if there are none. */

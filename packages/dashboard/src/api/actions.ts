@@ -40,6 +40,14 @@ export function runAgain(
   };
 }
 
+/** The server refuses a backfill of more runs than this. */
+const MAX_BACKFILL = 1_000;
+
+export const canBackfill = ({ count }: Attention): boolean => count <= MAX_BACKFILL;
+
+export const TOO_MANY_MISSED =
+  "These are too many for one backfill: call backfill for shorter ranges.";
+
 /** Only occurrences that have no run: doing it twice starts nothing twice. */
 export function runMissed(item: Attention): Action {
   const { firstAt, lastAt, count } = item;
@@ -79,7 +87,7 @@ export const runAllMissed = (items: readonly Attention[]): Action => ({
 async function backfill(item: Attention): Promise<readonly string[]> {
   const { namespace, schedule = "", firstAt, lastAt } = item;
   const path = schedulePath({ namespace, name: schedule }, "backfill");
-  const query = { namespace, from: firstAt, to: lastAt };
+  const query = { namespace, from: firstAt, to: lastAt, only: "missed" };
   return (await postStep<{ jobIds: readonly string[] }>(withQuery(path, query))).jobIds;
 }
 

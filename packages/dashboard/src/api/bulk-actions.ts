@@ -1,4 +1,11 @@
-import { type About, type BulkStep, formatCount, type JobLink, type JobRow } from "@mesh/views";
+import {
+  type About,
+  type BulkStep,
+  formatCount,
+  type JobLink,
+  type JobRow,
+  type Refusals,
+} from "@mesh/views";
 import { countOf } from "../format/words.ts";
 import type { Action, Control, UncountedAction } from "./actions.ts";
 import { postStep, type RequestError, reloadAll } from "./connection.ts";
@@ -25,9 +32,13 @@ function verbsOf(status: string | undefined, mayBeEarly: boolean): readonly Verb
 }
 
 /** A fleet server can only cancel a Job. `now` is the server's time. */
-export const verbsOfJob = ({ status, dueAt }: JobRow, { hasQueue, now }: About): readonly Verb[] =>
+export const verbsOfJob = (
+  { status, dueAt }: JobRow,
+  { hasQueue, now }: About,
+  refusals: Refusals = {},
+): readonly Verb[] =>
   verbsOf(status, dueAt !== undefined && Date.parse(dueAt) > Date.parse(now)).filter(
-    (verb) => hasQueue || verb === "cancel",
+    (verb) => (hasQueue || verb === "cancel") && !Reflect.get(refusals, verb),
   );
 
 export const verbsOfFilter = ({ status, waiting, isDue }: JobFilter): readonly Verb[] =>
@@ -45,7 +56,8 @@ function effectOf(verb: Verb, { statuses, hasQueue, isFilter }: Scope): string {
     case "retry":
       return (
         "Each is queued again with a fresh retry budget. " +
-        "Jobs whose unique key is in use are skipped."
+        "Jobs whose unique key is in use are skipped. " +
+        "So are debounced Jobs with a later request, and runs of deleted schedules."
       );
     case "promote":
       return "Each becomes due now. Limits and pauses still apply.";

@@ -28,6 +28,7 @@ export const filterFor = (route: keyof typeof FILTERS_OF_ROUTE, filter: JobFilte
 export const DUE_LABELS: Readonly<Record<string, string>> = { true: "Now", false: "Later" };
 
 const WAITING_LABELS = new Map([
+  ["queued", "In the queue"],
   ["due", "Due, but not started"],
   ["delayed", "Delayed"],
   ["backoff", "In backoff"],

@@ -1,6 +1,14 @@
 import { type Attention, describeAttention, formatCount, summarizeError } from "@mesh/views";
 import { useMemo, useState } from "preact/hooks";
-import { cancel, retry, runAgain, runAllMissed, runMissed } from "../api/actions.ts";
+import {
+  canBackfill,
+  cancel,
+  retry,
+  runAgain,
+  runAllMissed,
+  runMissed,
+  TOO_MANY_MISSED,
+} from "../api/actions.ts";
 import { changeSelected } from "../api/bulk-actions.ts";
 import type { ListedSchedule } from "../api/containers.ts";
 import { type AttentionFold, foldAttention } from "../api/folds.ts";
@@ -11,6 +19,7 @@ import { MINUTE, occurrenceTime } from "../format/times.ts";
 import { countOf, workName } from "../format/words.ts";
 import { WaitingJobs } from "./dependents.tsx";
 import { ActionButton, to } from "./kit.tsx";
+import { IfRetriable } from "./refusals.tsx";
 
 /** After a bad night the schedules should still be in sight. */
 const SHOWN = 5;
@@ -125,7 +134,9 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
             Retry {countOf(jobs.length, "latest run")}
           </ActionButton>
         )}
-        {kind === "missed" && <ActionButton action={runAllMissed(members)} />}
+        {kind === "missed" && members.some(canBackfill) && (
+          <ActionButton action={runAllMissed(members.filter(canBackfill))} />
+        )}
       </div>
       {isOpen && <Members members={members} {...context} />}
     </article>
@@ -204,7 +215,7 @@ function AttentionCard({ one, all, now, hasQueue }: Context & { readonly one: At
         <Remedies one={one} hasQueue={hasQueue} lastTime={time(Date.parse(one.lastAt))} />
       ) : (
         <a class="button" href={list}>
-          Show failed Jobs
+          Show all its failed Jobs
         </a>
       )}
     </article>
@@ -226,7 +237,11 @@ function Remedies(props: {
           {LINKS[condition ?? kind] ?? LINKS[kind] ?? "History"}
         </a>
       )}
-      {kind === "failed" && jobId !== undefined ? (
+      {kind === "failed" && jobId !== undefined && hasQueue && schedule === undefined ? (
+        <IfRetriable job={{ namespace, id: jobId }}>
+          <ActionButton kind="main" action={retry({ namespace, id: jobId })} />
+        </IfRetriable>
+      ) : kind === "failed" && jobId !== undefined ? (
         <ActionButton
           kind="main"
           action={
@@ -248,7 +263,8 @@ function Remedies(props: {
           View workers
         </a>
       ) : null}
-      {kind === "missed" ? <ActionButton action={runMissed(one)} /> : null}
+      {kind === "missed" && canBackfill(one) && <ActionButton action={runMissed(one)} />}
+      {kind === "missed" && !canBackfill(one) && <p class="refusal quiet">{TOO_MANY_MISSED}</p>}
     </div>
   );
 }

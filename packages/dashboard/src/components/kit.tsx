@@ -14,6 +14,7 @@ export const to = {
   overview: "#/overview",
   handler: (work: string) => withQuery("#/overview", { work }),
   workers: "#/workers",
+  workersOf: (work: string) => withQuery("#/workers", { work }),
   schedules: "#/schedules",
   schedule: (namespace: string, name: string) => `#/schedules/${namespace}/${name}`,
   jobs: "#/jobs",

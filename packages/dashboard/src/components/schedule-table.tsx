@@ -11,6 +11,7 @@ import {
   type Span,
   TIMELINE_STEPS,
   timingOf,
+  withReasons,
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -251,7 +252,7 @@ function Row({
         namespace={namespace}
         label={name}
         hasSeconds={hasSeconds}
-        marks={[...marks, ...coming]}
+        marks={[...withReasons(spec, marks), ...coming]}
       />
       <div class="next numbers">
         {isScheduled ? occurrenceTime(next, now, hasSeconds) : "–"}

@@ -73,13 +73,21 @@ function describe(attempt: Attempt, outcome: Outcome, duration: string, hasNodes
   const { exitCode = 0, failure, startedAt } = attempt;
   if (outcome === "running") return `running for ${duration}`;
   const when = startedAt === undefined ? "before it started" : `after ${duration}`;
-  if (!hasNodes && failure === "the node was lost") return `failed ${when}: the worker was lost`;
+  if (startedAt !== undefined && wasLost(attempt)) {
+    const cause = hasNodes || failure !== "the node was lost" ? failure : "the worker was lost";
+    return `failed, noticed ${duration} after its start: ${cause}`;
+  }
   if (failure !== undefined) return `failed ${when}: ${failure}`;
   if (outcome !== "failed" || exitCode === 0) return `${outcome} ${when}`;
   if (hasNodes) return `exit ${exitCode} ${when}`;
   // A thrown error is stored with the code 1, unless it has an `exitCode` of its own.
   return exitCode === 1 ? `failed ${when}` : `failed ${when} with exitCode ${exitCode}`;
 }
+
+/** The end of such an attempt is when its loss was noticed. How long it ran is not known. */
+const wasLost = ({ failure = "", message = "" }: Attempt): boolean =>
+  /^the (node|worker) was lost$/.test(failure) ||
+  (failure !== "" && message.startsWith("timed out: its worker was lost"));
 
 function ErrorText({ text }: { readonly text: string }) {
   const { message, causes, frames } = parseError(text);

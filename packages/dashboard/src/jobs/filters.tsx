@@ -13,7 +13,8 @@ export function totalOf(totals: JobTotals | undefined, filter: JobFilter): strin
   const isCounted = !isSearch(filter) && (filter.isDue ?? filter.unique) === undefined;
   if (totals === undefined || !isCounted) return undefined;
   const statuses = STATUSES.filter((status) => status === (filter.status ?? status));
-  const sum = statuses.reduce((total, status) => total + totals.counts[status], 0);
+  const all = filter.status === undefined ? totals.all : undefined;
+  const sum = all ?? statuses.reduce((total, status) => total + totals.counts[status], 0);
   const isCapped = statuses.some((status) => totals.capped.includes(status));
   if (isCapped && sum === 0) return undefined;
   return `${formatCount(sum)}${isCapped ? "+" : ""}`;

@@ -1,8 +1,9 @@
-import type { About, JobRow } from "@mesh/views";
-import { useMemo, useState } from "preact/hooks";
+import type { About, JobRow, Refusals } from "@mesh/views";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { changeSelected, VERBS, type Verb, verbsOfJob } from "../api/bulk-actions.ts";
-import { useLink } from "../api/connection.ts";
+import { get, useLink } from "../api/connection.ts";
 import { ActionButton } from "../components/kit.tsx";
+import { RefusalNotes, refusalsPath } from "../components/refusals.tsx";
 import { keyOf } from "./read-page.ts";
 
 export interface Selection {
@@ -46,12 +47,55 @@ export function SelectAll({ jobs, selection: { keys, set } }: Props) {
   );
 }
 
+/** The selected Jobs, each with its refusals once they are known. */
+type Selected = readonly (JobRow & { readonly refusals?: Refusals | undefined })[];
+
+/** Reads the refusals of a Job only when it is selected, so that a list costs nothing more. */
+export function useSelected({ jobs, selection: { keys } }: Props, { hasQueue }: About): Selected {
+  const known = useMemo(() => new Map<string, Refusals>(), [keys]);
+  const [, render] = useState({});
+  const selected = jobs.filter((job) => keys.has(keyOf(job)));
+  const next = selected.find((job) => hasQueue && mayBeRefused(job) && !known.has(keyOf(job)));
+  // One request at a time leaves the browser's other connections to the action.
+  useEffect(() => {
+    if (next === undefined) return;
+    get<Refusals>(refusalsPath(next))
+      .catch((): Refusals => ({}))
+      .then(({ rerun: _, ...refusals }) => {
+        known.set(keyOf(next), refusals);
+        render({});
+      });
+  }, [known, next && keyOf(next)]);
+  return selected.map((job) => ({ ...job, refusals: known.get(keyOf(job)) }));
+}
+
+const mayBeRefused = ({ status, parent, attempts }: JobRow): boolean =>
+  status === "failed" ||
+  (status === "cancelled" && attempts > 0) ||
+  (parent !== undefined && status !== "pending" && status !== "running");
+
+const SHOWN_REFUSALS = 3;
+
+/** Why the buttons leave out some of the selected Jobs. */
+export function SelectionNotes({ selected }: { readonly selected: Selected }) {
+  const refused = selected.filter(({ refusals }) => refusals?.retry ?? refusals?.delete);
+  const others = refused.length - SHOWN_REFUSALS;
+  if (refused.length === 0) return null;
+  return (
+    <div class="list-refusals">
+      {refused.slice(0, SHOWN_REFUSALS).map((job) => (
+        <RefusalNotes key={keyOf(job)} subject={job.id} refusals={job.refusals} />
+      ))}
+      {others > 0 && <p class="refusal quiet">And {others} more.</p>}
+    </div>
+  );
+}
+
 /** In a mixed selection, each button takes only the Jobs that it applies to. */
-export function SelectionActions(props: Props & { readonly about: About }) {
-  const { jobs, selection, about } = props;
-  const selected = jobs.filter((job) => selection.keys.has(keyOf(job)));
+export function SelectionActions(props: { readonly selected: Selected; readonly about: About }) {
+  const { selected, about } = props;
   return (Object.keys(VERBS) as Verb[]).map((verb) => {
-    const own = selected.filter((job) => verbsOfJob(job, about).includes(verb));
+    const own = selected.filter((job) => verbsOfJob(job, about, job.refusals).includes(verb));
     if (own.length === 0) return null;
     const action = changeSelected(verb, own, about.hasQueue === true);
     return (

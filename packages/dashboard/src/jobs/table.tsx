@@ -31,7 +31,9 @@ export function JobTable({ jobs, ...props }: Props & { readonly jobs: readonly J
           {props.about.hasQueue && <th class="job-group">Group</th>}
           <th class="job-status">Status</th>
           <th class="job-attempts">Attempts</th>
-          <th class="job-time">Time</th>
+          <th class="job-time" aria-sort="descending">
+            Created
+          </th>
         </tr>
       </thead>
       <tbody>
@@ -46,10 +48,10 @@ export function JobTable({ jobs, ...props }: Props & { readonly jobs: readonly J
 function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
   const { job, now, filter, about, selection } = props;
   const { hasQueue } = about;
-  const { namespace, id, work, group, status, inputPreview } = job;
+  const { namespace, id, work, group, status, createdAt, inputPreview } = job;
   // A Job that has succeeded keeps the message of its last failed attempt.
   const error = status === "succeeded" ? undefined : job.message && summarizeError(job.message);
-  const [event, at] = latestEvent(job, now);
+  const [event, at] = latestEvent(job, now) ?? [];
   return (
     <tr>
       {selection && (
@@ -98,22 +100,28 @@ function Row(props: Props & { readonly job: JobRow; readonly now: number }) {
       )}
       <td class="job-status">
         <Status of={stateOf(status, job)} />
+        {at && (
+          <time class="quiet numbers" dateTime={at} title={at}>
+            {event} {fromNow(Date.parse(at), now)}
+          </time>
+        )}
       </td>
       <td class="job-attempts numbers">{job.attempts}</td>
       <td class="job-time numbers quiet">
-        <time dateTime={at} title={at}>
-          <span>{event}</span> {fromNow(Date.parse(at), now)}
+        <time dateTime={createdAt} title={createdAt}>
+          {fromNow(Date.parse(createdAt), now)}
         </time>
       </td>
     </tr>
   );
 }
 
-function latestEvent(job: JobRow, now: number): readonly [string, string] {
+/** What has happened since the creation, or is due to. */
+function latestEvent(job: JobRow, now: number): readonly [string, string] | undefined {
   const { status, createdAt, startedAt, endedAt, dueAt = job.startAt } = job;
   if (status === "pending") {
     if (dueAt && Date.parse(dueAt) > now) return ["due", dueAt];
-    return job.waitingSince ? ["since", job.waitingSince] : ["created", createdAt];
+    return job.waitingSince ? ["since", job.waitingSince] : undefined;
   }
   if (job.leaseExpiredAt) return ["lost", job.leaseExpiredAt];
   return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];

@@ -1,32 +1,38 @@
-import { type Backlog, type BacklogCause, formatCount, type Overview } from "@mesh/views";
+import {
+  type Backlog,
+  type BacklogCause,
+  formatCount,
+  type HandlerOverview,
+  type Overview,
+} from "@mesh/views";
 import { useData } from "../api/connection.ts";
 import { to } from "../components/kit.tsx";
+import { listOfCause } from "./cause-lists.ts";
 import { queuedOf } from "./counts.tsx";
-import { groupFilter } from "./groups.ts";
 
 const TONES = ["strong", "warning", "faint", "teal"];
 const toneAt = (index: number): string => `tone-${TONES[index] ?? "rest"}`;
 
-/** These lie in the Job itself. The others hold back Jobs that are due. */
-const OWN_REASONS = ["delayed", "backoff", "debounced", "dependency"];
+const AMONG: Readonly<Record<string, string>> = { due: "due Jobs", dependency: "blocked Jobs" };
 
-function waitingOf({ reason, group }: BacklogCause): string | undefined {
-  if (reason === "unknown" || (reason === "ordered" && group === undefined)) return undefined;
-  return OWN_REASONS.includes(reason) ? reason : "due";
-}
-
-/** These hold back the Jobs of some handlers only. */
-const HANDLER_REASONS = ["globalLimit", "groupLimit", "rateLimit", "paused", "noWorker"];
-
-/**
- * The queued Jobs of a cause. The filter takes one handler, and cannot tell apart the causes that
- * hold back due Jobs. So a cause of several handlers leads to its main one, not to all due Jobs.
- */
-export function causeLink(cause: BacklogCause, only = cause.work): string {
-  const isOfHandlers = cause.group === undefined && HANDLER_REASONS.includes(cause.reason);
-  const work = only ?? (isOfHandlers ? cause.mainWork : undefined);
-  const group = groupFilter(cause.group);
-  return to.jobList({ status: "pending", work, ...group, waiting: waitingOf(cause) });
+/** A cause as a link to its Jobs. If that list has other Jobs too, the link says so instead. */
+export function Cause(props: {
+  readonly cause: BacklogCause;
+  readonly handlers: readonly HandlerOverview[];
+  readonly work?: string | undefined;
+}) {
+  const { cause, handlers, work = cause.work } = props;
+  const { filter, isExact } = listOfCause({ ...cause, work }, handlers);
+  const href = to.jobList(filter);
+  if (isExact) return <a href={href}>{cause.text}</a>;
+  return (
+    <span>
+      {cause.text}{" "}
+      <span class="quiet">
+        (among <a href={href}>{AMONG[filter.waiting ?? ""] ?? "queued Jobs"}</a>)
+      </span>
+    </span>
+  );
 }
 
 /** The causes of the queued Jobs, without the waiting ones. */
@@ -36,6 +42,7 @@ export const queuedCauses = ({ causes }: Backlog): readonly BacklogCause[] =>
 /** Why the queued Jobs wait, in one line over a bar of each cause's share. */
 export function BacklogCard(props: {
   readonly backlog: Backlog;
+  readonly handlers: readonly HandlerOverview[];
   readonly work?: string | undefined;
 }) {
   const { isEstimate } = props.backlog;
@@ -50,7 +57,7 @@ export function BacklogCard(props: {
           <>
             <span class="backlog-cause">
               <i class={`swatch ${toneAt(index)}`} />
-              <a href={causeLink(cause, props.work)}>{cause.text}</a>
+              <Cause cause={cause} handlers={props.handlers} work={props.work} />
               {index < causes.length - 1 ? "," : ""}
             </span>{" "}
           </>

@@ -5,7 +5,9 @@ import {
   type JobStatus,
   type StatusCounts,
 } from "@mesh/views";
+import type { JobFilter } from "../api/job-filter.ts";
 import { to } from "../components/kit.tsx";
+import { queuedFilter } from "./cause-lists.ts";
 
 export const STATUS_LABELS: Readonly<Record<JobStatus, string>> = {
   pending: "Queued",
@@ -36,7 +38,15 @@ export function Totals(props: {
   const counts = { ...props.counts, pending: queuedOf(backlog) };
   const format = backlog.isEstimate && backlog.waiting > 0 ? formatEstimate : formatCount;
   const [queued, ...others] = (Object.keys(STATUS_LABELS) as JobStatus[]).map((status) => (
-    <a key={status} class="card" href={to.jobList({ status, work })}>
+    <a
+      key={status}
+      class="card"
+      href={to.jobList({
+        status,
+        work,
+        ...queuedFilter(status === "pending" && backlog.waiting > 0),
+      })}
+    >
       {STATUS_LABELS[status]}{" "}
       <strong class={status === "failed" && counts.failed > 0 ? "bad" : ""}>
         {(status === "pending" ? format : formatCount)(counts[status])}
@@ -71,7 +81,7 @@ function formatEstimate(count: number): string {
 export function CountCell(props: {
   readonly status: JobStatus | "waiting";
   readonly count: number;
-  readonly filter: Readonly<Record<string, string>>;
+  readonly filter: JobFilter;
   readonly isEstimate?: boolean | undefined;
 }) {
   const { status, count, filter, isEstimate } = props;

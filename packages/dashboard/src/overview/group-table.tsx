@@ -1,5 +1,6 @@
 import type { HandlerOverview } from "@mesh/views";
 import { ActionButton, to } from "../components/kit.tsx";
+import { queuedFilter } from "./cause-lists.ts";
 import { CountCell, queuedOf } from "./counts.tsx";
 import { groupFilter, groupKey, groupLabel } from "./groups.ts";
 import { PauseButton, pauseGroupByName, pauseOf } from "./pauses.tsx";
@@ -20,7 +21,7 @@ export function GroupTable({ handler }: { readonly handler: HandlerOverview }) {
         <CountCell
           status="pending"
           count={queuedOf(load)}
-          filter={filter}
+          filter={{ ...filter, ...queuedFilter(waiting > 0) }}
           isEstimate={isEstimate}
         />
         <CountCell status="waiting" count={waiting} filter={filter} isEstimate={isEstimate} />

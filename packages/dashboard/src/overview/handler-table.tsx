@@ -3,7 +3,8 @@ import { useMemo, useState } from "preact/hooks";
 import { to } from "../components/kit.tsx";
 import { useSteady } from "../components/steady.ts";
 import { latency } from "../format/times.ts";
-import { causeLink, queuedCauses } from "./backlog.tsx";
+import { Cause, queuedCauses } from "./backlog.tsx";
+import { queuedFilter } from "./cause-lists.ts";
 import { ageOf, CountCell, queuedOf, STATUS_LABELS } from "./counts.tsx";
 import { HandlerBadges } from "./handler-state.tsx";
 import { Limits, OverrideBadge } from "./limits.tsx";
@@ -116,15 +117,17 @@ function HandlerRow(props: { readonly handler: HandlerOverview; readonly asOf: s
           </small>
         )}
       </th>
-      <CountCell status="pending" count={queuedOf(backlog)} filter={{ work }} />
+      <CountCell
+        status="pending"
+        count={queuedOf(backlog)}
+        filter={{ work, ...queuedFilter(backlog.waiting > 0) }}
+      />
       <td class={oldestDueAt ? "figure" : "figure quiet"} data-label="Oldest">
         {ageOf(oldestDueAt, asOf)}
       </td>
       <td class="record-text record-causes">
         {causes.slice(0, SHOWN_CAUSES).map((cause, index) => (
-          <a key={index} href={causeLink(cause, work)}>
-            {cause.text}
-          </a>
+          <Cause key={index} cause={cause} handlers={[handler]} work={work} />
         ))}
         {notes.length === 0 ? null : <small class="quiet">{notes.join(" ")}</small>}
       </td>

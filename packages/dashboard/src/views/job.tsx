@@ -21,6 +21,7 @@ import {
   Status,
   to,
 } from "../components/kit.tsx";
+import { RefusalNotes } from "../components/refusals.tsx";
 import { clock, day, MINUTE, seconds } from "../format/times.ts";
 import { describeWait } from "../format/waits.ts";
 import { countOfDependents, stateOf, stateOfMany, workName } from "../format/words.ts";
@@ -68,6 +69,7 @@ export function JobView(props: {
         /
       </nav>
       {job && about ? <Header job={job} about={about} /> : <h1>{id}</h1>}
+      <RefusalNotes subject="This Job" refusals={job?.refusals} />
       <ErrorMessage error={error} />
       {job && about && <Details job={job} about={about} />}
       {!job && !error && <p class="card quiet">Loading…</p>}
@@ -77,7 +79,7 @@ export function JobView(props: {
 
 function Header({ job, about }: Props) {
   const { hasQueue = false } = about;
-  const verbs = verbsOfJob(job, about);
+  const verbs = verbsOfJob(job, about, job.refusals);
   const { namespace, id, status, occurrenceAt } = job;
   return (
     <header class="row">
@@ -96,9 +98,11 @@ function Header({ job, about }: Props) {
             Cancel
           </ActionButton>
         ) : (
-          <ActionButton action={runAgain({ namespace, jobId: id, at: occurrenceAt }, hasQueue)}>
-            Run again
-          </ActionButton>
+          !job.refusals?.rerun && (
+            <ActionButton action={runAgain({ namespace, jobId: id, at: occurrenceAt }, hasQueue)}>
+              Run again
+            </ActionButton>
+          )
         )}
         {verbs.includes("retry") && <ActionButton kind="main" action={retry(job)} />}
         {verbs.includes("promote") && !awaitedStep(job) && (

@@ -22,7 +22,14 @@ import {
   parseListState,
   useJobPage,
 } from "../jobs/list-state.ts";
-import { isSelectable, SelectAll, SelectionActions, useSelection } from "../jobs/selection.tsx";
+import {
+  isSelectable,
+  SelectAll,
+  SelectionActions,
+  SelectionNotes,
+  useSelected,
+  useSelection,
+} from "../jobs/selection.tsx";
 import { JobTable } from "../jobs/table.tsx";
 import type { Router } from "./route.ts";
 
@@ -73,6 +80,7 @@ function Results(
   const { value: page, isFrozen, isBehind, listeners } = useSteady(value, selected > 0);
   const jobs = (page ?? partial)?.items ?? [];
   const selectable = jobs.filter((job) => isSelectable(job, about));
+  const selectedJobs = useSelected({ jobs: selectable, selection }, about);
   if (error !== undefined && page === undefined) {
     return (
       <p class="card job-list list-error" role="alert">
@@ -101,7 +109,7 @@ function Results(
             {error?.message ?? (isBehind ? "Updates paused" : "")}
           </span>
           <div class="list-actions">
-            <SelectionActions jobs={selectable} selection={selection} about={about} />
+            <SelectionActions selected={selectedJobs} about={about} />
             {selected === 0 && page?.isLive === false && (
               <button type="button" title="A search does not update by itself" onClick={reloadAll}>
                 Refresh
@@ -120,6 +128,7 @@ function Results(
             />
           )}
         </div>
+        <SelectionNotes selected={selectedJobs} />
         {isEmpty && <p class="list-empty quiet">{emptyText(state, page)}</p>}
         <Pager state={state} navigate={navigate} page={page} partial={partial} />
       </div>

@@ -61,7 +61,7 @@ function AllHandlers({ overview }: { readonly overview: Overview }) {
   const now = useNow();
   return (
     <>
-      <BacklogCard backlog={overview.backlog} />
+      <BacklogCard backlog={overview.backlog} handlers={overview.handlers} />
       <Totals
         counts={overview.counts}
         backlog={overview.backlog}
@@ -90,7 +90,7 @@ function HandlerHeader(props: {
           <>
             <HandlerBadges handler={handler} />
             <div class="row push">
-              <a class="button" href={to.workers}>
+              <a class="button" href={to.workersOf(work)}>
                 {countOf(handler.workers, "worker")}
               </a>
               <PauseButton handler={handler} />
@@ -114,7 +114,7 @@ function OneHandler(props: {
   return (
     <>
       <PauseList handler={handler} />
-      <BacklogCard backlog={backlog} work={work} />
+      <BacklogCard backlog={backlog} handlers={[handler]} work={work} />
       <Totals counts={counts} backlog={backlog} oldestAge={ageOf(oldestDueAt, asOf)} work={work} />
       <RetryGroups work={work} maxJobs={MAX_JOBS} />
       <div class="handler-load">

@@ -9,16 +9,25 @@ import { countOf } from "../format/words.ts";
 
 const SHOWN_HANDLERS = 8;
 
-/** The live workers. One that stops sending heartbeats leaves the list when its lease ends. */
-export function WorkersView() {
+/**
+ * The live workers, or those with the handler in the parameter `work`. One that stops sending
+ * heartbeats leaves the list when its lease ends.
+ */
+export function WorkersView({ params }: { readonly params: URLSearchParams }) {
+  const work = params.get("work") || undefined;
   const { value: workers, error } = useData<readonly WorkerRow[]>("workers");
   return (
     <>
+      {work && (
+        <nav aria-label="Breadcrumb">
+          <a href={to.workers}>Workers</a> / with the handler {work}
+        </nav>
+      )}
       <ErrorMessage error={error} />
       {workers === undefined ? (
         error === undefined && <p class="card quiet loading">Loading…</p>
       ) : (
-        <WorkerTable workers={workers} />
+        <WorkerTable workers={workers.filter(({ handlers }) => !work || handlers.includes(work))} />
       )}
     </>
   );

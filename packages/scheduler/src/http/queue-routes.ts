@@ -18,6 +18,7 @@ import {
   readJobList,
   readTotals,
 } from "../inspect/list-page.ts";
+import { readRefusals } from "../inspect/refusals.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
@@ -113,8 +114,12 @@ const MONITOR_ROUTES: readonly Route[] = [
       readRetryGroups(runtime, query.work, maxJobs),
     );
   }),
-  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query) =>
-    readQueueJob(await ready(), { namespace: namespaceOf(query), id }),
+  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query, permission) =>
+    readQueueJob(await ready(), { namespace: namespaceOf(query), id }, permission !== "read"),
+  ),
+  // A check may need a write transaction, and a read-only user is offered no action anyway.
+  get(/^jobs\/([^/]+)\/refusals$/, NAMESPACE, async ({ ready }, id, query, permission) =>
+    permission === "read" ? {} : readRefusals(await ready(), { namespace: namespaceOf(query), id }),
   ),
   get(/^metrics$/, [], async ({ ready }) => {
     const headers = {

@@ -20,7 +20,7 @@ import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming } from "./job-page.ts";
-import { mergedTest } from "./merged-occurrences.ts";
+import { caughtUpTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
@@ -64,8 +64,8 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   for (const [uid, runs] of missedBy) {
     const schedule = current.get(uid);
     if (schedule === undefined) continue;
-    const isMerged = await mergedTest(runtime, schedule);
-    const lost = runs.filter(({ row }) => !isMerged(row));
+    const isCaughtUp = await caughtUpTest(runtime, schedule);
+    const lost = runs.filter(({ row }) => !isCaughtUp(row));
     const item = await missedOf(runtime, lost, missed.isComplete);
     found.push(item && { ...item, ...namesOf(schedule, hasUnlistedMissed) });
   }

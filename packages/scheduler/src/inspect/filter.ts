@@ -54,7 +54,10 @@ export interface JobsFilter {
 export interface DashboardFilter extends JobsFilter {
   /** The pattern of the Job's last error. */
   readonly error?: string | undefined;
-  /** A result of `queuedStateOf`, or `retry` for a retrying Job that may also be due. */
+  /**
+   * A result of `queuedStateOf`, `queued` for any of them but `snoozed`, or `retry` for a retrying
+   * Job that may also be due.
+   */
   readonly waiting?: string | undefined;
   /** Excludes Jobs that did not exist then, or had another status. */
   readonly asOf?: Instant | undefined;
@@ -203,8 +206,11 @@ export function selectionOf({ store, redactor }: Runtime, filter: ResolvedFilter
     lastErrorOf(storedState(record), record.spec, redactor?.textOf(record)).pattern === error;
   const stateOf = (record: JobRecord): string =>
     filter.woken?.has(keyText(record)) ? "due" : queuedStateOf(record, now);
-  const isWaiting = (record: JobRecord): boolean =>
-    waiting === "retry" ? isRetrying(record) : stateOf(record) === waiting;
+  const isWaiting = (record: JobRecord): boolean => {
+    if (waiting === "retry") return isRetrying(record);
+    const state = stateOf(record);
+    return waiting === "queued" ? state !== "snoozed" : state === waiting;
+  };
   // The store matches hidden fields too, which would show in how far a search gets.
   const searchHint = redactor ? undefined : filter.search && hintOf(filter.search);
   const parent = filter.parent === undefined ? undefined : { id: filter.parent };

@@ -15,6 +15,7 @@ import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
+import { refusalsOf } from "./refusals.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
 import { reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
@@ -86,7 +87,11 @@ export async function jobPage(
 }
 
 /** A Job's details with what its handler has reported, and why it waits. */
-export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
+export async function readQueueJob(
+  runtime: Runtime,
+  key: JobKey,
+  mayChange = false,
+): Promise<QueueJobPage> {
   const { store } = runtime;
   const [stored] = await store.loadJobs([key]);
   if (stored === undefined) throw unknownJob(key);
@@ -114,6 +119,7 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
       sentAt: sentAt.toISOString(),
     })),
     parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
+    refusals: mayChange ? await refusalsOf(runtime, record) : undefined,
     after: await linksTo(store, key.namespace, factsOf(record).after),
     children: steps.length > 0 ? await countChildren(store, record) : undefined,
     snoozes: readJob(record).job.snooze?.count || undefined,

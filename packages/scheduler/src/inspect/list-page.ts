@@ -85,13 +85,16 @@ export async function readTotals(runtime: Runtime, given: DashboardFilter): Prom
   const tally = await partsOf(store).manage.tally({ ...scan, order: "desc" });
   const counts = { ...NO_JOBS, ...tally.counts };
   const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
-  if (hasTime) {
-    // A failed Job is selected by its failure time, which no index has.
-    const failed = await newestFailures(runtime, filter, MAX_ERRORS_READ);
-    counts.failed = failed.records.length;
-    capped[failed.next ? "add" : "delete"]("failed");
-  }
-  return { counts, capped: [...capped], ...names };
+  if (!hasTime) return { counts, capped: [...capped], ...names };
+  // A failed Job is selected by its failure time, which no index has.
+  const failed = await newestFailures(runtime, filter, MAX_ERRORS_READ);
+  capped[failed.next ? "add" : "delete"]("failed");
+  return {
+    counts: { ...counts, failed: failed.records.length },
+    ...(counts.failed !== failed.records.length && { all: sumOf(Object.values(counts), Number) }),
+    capped: [...capped],
+    ...names,
+  };
 }
 
 async function sharedQueues(runtime: Runtime): Promise<Pick<JobTotals, "queues">> {

@@ -32,14 +32,34 @@ export async function mergedTest(
   };
 }
 
+/**
+ * Returns `mergedTest`, widened to the occurrences of an outage for which `missed: Latest` has
+ * started a later run. The schedule has then caught up as its policy asks.
+ */
+export async function caughtUpTest(
+  runtime: Runtime,
+  schedule: Pick<ScheduleRecord, "uid" | "state">,
+): Promise<(row: LedgerRecord) => boolean> {
+  const isMerged = await mergedTest(runtime, schedule);
+  if (specOf(schedule.state)?.missed !== "Latest") return isMerged;
+  const filter = { scheduleUid: schedule.uid, outcome: "create", limit: 1 } as const;
+  const [newest] = await runtime.store.listRuns(filter);
+  const ranAt = newest?.row.lastAt ?? -Infinity;
+  return (row) => isMerged(row) || (row.reason === "missed" && row.lastAt < ranAt);
+}
+
 /** Whether a stored schedule merges the occurrences that come due while it has an active run. */
 export const mergesBehindRuns = (state: string): boolean => mergingSpecOf(state) !== undefined;
 
 function mergingSpecOf(state: string): ScheduleState["spec"] | undefined {
+  const spec = specOf(state);
+  const merges = spec?.missed === "Latest" && WAITING_POLICIES.has(spec.concurrencyPolicy);
+  return merges ? spec : undefined;
+}
+
+function specOf(state: string): ScheduleState["spec"] | undefined {
   try {
-    const { spec } = parseScheduleState(JSON.parse(state));
-    const merges = spec.missed === "Latest" && WAITING_POLICIES.has(spec.concurrencyPolicy);
-    return merges ? spec : undefined;
+    return parseScheduleState(JSON.parse(state)).spec;
   } catch {
     // An unreadable schedule is a problem of its own.
     return undefined;

@@ -12,6 +12,7 @@ import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
+import { keyHolders } from "../jobs/insert.ts";
 import { givenSpecOf } from "../jobs/late-defaults.ts";
 import { rangeError } from "../model/errors.ts";
 import { decodeInput, MAX_INPUT_BYTES } from "../model/input.ts";
@@ -95,6 +96,26 @@ export async function rerunJob(runtime: Runtime, key: JobKey): Promise<string> {
   const { schedule, at } = await occurrenceOf(runtime, key, record);
   return rerun(runtime, schedule, at, randomId(8));
 }
+
+/** Why `rerunJob` would refuse a stored Job now, and what to do; undefined if it would not. */
+export async function rerunRefusal(
+  { store }: Runtime,
+  record: JobRecord,
+): Promise<string | undefined> {
+  if (record.scheduleUid !== undefined) {
+    const [schedule] = await store.listSchedules({ uid: record.scheduleUid, limit: 1 });
+    return schedule ? undefined : "its schedule was removed; enqueue a new Job";
+  }
+  if (mayLackDependencies(record)) {
+    return "it never started, so its dependencies may not have succeeded; enqueue a new Job";
+  }
+  const [holder] = factsOf(record).unique === undefined ? [] : await keyHolders(store, [record]);
+  return holder && `its key is in use by the Job ${holder.id}; wait for that Job or cancel it`;
+}
+
+/** A rerun has no `after`, so it must not repeat a Job that its dependencies never let start. */
+const mayLackDependencies = (record: JobRecord): boolean =>
+  factsOf(record).after !== undefined && startsOf(readJob(record)).count === 0;
 
 /** The schedule and the instant of a run: of its record, or of the ledger when that is gone. */
 async function occurrenceOf(
@@ -210,8 +231,8 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   const stored = givenSpecOf(record) as WorkSpec & { readonly hasOnFailed?: true };
   const { name: _, hasOnFailed: __, ...job } = decodeInput(stored);
   const { store } = runtime;
-  const { unique, debounce, after, failure } = factsOf(record);
-  if (after !== undefined && startsOf(readJob(record)).count === 0) {
+  const { unique, debounce, failure } = factsOf(record);
+  if (mayLackDependencies(record)) {
     throw rangeError(
       "conflict",
       `${id} never started, so its dependencies may not have succeeded: enqueue a new Job`,

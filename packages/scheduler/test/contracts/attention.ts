@@ -176,6 +176,20 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       });
     });
 
+    it("a schedule with missed: Latest needs no attention once it has caught up", async () => {
+      const { until, apply, attention } = open("latest");
+      await apply({ missed: "Latest" });
+      await until(1);
+      await until(6);
+      const missed = await under.store.listRuns({
+        namespace: "latest",
+        only: ["missed"],
+        limit: 9,
+      });
+      expect(missed).toMatchObject([{ row: { count: 4 } }]);
+      expect(await attention()).toEqual([]);
+    });
+
     it("missed occurrences are counted beyond one page of the ledger", async () => {
       const { runtime, until, apply, attention, noon } = open("paged");
       const names = ["a", "b", "c"];
