@@ -1,3 +1,5 @@
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler, defineWork } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
@@ -25,3 +27,35 @@ for (const contract of [
     return postgresStore(newPool(), { schema, now });
   });
 }
+
+it("a read-only session counts 100 Jobs whose message has arrived without a statement each", async () => {
+  const { newPool, schema } = postgresFixture();
+  const approve = defineWork({ handler: ({ receive }) => receive("go", { timeoutSeconds: 900 }) });
+  const store = postgresStore(newPool(), { schema });
+  const writer = createScheduler({ store, work: { approve }, onEvent() {} });
+  onTestFinished(() => writer.stop());
+  const jobs = await writer.enqueueMany(Array.from({ length: 100 }, () => ({ work: "approve" })));
+  await writer.runDue();
+  for (const { id } of jobs) await writer.send(id, "go", true);
+
+  const pool = newPool({ options: "-c default_transaction_read_only=on" });
+  let statements = 0;
+  pool.on("acquire", () => {
+    statements += 1;
+  });
+  const reader = createScheduler({ store: postgresStore(pool, { schema }), authorize: () => true });
+  onTestFinished(() => reader.stop());
+  expect(await reader.queues()).toMatchObject([{ counts: { ready: 100, delayed: 0 } }]);
+  const list = "queue/jobs?status=pending&waiting=due";
+  for (const path of [
+    "attention",
+    "queue/overview",
+    "metrics",
+    list,
+    `queue/jobs/${jobs[0]?.id}`,
+  ]) {
+    statements = 0;
+    expect((await reader.handler(new Request(`http://localhost/api/${path}`))).status).toBe(200);
+    expect(statements, path).toBeLessThan(50);
+  }
+});

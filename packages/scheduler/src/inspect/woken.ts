@@ -1,37 +1,43 @@
 import type { Instant } from "@mesh/input";
 import { isWaitOver } from "../jobs/notices.ts";
-import { flowOf } from "../model/job-state.ts";
+import { earliest } from "../model/collections.ts";
+import { flowOf, storedState } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { waitsOf, wakeUp } from "../model/waits.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
-import { unreadMessages } from "../stores/custom/wait-reads.ts";
+import { mailboxOf } from "../stores/custom/mailbox.ts";
 import type { Scope } from "../stores/flow.ts";
-import { loadableBatches } from "../stores/internal.ts";
+import { loadableBatches, type NoticedJob } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 
 // Only a worker makes a Job due when its message has arrived or its children have ended. While no
 // worker runs, the views find those Jobs through the store's notices, and show them as due.
 
-/** The most notices that one view examines. */
-const MAX_NOTICES = 1_000;
+/** The most Jobs with a notice that one view examines. */
+const MAX_EXAMINED = 1_000;
 
 export interface WokenJob extends Scope {
-  /** When the awaited message was sent. Undefined if the Job waited for children. */
+  /** When the wait ended, if that is known. */
   readonly since: Instant | undefined;
 }
 
-/** The Jobs whose wait is over, but which are still stored as waiting, by `keyText`. */
-export async function findWoken(store: Store): Promise<ReadonlyMap<string, WokenJob>> {
-  const { waits, flow } = partsOf(store);
+/**
+ * The Jobs whose wait is over, but which are still stored as waiting, by `keyText`. With `among`,
+ * only the Jobs with those keys are examined.
+ */
+export async function findWoken(
+  store: Store,
+  among?: ReadonlySet<string>,
+): Promise<ReadonlyMap<string, WokenJob>> {
   const woken = new Map<string, WokenJob>();
-  const notices = await waits.notices(MAX_NOTICES);
+  const all = await mailboxOf(store).noticed(MAX_EXAMINED);
+  const noticed = byKeyText(all.filter((job) => among?.has(keyText(job)) ?? true));
   // A running worker follows the notices within moments.
-  if (notices.length === 0 || (await flow.workers()).length > 0) return woken;
-  for (const keys of await loadableBatches(store, [...byKeyText(notices).values()])) {
+  if (noticed.size === 0 || (await partsOf(store).flow.workers()).length > 0) return woken;
+  for (const keys of await loadableBatches(store, [...noticed.values()])) {
     for (const job of await store.loadJobs(keys)) {
-      const since = await messageTimeOf(store, job);
-      if (since === undefined && !(await isWaitOver(store, job, store.now()))) continue;
-      woken.set(keyText(job), { work: job.work, groupKey: flowOf(job).groupKey, since });
+      const end = await endOfWait(store, job, noticed.get(keyText(job))?.unread);
+      if (end) woken.set(keyText(job), { work: job.work, groupKey: flowOf(job).groupKey, ...end });
     }
   }
   return woken;
@@ -43,20 +49,26 @@ export async function asWoken(
   jobs: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const now = store.now();
-  const isWaiting = (job: JobRecord): boolean => waitsOf(job, now).length > 0;
-  if (!jobs.some(isWaiting)) return jobs;
-  const woken = await findWoken(store);
-  return jobs.map((job) =>
-    woken.has(keyText(job)) && isWaiting(job) ? (wakeUp(job, now).next as JobRecord) : job,
-  );
+  const waiting = new Set(jobs.filter((job) => waitsOf(job, now).length > 0).map(keyText));
+  if (waiting.size === 0) return jobs;
+  const woken = await findWoken(store, waiting);
+  return jobs.map((job) => (woken.has(keyText(job)) ? (wakeUp(job, now).next as JobRecord) : job));
 }
 
-async function messageTimeOf(store: Store, job: JobRecord): Promise<Instant | undefined> {
-  const names = waitsOf(job, store.now()).flatMap((wait) =>
-    wait.kind === "message" ? wait.name : [],
-  );
-  if (names.length === 0) return undefined;
-  const unread = await unreadMessages(store, job);
-  // A caller's own store does not say when a message was sent.
-  return unread.find(({ name, sentAt }) => names.includes(name) && Number.isFinite(sentAt))?.sentAt;
+/** Undefined while the Job still waits. A message that the store has read costs no statement. */
+async function endOfWait(
+  store: Store,
+  job: JobRecord,
+  unread: NoticedJob["unread"],
+): Promise<Pick<WokenJob, "since"> | undefined> {
+  const waits = waitsOf(job, store.now());
+  const names = waits.flatMap((wait) => (wait.kind === "message" ? wait.name : []));
+  const arrived = unread?.filter(({ name }) => names.includes(name)) ?? [];
+  if (arrived.length > 0) return { since: earliest(arrived.map(({ sentAt }) => sentAt)) };
+  if (unread !== undefined && names.length === waits.length) return undefined;
+  if (!(await isWaitOver(store, job, store.now()))) return undefined;
+  // No index finds the child that ended last, so the newest child stands for it.
+  const children = { namespace: job.namespace, parent: { id: job.id }, order: "desc" } as const;
+  const [newest] = (await partsOf(store).manage.scan({ ...children, limit: 1 })).records;
+  return { since: newest && storedState(newest).job?.completedAt };
 }

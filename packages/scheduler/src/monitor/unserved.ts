@@ -34,7 +34,7 @@ export async function findUnserved(runtime: Runtime): Promise<readonly Attention
   if (definitions === undefined || !store.flow || !store.monitor) return [];
   const served = new Set((await store.flow.workers()).flatMap(({ works }) => works));
   const lost = await findLost(store, served);
-  const due = await findDue(runtime, served, lost.length > 0);
+  const due = await findDue(runtime, served, new Set(lost.map(({ work }) => work)));
   const all = [...lost, ...due];
   if (all.length === 0) return [];
   const works = [...new Set(all.map(({ work }) => work))].sort();
@@ -69,23 +69,34 @@ async function findLost(store: Store, served: ReadonlySet<string>): Promise<read
   return lost;
 }
 
-/** After a loss, it is known that something is wrong, so no grace period applies. */
+/** The grace period does not apply to the handlers in `withLoss`, which have lost a worker. */
 async function findDue(
   runtime: Runtime,
   served: ReadonlySet<string>,
-  hasLoss: boolean,
+  withLoss: ReadonlySet<string>,
 ): Promise<readonly Unserved[]> {
   const { store } = runtime;
-  const latest = store.now() - (hasLoss ? 0 : GRACE_MS);
+  const now = store.now();
+  const isLate = (work: string, since: Instant = Infinity): boolean =>
+    !served.has(work) && since <= now - (withLoss.has(work) ? 0 : GRACE_MS);
   // These reads are small, and spare a healthy queue the overview.
   const oldest = [...(await store.waitingWorks()), ...(await findWoken(store)).values()];
-  if (!oldest.some(({ work, since = Infinity }) => !served.has(work) && since <= latest)) return [];
+  if (!oldest.some(({ work, since }) => isLate(work, since))) return [];
   const { handlers } = await cached(runtime, "overview", () => readOverview(store));
+  const late = handlers.filter((handler) => isLate(handler.work, unservedOf(handler).since));
+  const idle: HandlerOverview[] = [];
   // Calls of `runDue` that work through a long backlog leave activity.
-  const active = hasLoss ? new Map() : await readRecent(store, GRACE_MS / 60_000);
-  return handlers
-    .map(unservedOf)
-    .filter(({ work, count, since }) => count > 0 && since <= latest && !active.has(work));
+  for (const [minutes, own] of groupBy(late, (handler) => `${quietMinutesOf(handler)}`)) {
+    const active = await readRecent(store, Number(minutes));
+    idle.push(...own.filter(({ work }) => withLoss.has(work) || !active.has(work)));
+  }
+  return idle.map(unservedOf).filter(({ count }) => count > 0);
+}
+
+/** How long a handler with a backlog may start nothing although `runDue` is being called. */
+function quietMinutesOf({ queue }: HandlerOverview): number {
+  const windowMs = (queue.limits.rateLimit?.perSeconds ?? 0) * 1000;
+  return Math.ceil((GRACE_MS + windowMs) / 60_000);
 }
 
 const unservedOf = ({ work, backlog, oldestDueAt }: HandlerOverview): Unserved => ({

@@ -114,10 +114,17 @@ export interface Mailbox {
   unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
   /** `Store.loadJobs`, in as many statements. `awaitsRequests` is that of `unread`. */
   loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;
+  /** Up to `limit` Jobs that have a notice. It locks nothing, so a read-only role may call it. */
+  noticed(limit: number): Promise<readonly NoticedJob[]>;
   /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */
   watchEnds(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /** Adds an empty entry of the kind `outcome`. False if it exists, or the Job does not. */
   addMark(job: JobRecord, name: string): Promise<boolean>;
+}
+
+export interface NoticedJob extends JobKey {
+  /** Its unread messages in any order, or undefined if the store has not read them. */
+  readonly unread?: readonly UnreadMessage[];
 }
 
 export interface JobWithMail {

@@ -55,25 +55,28 @@ export function noWorkerContract(name: string, make: MakeStore): void {
       expect(await alarms()).toMatchObject([{ work: "other", count: 1 }]);
     });
 
-    it("raise no alarm between calls of runDue that work through a backlog", async () => {
-      const { connect, clock, alarms } = await setUp(make);
-      const rateLimit = { starts: 1, perSeconds: 600 };
-      const scheduler = connect({ work: { mail: { handler() {}, rateLimit } } });
-      await scheduler.enqueueMany(Array.from({ length: 9 }, () => ({ work: "mail" })));
-      for (let call = 0; call < 4; call += 1) {
-        await scheduler.runDue();
-        clock.now += 15 * MINUTE;
-        expect(await alarms()).toEqual([]);
-      }
-      clock.now += 10 * MINUTE;
-      expect(await alarms()).toMatchObject([{ work: "mail" }]);
-    });
+    it.each([600, 3300])(
+      "raise no alarm while runDue starts one Job in %i s",
+      async (perSeconds) => {
+        const { connect, clock, alarms } = await setUp(make);
+        const rateLimit = { starts: 1, perSeconds };
+        const scheduler = connect({ work: { mail: { handler() {}, rateLimit } } });
+        await scheduler.enqueueMany(Array.from({ length: 20 }, () => ({ work: "mail" })));
+        for (let call = 0; call < 9; call += 1) {
+          await scheduler.runDue();
+          clock.now += 15 * MINUTE;
+          expect(await alarms()).toEqual([]);
+        }
+        clock.now += 90 * MINUTE;
+        expect(await alarms()).toMatchObject([{ work: "mail" }]);
+      },
+    );
 
     it("say that a Job's worker is lost once its lease has expired", async () => {
       const { scheduler, clock, get, alarms, loseWorker } = await setUp(make);
       await scheduler.enqueueMany(["a", "b"].map((id) => ({ work: "mail", id })));
       await loseWorker("mail");
-      await scheduler.enqueue({ work: "report" });
+      await scheduler.enqueueMany([{ work: "mail" }, { work: "report" }]);
       clock.now += MINUTE - 1;
       expect(await get("queue/jobs/a")).not.toHaveProperty("leaseExpiredAt");
       expect(await alarms()).toEqual([]);
@@ -83,7 +86,7 @@ export function noWorkerContract(name: string, make: MakeStore): void {
       expect(await get("queue/jobs/a")).toMatchObject(lost);
       expect((await get("queue/jobs", { status: "running" })).items).toMatchObject([lost, lost]);
       const message = expect.stringContaining("2 had started on a lost worker");
-      expect(await alarms()).toMatchObject([{ count: 3, message }]);
+      expect(await alarms()).toMatchObject([{ work: "mail", count: 3, message }]);
       expect(await scheduler.job("a")).toMatchObject({ status: "running" });
     });
 
@@ -129,12 +132,16 @@ export function noWorkerContract(name: string, make: MakeStore): void {
     });
 
     it("count a parent as ready once its children have ended", async () => {
-      const { scheduler, counts } = await setUp(make);
+      const { scheduler, clock, counts, alarms } = await setUp(make);
       await scheduler.enqueue({ work: "fanOut" });
       await scheduler.runDue();
       expect(await counts("fanOut")).toMatchObject({ ready: 0, delayed: 1 });
+      clock.now += 60 * MINUTE;
       await scheduler.cancelMany({ work: "elsewhere" });
       expect(await counts("fanOut")).toMatchObject({ ready: 1, delayed: 0 });
+      expect(await alarms()).toEqual([]);
+      clock.now += 20 * MINUTE;
+      expect(await alarms()).toMatchObject([{ work: "fanOut", count: 1 }]);
     });
   });
 }

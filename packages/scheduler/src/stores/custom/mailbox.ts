@@ -1,6 +1,7 @@
 // `Mailbox` for any store. A caller's own store, or a method that a wrapper has replaced, is called
 // through `Store`, which knows neither when a message was sent nor whether it is late.
 
+import { byKeyText } from "../../model/records.ts";
 import { internalOf, type Mailbox } from "../internal.ts";
 import type { Store } from "../store.ts";
 import { partsOf } from "./fallbacks.ts";
@@ -28,6 +29,7 @@ function publicMailbox(store: Store): Mailbox {
       (await waits.unreadNames(job)).map((name) => ({ name, key: "", sentAt: -Infinity })),
     loadJobs: async (keys) =>
       (await store.loadJobs(keys)).map((record) => ({ record, mayHaveUnread, isWatched: false })),
+    noticed: async (limit) => [...byKeyText(await waits.notices(limit)).values()],
     async watchEnds(jobs) {
       for (const job of jobs) await waits.watch(job);
       return jobs;

@@ -2,7 +2,7 @@ import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
-import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
+import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import { summarizeChildren } from "../child-summaries.ts";
 import type { InternalWaits, Mailbox, WaitParts } from "../internal.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
@@ -71,6 +71,10 @@ export function memoryWaits(
         mayHaveUnread: unreadOf(record).length > 0,
         isWatched: watched.has(keyText(record)),
       })),
+    noticed: async (limit) =>
+      [...byKeyText([...notices]).values()]
+        .slice(0, limit)
+        .map((job) => ({ ...job, unread: unreadOf(job).map(unreadMessageOf) })),
     async watchEnds(given) {
       const unfinished = given.filter((job) => !hasEnded(jobs.get(keyText(job))));
       for (const job of unfinished) watched.add(keyText(job));

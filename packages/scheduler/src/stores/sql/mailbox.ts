@@ -1,11 +1,12 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import type { JobKey } from "../../model/records.ts";
+import { groupBy } from "../../model/collections.ts";
+import { type JobKey, keyText } from "../../model/records.ts";
 import { ignoreEnded } from "../database.ts";
 import type { Mailbox } from "../internal.ts";
 import type { JobDataEntry } from "../job-data.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import { deadlineNameOf, entryNameOf, MAX_UNREAD, unreadMessageOf } from "../waits.ts";
-import { nameWithin, select } from "./builder.ts";
+import { INDEX_ORDER, nameWithin, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 import { GUARD } from "./postgres-dialect.ts";
@@ -55,6 +56,14 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
         mayHaveUnread: row.unread !== null,
         isWatched: Boolean(row.has_waits),
       }));
+    },
+    async noticed(limit) {
+      const rows = await select<JobKey & JobDataEntry>(run, sql.noticed, [limit]);
+      return Array.from(groupBy(rows, keyText).values(), (own) => {
+        const { namespace, id } = own[0] as JobKey;
+        const messages = own.filter(({ name }) => name !== null);
+        return { namespace, id, unread: messages.map(unreadMessageOf) };
+      });
     },
     watchEnds: (jobs) => select<JobKey>(run, sql.watchEnds, [keyRows(jobs)]),
     addMark: async ({ namespace, id, createdAt }, name) =>
@@ -108,6 +117,14 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
         ${hasRequests('i."namespace"', 'i."id"')} as is_requested
       from ${rows(JOB_KEY)} i
       left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
+
+    /** $1 is the most Jobs. A Job without an unread message has one row, without a name. */
+    noticed: `select j.namespace, j.id, m.name, m.at
+      from (select distinct namespace, id from ${table("notices")} limit $1) n
+      join ${jobs} j on j.namespace = n.namespace and j.id = n.id
+      left join ${data} m on m.namespace = j.namespace and m.id = j.id
+        and m.created_at = j.created_at and m.kind = 'message' and m.value <> ''
+      ${INDEX_ORDER}`,
 
     watchEnds: `update ${jobs} set has_waits = true
       where (namespace, id) in (
