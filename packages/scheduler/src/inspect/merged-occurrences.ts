@@ -42,8 +42,8 @@ export async function caughtUpTest(
 ): Promise<(row: LedgerRecord) => boolean> {
   const isMerged = await mergedTest(runtime, schedule);
   if (specOf(schedule.state)?.missed !== "Latest") return isMerged;
-  const filter = { scheduleUid: schedule.uid, outcome: "create", limit: 1 } as const;
-  const [newest] = await runtime.store.listRuns(filter);
+  const scheduled = { scheduleUid: schedule.uid, origin: "schedule", outcome: "create" } as const;
+  const [newest] = await runtime.store.listRuns({ ...scheduled, limit: 1 });
   const ranAt = newest?.row.lastAt ?? -Infinity;
   return (row) => isMerged(row) || (row.reason === "missed" && row.lastAt < ranAt);
 }

@@ -8,7 +8,7 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord, LedgerRecord, ScheduleFacts } from "../../src/model/records.ts";
 import { applySchedule, removeSchedule, resume, suspend } from "../../src/schedules/edit.ts";
-import { backfill, repeatJob, rerunJob, withoutRun } from "../../src/schedules/manual-runs.ts";
+import { backfill, repeatJob, rerunJob, trigger, withoutRun } from "../../src/schedules/manual-runs.ts";
 import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
@@ -188,6 +188,23 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       });
       expect(missed).toMatchObject([{ row: { count: 4 } }]);
       expect(await attention()).toEqual([]);
+    });
+
+    it("a triggered run does not count as catching up with missed: Latest", async () => {
+      const { runtime, until, apply, attention, noon } = open("triggered");
+      const key = { namespace: "triggered", name: "each" };
+      await apply({ missed: "Latest", schedule: "0 0 1 1 *" });
+      await under.store.editSchedule(key, (facts) => {
+        const { record } = facts as ScheduleFacts;
+        const times = { firstAt: noon, lastAt: noon, decidedAt: noon };
+        const row = { scheduleUid: record.uid, origin: "schedule", count: 1, countIsExact: true };
+        const ledger = [{ ...row, ...times, outcome: "expire", reason: "missed" } as const];
+        return { answer: undefined, change: { record, ledger } };
+      });
+      await trigger(runtime, key, "a");
+      await until(1);
+      expect(await attention()).toEqual([expect.stringMatching(/^missed 1 /)]);
+      await removeSchedule(runtime, key);
     });
 
     it("missed occurrences are counted beyond one page of the ledger", async () => {
