@@ -70,6 +70,20 @@ export function checkFactories(providers: readonly Provider[]): void {
   }
 }
 
+/** Throws for a singleton's decorated getter that returns no function. Others have no instance. */
+export function checkMethods(providers: readonly Provider[]): void {
+  for (const provider of providers.filter(isSingleton)) {
+    for (const method of declarationsOf(prototypeOf(provider)).keys()) {
+      // A test double from a factory may lack the method.
+      if (method in Object(provider.instance)) methodOf(provider, provider.instance, method);
+    }
+  }
+}
+
+function isSingleton(provider: Provider): boolean {
+  return provider.isDependencyTreeStatic() && !provider.isTransient;
+}
+
 function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider): unknown {
   if (isAlias) return undefined;
   if (isFactory) return typeof token === "function" ? token.prototype : undefined;
@@ -78,13 +92,22 @@ function prototypeOf({ isAlias, isFactory, token, metatype, instance }: Provider
 
 function handlerOf(provider: Provider, method: string | symbol) {
   return async (context: JobContext | FailedJob): Promise<unknown> => {
-    const isSingleton = provider.isDependencyTreeStatic() && !provider.isTransient;
-    const instance = isSingleton ? provider.instance : await resolveFor(provider, context);
-    const handler: unknown = instance[method];
-    if (typeof handler === "function") return handler.call(instance, context);
-    const name = `${String(provider.name)}.${String(method)}`;
-    throw new TypeError(`${name} is not a function: decorate a method, not a getter`);
+    const instance = isSingleton(provider)
+      ? provider.instance
+      : await resolveFor(provider, context);
+    return methodOf(provider, instance, method).call(instance, context);
   };
+}
+
+function methodOf(
+  provider: Provider,
+  instance: Provider["instance"],
+  method: string | symbol,
+): (context: JobContext | FailedJob) => unknown {
+  const value = instance[method];
+  if (typeof value === "function") return value;
+  const name = `${String(provider.name)}.${String(method)}`;
+  throw new TypeError(`${name} is not a function: decorate a method, not a getter`);
 }
 
 /** Each attempt is a request of its own, in which `REQUEST` is the context. */

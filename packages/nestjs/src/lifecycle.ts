@@ -6,7 +6,7 @@ import type {
 } from "@nestjs/common";
 import { Logger } from "@nestjs/common";
 import type { DiscoveryService } from "@nestjs/core";
-import { checkFactories, discover, type Provider } from "./discovery.ts";
+import { checkFactories, checkMethods, discover, type Provider } from "./discovery.ts";
 import { checkOptions, type MeshModuleOptions } from "./options.ts";
 
 export const LIFECYCLE: symbol = Symbol.for("@mesh/nestjs/lifecycle");
@@ -49,6 +49,7 @@ export function createLifecycle(
       try {
         checkFactories(providers);
         if (enqueueOnly || !isProvided) return;
+        checkMethods(providers);
         if (owner !== undefined) {
           const { warnings } = await scheduler.sync(schedules, { owner, namespace });
           for (const { pointer = "", message } of warnings) {

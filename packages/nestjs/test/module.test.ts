@@ -1,7 +1,7 @@
 import type { FailedJob, HandlerContext, JobContext, Scheduler } from "@mesh/scheduler";
 import { defineWork, RateLimitError } from "@mesh/scheduler";
 import { memoryStore } from "@mesh/scheduler/testing";
-import { type DynamicModule, Inject, Injectable, type Provider } from "@nestjs/common";
+import { type DynamicModule, Inject, Injectable, type Provider, Scope } from "@nestjs/common";
 import { NestFactory, REQUEST } from "@nestjs/core";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
 import { MeshModule, OnFailed, SCHEDULER, Schedule, Work } from "../src/index.ts";
@@ -172,7 +172,28 @@ it.each<[string, (method: Method) => PropertyDescriptor]>([
   }
 });
 
-it("fails a Job whose decorated getter returns no function", async () => {
+it("refuses to start if a decorated getter returns no function", async () => {
+  class Settings {
+    @Work("size")
+    get size() {
+      return 3;
+    }
+  }
+  await expect(boot([Settings])).rejects.toThrow(
+    "Settings.size is not a function: decorate a method, not a getter",
+  );
+});
+
+it("starts with a test double that lacks the decorated method", async () => {
+  class Mailer {
+    @Work("mail")
+    send() {}
+  }
+  await expect(boot([{ provide: Mailer, useFactory: () => ({}) }])).resolves.toBeDefined();
+});
+
+it("fails a Job whose request-scoped provider has a getter that returns no function", async () => {
+  @Injectable({ scope: Scope.REQUEST })
   class Settings {
     @Work("size")
     get size() {
