@@ -2,7 +2,7 @@ import { isTimeZone } from "@mesh/cron";
 import { formatDuration, type RunRow, type ScheduleRow, summarizeError } from "@mesh/views";
 import { useState } from "preact/hooks";
 import { retry, runAgain } from "../api/actions.ts";
-import { describedZone, needsSeconds, reasonFor } from "../format/schedule-timing.ts";
+import { describedZone, needsSeconds } from "../format/schedule-timing.ts";
 import { clock, lateness, occurrenceTime } from "../format/times.ts";
 import { stateOf } from "../format/words.ts";
 import { ActionButton, Status, to } from "./kit.tsx";
@@ -76,7 +76,7 @@ function Run(props: Context & { readonly run: RunRow; readonly longest: number }
           </>
         )}
       </td>
-      <td class="why">{reasonFor(spec, whyOf(run))}</td>
+      <td class="why">{whyOf(run)}</td>
       <td>
         <RunAction run={run} hasQueue={hasQueue} />
       </td>

@@ -11,7 +11,6 @@ import {
   type Span,
   TIMELINE_STEPS,
   timingOf,
-  withReasons,
 } from "../format/schedule-timing.ts";
 import { fromNow, occurrenceTime, SECOND, viewerZone } from "../format/times.ts";
 import { countOf } from "../format/words.ts";
@@ -252,7 +251,7 @@ function Row({
         namespace={namespace}
         label={name}
         hasSeconds={hasSeconds}
-        marks={[...withReasons(spec, marks), ...coming]}
+        marks={[...marks, ...coming]}
       />
       <div class="next numbers">
         {isScheduled ? occurrenceTime(next, now, hasSeconds) : "–"}

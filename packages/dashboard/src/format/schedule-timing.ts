@@ -100,18 +100,3 @@ export function lastHour(now: number): Span {
 
 /** A mark, or an occurrence that is to come. */
 export type Drawn = Omit<Mark, "kind"> & { readonly kind: Mark["kind"] | "soon" };
-
-/** An occurrence's reason for this schedule. The API words that of a missed one for `None`. */
-export function reasonFor({ missed }: ScheduleRow["spec"], why: string): string {
-  if (missed !== "Latest") return why;
-  return why.replace(
-    "missed occurrences are not started",
-    "only the latest missed occurrence runs",
-  );
-}
-
-/** The marks with `reasonFor` applied. */
-export const withReasons = (spec: ScheduleRow["spec"], marks: readonly Drawn[]): readonly Drawn[] =>
-  marks.map((mark) =>
-    mark.why === undefined ? mark : { ...mark, why: reasonFor(spec, mark.why) },
-  );

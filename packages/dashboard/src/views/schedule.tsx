@@ -18,7 +18,6 @@ import {
   type Span,
   TIMELINE_STEPS,
   timingOf,
-  withReasons,
 } from "../format/schedule-timing.ts";
 import { clock, DAY, dateTime, fromNow, seconds, shortDay, viewerZone } from "../format/times.ts";
 
@@ -129,7 +128,7 @@ function Known(props: {
 }
 
 /** The last marks stay while those of a moved span load. */
-function useMarks({ uid, spec }: ScheduleRow, span: Span, steps: number): readonly Drawn[] {
+function useMarks({ uid }: ScheduleRow, span: Span, steps: number): readonly Drawn[] {
   const query = new URLSearchParams({
     uid,
     from: new Date(span.from).toISOString(),
@@ -138,7 +137,7 @@ function useMarks({ uid, spec }: ScheduleRow, span: Span, steps: number): readon
   });
   const last = useRef<Strips>({});
   last.current = useData<Strips>(`strips?${query}`).value ?? last.current;
-  return withReasons(spec, last.current[uid] ?? []);
+  return last.current[uid] ?? [];
 }
 
 /** Only for a schedule with several occurrences in this hour, which a day's timeline merges. */

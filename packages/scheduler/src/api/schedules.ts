@@ -19,7 +19,7 @@ import {
 } from "../schedules/edit.ts";
 import { backfill, rerunJob, trigger, withoutRun } from "../schedules/manual-runs.ts";
 import { ignoreEnded } from "../stores/database.ts";
-import type { RunFilter, Trouble } from "../stores/listing.ts";
+import type { ListedRun, RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
 import { checkOrder, instantOf, optionalInstantOf } from "../validation/instants.ts";
 import type { InNamespace, ScheduleScope } from "./arguments.ts";
@@ -225,34 +225,42 @@ function listCalls(ready: () => Promise<Runtime>): Pick<ScheduleCalls, "schedule
       return (await runtime.store.listSchedules(filter)).map((one) => scheduleView(one, runtime));
     },
     async runs(options = {}) {
-      checkCallOptions("runs", options);
-      const { schedule, key, since, until, limit = 100, ...filter } = options;
-      checkKeyHasName(key, schedule, "schedule");
-      checkLimit(limit);
-      checkOnly(filter.only);
-      const { store } = await ready();
-      const span = {
-        since: optionalInstantOf(since, "since", store.now()),
-        until: optionalInstantOf(until, "until", store.now()),
-      };
-      checkOrder(span, "since", "until");
-      const query: RunFilter = { ...filter, ...span, limit };
-      if (schedule === undefined) {
-        // A namespace that never had a schedule has no runs, and no index that would say so.
-        const { namespace } = filter;
-        const one = { namespace, limit: 1 };
-        const isEmpty =
-          namespace !== undefined &&
-          (await store.listSchedules(one)).length === 0 &&
-          (await store.listSchedules({ ...one, isRemoved: true })).length === 0;
-        return isEmpty ? [] : (await store.listRuns(query)).map(runView);
-      }
-      const identity = identityOf(namespaceOf(filter), schedule, key);
-      const [found] = await store.listSchedules({ ...identity, limit: 1 });
-      if (found === undefined) return [];
-      return (await store.listRuns({ ...query, scheduleUid: found.uid })).map(runView);
+      return (await findRuns(ready, options)).map(runView);
     },
   };
+}
+
+/** The ledger rows that `runs` returns as views. */
+export async function findRuns(
+  ready: () => Promise<Runtime>,
+  options: RunsQuery,
+): Promise<readonly ListedRun[]> {
+  checkCallOptions("runs", options);
+  const { schedule, key, since, until, limit = 100, ...filter } = options;
+  checkKeyHasName(key, schedule, "schedule");
+  checkLimit(limit);
+  checkOnly(filter.only);
+  const { store } = await ready();
+  const span = {
+    since: optionalInstantOf(since, "since", store.now()),
+    until: optionalInstantOf(until, "until", store.now()),
+  };
+  checkOrder(span, "since", "until");
+  const query: RunFilter = { ...filter, ...span, limit };
+  if (schedule === undefined) {
+    // A namespace that never had a schedule has no runs, and no index that would say so.
+    const { namespace } = filter;
+    const one = { namespace, limit: 1 };
+    const isEmpty =
+      namespace !== undefined &&
+      (await store.listSchedules(one)).length === 0 &&
+      (await store.listSchedules({ ...one, isRemoved: true })).length === 0;
+    return isEmpty ? [] : store.listRuns(query);
+  }
+  const identity = identityOf(namespaceOf(filter), schedule, key);
+  const [found] = await store.listSchedules({ ...identity, limit: 1 });
+  if (found === undefined) return [];
+  return store.listRuns({ ...query, scheduleUid: found.uid });
 }
 
 function checkKeyHasName(key: string | undefined, name: string | undefined, option: string): void {

@@ -1,12 +1,17 @@
-import { explainReason, type OutcomeReason } from "@mesh/concurrency";
 import { type Instant, quote } from "@mesh/input";
 import type { About, Attention } from "@mesh/views";
 import type { JobCalls } from "../api/jobs.ts";
-import type { BackfillQuery, ScheduleCalls } from "../api/schedules.ts";
+import {
+  type BackfillQuery,
+  findRuns,
+  type RunsQuery,
+  type ScheduleCalls,
+} from "../api/schedules.ts";
 import { attentionOf, stripsOf } from "../inspect/attention.ts";
 import { cached, clearCache } from "../inspect/cache.ts";
 import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
+import { loadMissedSpecs, type RunView, reasonText, runView } from "../inspect/views.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { findUnserved } from "../monitor/unserved.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -87,11 +92,10 @@ export const ROUTES: readonly Route[] = [
   get(/^schedules\/([^/]+)\/why$/, [...SCHEDULE, "at"], async ({ calls }, name, query) => ({
     why: await calls.why(name, query),
   })),
-  get(/^runs$/, RUN_FILTER, async ({ calls, ready }, _, { only, ...query }) => {
+  get(/^runs$/, RUN_FILTER, async (parts, _, { only, ...query }) => {
     const kinds = only === undefined ? {} : { only: only.split(",") as Trouble[] };
-    const runs = await calls.runs({ ...query, ...kinds, ...limitOf(query) });
-    const rows = runs.map((run) => ({ ...run, why: explainReason(run.reason as OutcomeReason) }));
-    return withHoldups((await ready()).store, rows);
+    const rows = await explainedRuns(parts, { ...query, ...kinds, ...limitOf(query) });
+    return withHoldups((await parts.ready()).store, rows);
   }),
   get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => {
     const runtime = await ready();
@@ -245,6 +249,27 @@ export async function handleApi(
 export function pathsIn({ pathname }: URL): readonly string[] {
   // A lookbehind, because two matches share a slash in `/api/api/`.
   return Array.from(pathname.matchAll(/(?<=\/api\/)/g), ({ index }) => pathname.slice(index));
+}
+
+/** The runs, each with its reason in the words that fit its schedule. */
+async function explainedRuns(
+  { calls, ready }: ApiParts,
+  query: RunsQuery,
+): Promise<readonly (RunView & { readonly why: string })[]> {
+  const runs = await calls.runs(query);
+  // A view lacks its schedule's uid, so the ledger rows are read if any run needs the spec.
+  const listed = runs.some(({ reason }) => reason === "missed") ? await findRuns(ready, query) : [];
+  const byUid = await loadMissedSpecs(
+    await ready(),
+    listed.map(({ row }) => row),
+  );
+  const nameOf = ({ namespace, schedule, key }: RunView): string =>
+    JSON.stringify([namespace, schedule, key]);
+  const missed = listed.filter(({ row }) => byUid.has(row.scheduleUid));
+  const specs = new Map(
+    missed.map((run) => [nameOf(runView(run)), byUid.get(run.row.scheduleUid)]),
+  );
+  return runs.map((run) => ({ ...run, why: reasonText(run.reason, specs.get(nameOf(run))) }));
 }
 
 async function aboutOf({ ready, about }: ApiParts, permission: Permission): Promise<About> {

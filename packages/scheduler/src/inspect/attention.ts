@@ -11,6 +11,7 @@ import {
   type JobRecord,
   keyText,
   type ScheduleKey,
+  type ScheduleRecord,
 } from "../model/records.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -24,7 +25,7 @@ import { caughtUpTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
-import { summaryOf, whyNotRun } from "./views.ts";
+import { loadMissedSpecs, specOf, summaryOf, whyNotRun } from "./views.ts";
 import { asWoken } from "./woken.ts";
 
 // The dashboard's "Needs attention" list and timeline, which no method of a scheduler returns.
@@ -66,7 +67,7 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     if (schedule === undefined) continue;
     const isCaughtUp = await caughtUpTest(runtime, schedule);
     const lost = runs.filter(({ row }) => !isCaughtUp(row));
-    const item = await missedOf(runtime, lost, missed.isComplete);
+    const item = await missedOf(runtime, schedule, lost, missed.isComplete);
     found.push(item && { ...item, ...namesOf(schedule, hasUnlistedMissed) });
   }
   const problems = withProblem.map((schedule): Attention => {
@@ -181,6 +182,7 @@ async function findMissed(
 /** The missed occurrences that have not been backfilled. */
 async function missedOf(
   { store }: Runtime,
+  { state }: ScheduleRecord,
   runs: readonly ListedRun[],
   isComplete: boolean,
 ): Promise<Attention | undefined> {
@@ -206,7 +208,7 @@ async function missedOf(
     lastAt: isoText(last.row.lastAt),
     count: left,
     countIsExact: isComplete && runs.every(({ row }) => row.countIsExact),
-    message: whyNotRun(last),
+    message: whyNotRun(last, specOf(state)),
   };
 }
 
@@ -259,10 +261,12 @@ async function findStrips(
   );
   const jobs = keys.length === 0 ? [] : await store.loadJobs(keys);
   const known = byKeyText(await asWoken(store, jobs));
+  const specs = await loadMissedSpecs(runtime, [...counts.values()].flat());
   const markOf = ({ namespace, jobId, count, ...mark }: RunCount): Mark => {
     const { outcome, status, reason, firstAt, lastAt } = mark;
     const kind = outcome === "create" ? ((status ?? "succeeded") as JobStatus) : outcome;
-    const why = outcome === "create" ? {} : { why: whyNotRun({ row: { jobId, reason } }) };
+    const spec = specs.get(mark.scheduleUid);
+    const why = outcome === "create" ? {} : { why: whyNotRun({ row: { jobId, reason } }, spec) };
     const job = known.get(keyText({ namespace, id: jobId ?? "" }));
     const summary = job && summaryOf(job);
     const { startedAt, endedAt } = summary

@@ -1,9 +1,9 @@
-import { parseScheduleState, type ScheduleState } from "@mesh/concurrency";
+import type { ScheduleState } from "@mesh/concurrency";
 import { timetable } from "@mesh/cron";
 import type { LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun } from "../stores/listing.ts";
-import { summaryOf } from "./views.ts";
+import { specOf, summaryOf } from "./views.ts";
 
 /** The policies under which an occurrence waits for the previous run. */
 const WAITING_POLICIES: ReadonlySet<string | undefined> = new Set(["Forbid", "Queue", "Supersede"]);
@@ -55,15 +55,6 @@ function mergingSpecOf(state: string): ScheduleState["spec"] | undefined {
   const spec = specOf(state);
   const merges = spec?.missed === "Latest" && WAITING_POLICIES.has(spec.concurrencyPolicy);
   return merges ? spec : undefined;
-}
-
-function specOf(state: string): ScheduleState["spec"] | undefined {
-  try {
-    return parseScheduleState(JSON.parse(state)).spec;
-  } catch {
-    // An unreadable schedule is a problem of its own.
-    return undefined;
-  }
 }
 
 function nextAfter(spec: ScheduleState["spec"], at: number, zones: Runtime["zones"]) {

@@ -2,6 +2,7 @@ import {
   explainReason,
   nextOccurrenceOf,
   type OutcomeReason,
+  parseScheduleState,
   type ScheduleSpec,
   type ScheduleState,
 } from "@mesh/concurrency";
@@ -124,13 +125,43 @@ export function runView({ row, namespace, schedule, declaredName, key, job }: Li
 }
 
 /** Why an occurrence did not run. It has a Job only if that waited for a node for too long. */
-export function whyNotRun(run: {
-  readonly row: Pick<ListedRun["row"], "jobId" | "reason">;
-  readonly job?: JobRecord | undefined;
-}): string {
+export function whyNotRun(
+  run: {
+    readonly row: Pick<ListedRun["row"], "jobId" | "reason">;
+    readonly job?: JobRecord | undefined;
+  },
+  spec?: MissedPolicy,
+): string {
   const { row, job } = run;
-  if (row.jobId === undefined) return explainReason(row.reason as OutcomeReason);
+  if (row.jobId === undefined) return reasonText(row.reason, spec);
   return (job && summaryOf(job).message?.split("\n")[0]) ?? "no node started it in time";
+}
+
+type MissedPolicy = Pick<ScheduleState["spec"], "missed">;
+
+/** A ledger row's reason in words. The general sentence is false only for `missed: Latest`. */
+export function reasonText(reason: string, spec: MissedPolicy | undefined): string {
+  return explainReason(reason as OutcomeReason, spec?.missed === "Latest" ? spec : undefined);
+}
+
+/** The specs that `reasonText` needs for these rows, by schedule uid, from one statement. */
+export async function loadMissedSpecs(
+  { store }: Runtime,
+  rows: readonly Pick<ListedRun["row"], "scheduleUid" | "reason">[],
+): Promise<ReadonlyMap<string, MissedPolicy | undefined>> {
+  const uids = new Set(rows.flatMap((row) => (row.reason === "missed" ? row.scheduleUid : [])));
+  const schedules = await partsOf(store).loadSchedules([...uids]);
+  return new Map(schedules.map(({ uid, state }) => [uid, specOf(state)]));
+}
+
+/** The spec in a schedule's stored state, if that is readable. */
+export function specOf(state: string): ScheduleState["spec"] | undefined {
+  try {
+    return parseScheduleState(JSON.parse(state)).spec;
+  } catch {
+    // An unreadable schedule is a problem of its own.
+    return undefined;
+  }
 }
 
 function resultOfRun(job: JobRecord) {

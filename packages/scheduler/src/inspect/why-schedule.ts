@@ -1,8 +1,7 @@
-import type { Decision, OutcomeReason, RunTimes } from "@mesh/concurrency";
+import type { Decision, RunTimes } from "@mesh/concurrency";
 import {
   explainDecision,
   explainOccurrence,
-  explainReason,
   explainWait,
   mayHaveSeconds,
   parseEvidence,
@@ -25,7 +24,7 @@ import { decideFacts } from "../schedules/decide.ts";
 import { pauseText, unknownSchedule } from "../schedules/edit.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import { isOverdueAt, OVERDUE_REASON } from "./overdue.ts";
-import { summaryOf, whyNotRun } from "./views.ts";
+import { reasonText, summaryOf, whyNotRun } from "./views.ts";
 import { explainJobWait } from "./why-job.ts";
 
 /** How a requested run was created. */
@@ -68,7 +67,7 @@ export async function whyFacts(
   const sentence = isDue
     ? `${utc(minute)}: it is due, and ${suspension ?? "about to be decided"}`
     : run !== undefined && decisions.length === 0
-      ? explainRow(run, minute)
+      ? explainRow(run, minute, record)
       : explainOccurrence([...decisions, decision], minute, { zones });
   const isCreated = run?.row.outcome === "create";
   const wait = isCreated ? await explainWaitOf(runtime, run) : undefined;
@@ -118,10 +117,10 @@ function awaitsDecision({ outcomes }: Decision, minute: Instant): boolean {
 }
 
 /** What the ledger says by itself: of an edit, or when the evidence is no longer kept. */
-function explainRow({ row }: ListedRun, minute: Instant): string {
+function explainRow({ row }: ListedRun, minute: Instant, schedule: ScheduleRecord): string {
   const { jobId, reason, firstAt, lastAt, count, countIsExact } = row;
   if (jobId !== undefined) return `${utc(minute)}: created ${jobId}`;
-  const why = `because ${explainReason(reason as OutcomeReason)}`;
+  const why = `because ${reasonText(reason, stateOf(schedule).spec)}`;
   if (minute === firstAt || minute === lastAt) return `${utc(minute)}: nothing, ${why}`;
   const all = `${countIsExact ? "the" : "over"} ${count} from ${utc(firstAt)} to ${utc(lastAt)}`;
   return `${utc(minute)}: nothing; of ${all} none ran, each ${why}`;

@@ -8,7 +8,13 @@ import { recordOfJob } from "../../src/jobs/enqueue.ts";
 import type { Handler } from "../../src/model/handler.ts";
 import type { JobRecord, LedgerRecord, ScheduleFacts } from "../../src/model/records.ts";
 import { applySchedule, removeSchedule, resume, suspend } from "../../src/schedules/edit.ts";
-import { backfill, repeatJob, rerunJob, trigger, withoutRun } from "../../src/schedules/manual-runs.ts";
+import {
+  backfill,
+  repeatJob,
+  rerunJob,
+  trigger,
+  withoutRun,
+} from "../../src/schedules/manual-runs.ts";
 import { passOnce } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
