@@ -33,6 +33,7 @@ export interface BullQueue {
   getJobSchedulers(): Promise<readonly { readonly key: string; readonly next: number }[]>;
   getJobCountByTypes(...types: readonly string[]): Promise<number>;
   pause(): Promise<void>;
+  isPaused(): Promise<boolean>;
   close(): Promise<void>;
 }
 

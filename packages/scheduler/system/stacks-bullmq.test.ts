@@ -213,7 +213,9 @@ describe.runIf(canRun)("the cut-over from BullMQ", { timeout: 600_000 }, () => {
       expect(await dueOf(changed)).toBeGreaterThanOrEqual(changedAt + 2 * HOUR_MS);
       expect(await dueOf(backoff)).toBeGreaterThanOrEqual(failedAt + HOUR_MS);
       expect(await dueOf(backoff)).toBeLessThan(Date.now() + HOUR_MS);
-      const policy = { backoff: { kind: "Exponential", delaySeconds: 3600 } };
+      const policy = {
+        backoff: { kind: "Exponential", delaySeconds: 3600, maxSeconds: 31_536_000 },
+      };
       const stored = "select spec from mesh.jobs where id = $1";
       const [{ spec }] = (await site.pool.query(stored, [idOf(backoff)])).rows;
       expect(JSON.parse(spec)).toMatchObject({ ...policy, backoffLimit: 2 });
@@ -256,6 +258,58 @@ describe.runIf(canRun)("the cut-over from BullMQ", { timeout: 600_000 }, () => {
         expect([await countLeft(mail), await mail.getJobSchedulers()]).toEqual([0, []]);
       },
     );
+
+    it("moves a job that an active job adds to a queue named before its own", async () => {
+      const site = await openSite(project);
+      const [mail, reports] = [site.queue("mail"), site.queue("reports")];
+      await mail.add("send", "early");
+      await reports.add("tick", "report");
+      site.worker("reports", async () => {
+        while (!(await reports.isPaused())) await sleep(50);
+        await sleep(1000);
+        await mail.add("send", "late");
+      });
+      await expect.poll(() => reports.getJobCountByTypes("active"), POLL).toBe(1);
+
+      await expectCutOver(site, ["mail", "reports"]);
+      const runs: Run[] = [];
+      await meshOn(site, runs).runDue();
+      expect(runs.map(({ input }) => input).sort()).toEqual(["early", "late"]);
+    });
+
+    it("exits with 1 if an old producer adds a job during the move", async () => {
+      const site = await openSite(project);
+      const mail = site.queue("mail");
+      await mail.add("send", "early");
+      await meshOn(site, []).runDue();
+      // The lock holds the script at its first enqueue, after it has listed the queue's jobs.
+      const client = await site.pool.connect();
+      await client.query("begin; lock table mesh.jobs in share mode");
+      const { ended, output } = site.cutOver(["mail"]);
+      const waiting = "select from pg_locks where relation = 'mesh.jobs'::regclass and not granted";
+      await expect.poll(async () => (await client.query(waiting)).rowCount, POLL).toBe(1);
+      await mail.add("send", "late");
+      await client.query("commit");
+      client.release();
+
+      expect([await ended, output()]).toEqual([1, "jobs left in mail: 1\n"]);
+      await expectCutOver(site, ["mail"]);
+      expect(await countLeft(mail)).toBe(0);
+    });
+
+    it.each([
+      [[], "Error: name the queues"],
+      [["mail", "mial"], 'Error: Redis has no queue "mial"'],
+    ])("refuses the arguments %j each time, and pauses nothing", async (names, message) => {
+      const site = await openSite(project);
+      const mail = site.queue("mail");
+      await mail.add("send", "job");
+      for (let call = 0; call < 2; call += 1) {
+        const { ended, output } = site.cutOver(names);
+        expect([await ended, output()]).toEqual([1, expect.stringContaining(message)]);
+      }
+      expect([await mail.isPaused(), await countLeft(mail)]).toEqual([false, 1]);
+    });
 
     it("names what it cannot move, leaves that in Redis, and moves the rest", async () => {
       const site = await openSite(project);
