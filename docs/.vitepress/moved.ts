@@ -1,0 +1,9 @@
+/**
+ * Where a released page or heading is today. Both sides are paths from docs/.
+ *
+ * A renamed page needs one entry, without an anchor. A section that keeps its heading and moves to
+ * one other page of its folder needs none. For a dropped heading, name the closest section or page.
+ */
+export const moved: Readonly<Record<string, string>> = {
+  "internals/waits.md#the-first-wait-of-a-process": "internals/waits.md#when-promises-are-watched",
+};
