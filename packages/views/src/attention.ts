@@ -40,8 +40,8 @@ export function describeAttention(item: Attention, formats: Formats): AttentionT
     waiting: `${count === 1 || schedule ? "has" : "have"} waited for a node since ${since}`,
     rateLimited: `has been rate limited since ${since}${count === 1 ? "" : `, for ${jobs}`}`,
     noWorker: work
-      ? `has had no worker since ${since}, for ${count === 1 ? "1 Job" : jobs}`
-      : `have had no worker since ${since}`,
+      ? `has no worker for ${count === 1 ? "1 Job," : `${jobs}, the oldest`} due since ${since}`
+      : `have no worker, the oldest due since ${since}`,
     problem: "cannot be evaluated",
     blocked: `has been blocked since ${time(firstAt)}`,
     overdue: `has been overdue since ${since}`,

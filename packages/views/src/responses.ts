@@ -204,7 +204,7 @@ export interface JobRow {
   readonly waiting?: string | undefined;
   /** Set while a pending Job is suspended for children, a message, a delayed step or a snooze. */
   readonly waitingSince?: At | undefined;
-  /** Set while a running Job's worker is lost, until another worker takes the Job back. */
+  /** Set while the Job's worker is lost, until another worker takes the Job back. */
   readonly leaseExpiredAt?: At | undefined;
   /** The id of the Job that created it with `children`. */
   readonly parent?: string | undefined;

@@ -271,7 +271,7 @@ function Remedies(props: {
 
 /** Where more is to be seen of it. */
 function placeOf({ namespace, schedule, jobId, condition, work }: Attention): string {
-  if (condition === "noWorker") return work === "" ? to.overview : to.handler(work);
+  if (condition === "noWorker") return work === "" ? to.workers : to.handler(work);
   if (schedule !== undefined) return to.schedule(namespace, schedule);
   return jobId === undefined ? to.nodes : to.job(namespace, jobId);
 }

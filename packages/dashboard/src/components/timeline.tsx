@@ -7,6 +7,9 @@ import { to } from "./kit.tsx";
 
 const kindOf = ({ kind, isOverdue }: Drawn): string => (isOverdue ? "overdue" : kind);
 
+/** A run whose worker is lost is drawn like an overdue occurrence. */
+const classOf = (mark: Drawn): string => (mark.leaseExpiredAt ? "overdue" : kindOf(mark));
+
 const wordOf = (mark: Drawn): string =>
   WORDS[mark.count > 1 ? stateOfMany(kindOf(mark)) : stateOf(kindOf(mark), mark)] as string;
 
@@ -101,7 +104,7 @@ export function Strip({
         <i
           key={`${mark.kind}${mark.lastAt}`}
           data-mark={i}
-          class={`${kindOf(mark)} ${i === chosen ? "chosen" : ""}`}
+          class={`${classOf(mark)} ${i === chosen ? "chosen" : ""}`}
           style={styleOf(mark, now, place)}
         />
       ))}

@@ -22,7 +22,7 @@ export function stateOf(
   status: string,
   job: { readonly waitingSince?: unknown; readonly leaseExpiredAt?: unknown },
 ): string {
-  if (job.leaseExpiredAt !== undefined) return "lost";
+  if (status === "running" && job.leaseExpiredAt !== undefined) return "lost";
   return job.waitingSince === undefined ? status : "waiting";
 }
 

@@ -123,6 +123,6 @@ function latestEvent(job: JobRow, now: number): readonly [string, string] | unde
     if (dueAt && Date.parse(dueAt) > now) return ["due", dueAt];
     return job.waitingSince ? ["since", job.waitingSince] : undefined;
   }
-  if (job.leaseExpiredAt) return ["lost", job.leaseExpiredAt];
+  if (status === "running" && job.leaseExpiredAt) return ["lost", job.leaseExpiredAt];
   return endedAt === undefined ? ["started", startedAt ?? createdAt] : ["ended", endedAt];
 }

@@ -1,7 +1,7 @@
 import type { Refusals } from "@mesh/views";
 import { planRetries } from "../manage/retry.ts";
 import { sparedChildren } from "../manage/rewrite.ts";
-import { isClaimed, isFinished } from "../model/phase.ts";
+import { isClaimed, isFinished, leaseExpiredAt } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { rerunRefusal } from "../schedules/manual-runs.ts";
@@ -21,8 +21,11 @@ export async function refusalsOf(runtime: Runtime, record: JobRecord): Promise<R
   return {
     retry: (await planRetries(runtime, [record], new Map())).refusals[0],
     rerun: await rerunRefusal(runtime, record),
-    delete: isClaimed(record)
-      ? "its attempt is still stopping; try again later"
-      : spared.get(record),
+    delete: isClaimed(record) ? whyStillClaimed(runtime, record) : spared.get(record),
   };
 }
+
+const whyStillClaimed = ({ store }: Runtime, record: JobRecord): string =>
+  leaseExpiredAt(record, store.now()) === undefined
+    ? "its attempt is still stopping; try again later"
+    : "its worker is lost; start a worker, which ends the attempt";

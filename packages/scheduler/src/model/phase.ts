@@ -48,9 +48,9 @@ export const isDue = (job: JobRecord, now: Instant): boolean => (dueAtOf(job) ??
 export const leaseEndOf = (job: JobRecord): Instant | undefined =>
   isLeased(job) ? job.dueAt : undefined;
 
-/** When the lease of a running Job expired, if it has: its worker is then presumed lost. */
+/** When the Job's lease expired, if it has: its worker is then presumed lost. */
 export function leaseExpiredAt(job: JobRecord, now: Instant): Instant | undefined {
-  const end = job.status === "running" ? leaseEndOf(job) : undefined;
+  const end = leaseEndOf(job);
   return end !== undefined && end <= now ? end : undefined;
 }
 

@@ -4,11 +4,13 @@ import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { GRACE_MS } from "../inspect/overdue.ts";
 import { findWoken } from "../inspect/woken.ts";
-import { groupBy, sumOf } from "../model/collections.ts";
+import { earliest, groupBy, sumOf } from "../model/collections.ts";
+import { groupKeyOf, NO_GROUP } from "../model/flow-keys.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { LeasedJob } from "../stores/flow.ts";
+import type { TimedQueuedCount } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { readOverview } from "./overview.ts";
@@ -22,6 +24,9 @@ interface Unserved {
 }
 
 const NAMED_HANDLERS = 3;
+
+/** The most Jobs that are read of a handler with paused or ordered groups. */
+const MAX_EXAMINED = 2_000;
 
 /**
  * The item of "Needs attention" for the Jobs that no running worker can take, if there are any. A
@@ -83,14 +88,41 @@ async function findDue(
   const oldest = [...(await store.waitingWorks()), ...(await findWoken(store)).values()];
   if (!oldest.some(({ work, since }) => isLate(work, since))) return [];
   const { handlers } = await cached(runtime, "overview", () => readOverview(store));
-  const late = handlers.filter((handler) => isLate(handler.work, unservedOf(handler).since));
-  const idle: HandlerOverview[] = [];
-  // Calls of `runDue` that work through a long backlog leave activity.
-  for (const [minutes, own] of groupBy(late, (handler) => `${quietMinutesOf(handler)}`)) {
+  const late: Unserved[] = [];
+  const old = handlers.filter((one) => unservedCountOf(one) > 0 && isLate(one.work, oldestOf(one)));
+  for (const [minutes, own] of groupBy(old, (handler) => `${quietMinutesOf(handler)}`)) {
+    // Calls of `runDue` that work through a long backlog leave activity.
     const active = await readRecent(store, Number(minutes));
-    idle.push(...own.filter(({ work }) => withLoss.has(work) || !active.has(work)));
+    for (const handler of own) {
+      const { work, backlog } = handler;
+      if (active.has(work) && !withLoss.has(work)) continue;
+      const since = await oldestStartable(store, handler);
+      if (since === undefined || !isLate(work, since)) continue;
+      late.push({ work, since, count: unservedCountOf(handler), isEstimate: backlog.isEstimate });
+    }
   }
-  return idle.map(unservedOf).filter(({ count }) => count > 0);
+  return late;
+}
+
+/** Since when the oldest Job has been due, apart from the groups that are paused or stalled. */
+async function oldestStartable(
+  store: Store,
+  handler: HandlerOverview,
+): Promise<Instant | undefined> {
+  const { work, pauses, queue } = handler;
+  if (pauses.length === 0 && !queue.limits.ordered) return oldestOf(handler);
+  const rows: readonly TimedQueuedCount[] = await partsOf(store).monitor.countQueued(
+    [work],
+    MAX_EXAMINED,
+  );
+  const stalled = queue.limits.ordered ? rows.filter(({ state }) => state !== "due") : [];
+  const held = new Set([
+    ...pauses.flatMap(({ group }) => (group ? groupKeyOf(group.namespace, group.name) : [])),
+    ...stalled.map(({ groupKey }) => groupKey).filter((key) => key !== NO_GROUP),
+  ]);
+  return earliest(
+    rows.map(({ groupKey, dueSince }) => (held.has(groupKey) ? undefined : dueSince)),
+  );
 }
 
 /** How long a handler with a backlog may start nothing although `runDue` is being called. */
@@ -99,12 +131,11 @@ function quietMinutesOf({ queue }: HandlerOverview): number {
   return Math.ceil((GRACE_MS + windowMs) / 60_000);
 }
 
-const unservedOf = ({ work, backlog, oldestDueAt }: HandlerOverview): Unserved => ({
-  work,
-  count: sumOf(backlog.causes, ({ reason, count }) => (reason === "noWorker" ? count : 0)),
-  since: oldestDueAt === undefined ? Infinity : Date.parse(oldestDueAt),
-  isEstimate: backlog.isEstimate,
-});
+const unservedCountOf = ({ backlog }: HandlerOverview): number =>
+  sumOf(backlog.causes, ({ reason, count }) => (reason === "noWorker" ? count : 0));
+
+const oldestOf = ({ oldestDueAt }: HandlerOverview): Instant | undefined =>
+  oldestDueAt === undefined ? undefined : Date.parse(oldestDueAt);
 
 function nameHandlers(works: readonly string[]): string {
   const named = works.slice(0, NAMED_HANDLERS).join(", ");

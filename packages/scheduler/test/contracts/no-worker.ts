@@ -55,6 +55,18 @@ export function noWorkerContract(name: string, make: MakeStore): void {
       expect(await alarms()).toMatchObject([{ work: "other", count: 1 }]);
     });
 
+    it("do not take the age of a paused group's Job for that of the others", async () => {
+      const { scheduler, clock, alarms } = await setUp(make);
+      await scheduler.pauseWork("mail", { group: "acme" });
+      await scheduler.enqueue({ work: "mail", group: "acme" });
+      clock.now += 120 * MINUTE;
+      const firstAt = iso(clock.now);
+      await scheduler.enqueue({ work: "mail" });
+      expect(await alarms()).toEqual([]);
+      clock.now += 20 * MINUTE;
+      expect(await alarms()).toMatchObject([{ count: 1, firstAt }]);
+    });
+
     it.each([600, 3300])(
       "raise no alarm while runDue starts one Job in %i s",
       async (perSeconds) => {
@@ -88,6 +100,9 @@ export function noWorkerContract(name: string, make: MakeStore): void {
       const message = expect.stringContaining("2 had started on a lost worker");
       expect(await alarms()).toMatchObject([{ work: "mail", count: 3, message }]);
       expect(await scheduler.job("a")).toMatchObject({ status: "running" });
+
+      await scheduler.cancel("a");
+      expect(await get("queue/jobs/a")).toMatchObject({ ...lost, status: "cancelled" });
     });
 
     it("say so of a schedule's run too", async () => {
