@@ -79,7 +79,7 @@ const layers = {
     "stores/postgres stores/sqlite stores/memory",
     "stores/postgres/migrations stores/sqlite/migrations",
     "stores/postgres/routines",
-    "stores/custom",
+    "compat",
     "stores/sql",
     "stores",
     "validation",

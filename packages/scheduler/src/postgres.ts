@@ -1,7 +1,8 @@
 import type { Instant } from "@mesh/input";
+import { claimMethods } from "./compat/claim-methods.ts";
+import { groupClaims } from "./compat/group-claim.ts";
+import { sqlLongKeptJobs } from "./compat/sweeps.ts";
 import { typeError } from "./model/errors.ts";
-import { groupClaims } from "./stores/custom/group-claim.ts";
-import { sqlLongKeptJobs } from "./stores/custom/sweeps.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
 import { callerEnqueue } from "./stores/postgres/caller-enqueue.ts";
@@ -73,6 +74,7 @@ export function postgresStore(
     // Turns need a clock that all workers share.
     peers: isClockReal ? peers : undefined,
     groupClaims: groupClaims(clocked),
+    claimMethods,
     wakeGroups: postgresGroupWaker(clocked),
     requests: postgresRequests(database, calls),
     adaptJobData: withAnyStepName,

@@ -1,7 +1,8 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { claimMethods } from "./compat/claim-methods.ts";
+import { groupClaims } from "./compat/group-claim.ts";
+import { sqlLongKeptJobs } from "./compat/sweeps.ts";
 import { typeError } from "./model/errors.ts";
-import { groupClaims } from "./stores/custom/group-claim.ts";
-import { sqlLongKeptJobs } from "./stores/custom/sweeps.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
 import type { JobDriver } from "./stores/sql/dialect.ts";
@@ -66,6 +67,7 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     insertNew: sqliteInsertNew(database),
     lastLimits,
     groupClaims: groupClaims(database),
+    claimMethods,
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,

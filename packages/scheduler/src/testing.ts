@@ -11,6 +11,7 @@ import { sender } from "./api/send.ts";
 import { syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, handlerWarning, waitTimeout } from "./api/wait-for.ts";
+import { mailboxOf } from "./compat/mailbox.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { unreadView } from "./inspect/wait-views.ts";
@@ -28,7 +29,6 @@ import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/opti
 import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
 import { passOnce } from "./service/run-once.ts";
 import { runtimeOf } from "./service/runtime.ts";
-import { mailboxOf } from "./stores/custom/mailbox.ts";
 import type { JobWithMail } from "./stores/internal.ts";
 import { memoryStore } from "./stores/memory/store.ts";
 import { durationMs } from "./validation/durations.ts";

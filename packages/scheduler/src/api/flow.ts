@@ -1,5 +1,6 @@
 import { nearestName, quote } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
@@ -8,7 +9,6 @@ import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Scope } from "../stores/flow.ts";
 import { isUndeclared } from "../stores/queue-directory.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";

@@ -1,3 +1,5 @@
+import { checkPart } from "../compat/fallbacks.ts";
+import { mailboxOf } from "../compat/mailbox.ts";
 import { checkFilter } from "../inspect/filter.ts";
 import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
@@ -43,8 +45,6 @@ import { readJob } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import { EARLIER_IDS, type Repeatable, type Runtime } from "../runtime/context.ts";
-import { checkPart } from "../stores/custom/fallbacks.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, expectedWork, type InNamespace, jobKey } from "./arguments.ts";

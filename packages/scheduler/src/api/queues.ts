@@ -1,11 +1,11 @@
 import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import { describeProblems, nearestName } from "@mesh/input";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { limitsText } from "../handlers/declarations.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { type QueueView, readQueues } from "../monitor/queues.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { NO_LIMITS, queueDirectory } from "../stores/queue-directory.ts";
 import { check, checkNames, workName } from "../validation/input.ts";

@@ -1,11 +1,11 @@
 import { mapOf, quote } from "@mesh/input";
+import { mailboxOf } from "../compat/mailbox.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { describeLoss, type Loss } from "../model/lost-values.ts";
 import { decodeOutcome, encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { MAX_MESSAGE_BYTES, MAX_UNREAD } from "../stores/waits.ts";
 import { check, keyName } from "../validation/input.ts";
 import { checkMessage } from "../validation/schema.ts";

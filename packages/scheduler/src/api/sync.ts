@@ -1,4 +1,5 @@
 import { type Diagnostic, quote } from "@mesh/input";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleFacts } from "../model/records.ts";
@@ -6,7 +7,6 @@ import type { Runtime } from "../runtime/context.ts";
 import type { CronJobInput, PreparedSchedule } from "../schedules/edit.ts";
 import { emitPassedOver, prepareSchedule, warningsOf } from "../schedules/edit.ts";
 import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
 import type { SchedulesByDefinition, Unchecked } from "./by-definition.ts";

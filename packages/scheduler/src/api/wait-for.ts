@@ -1,5 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
+import { mailboxOf } from "../compat/mailbox.ts";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
 import { expectedJobs } from "../jobs/requests.ts";
@@ -10,8 +12,6 @@ import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { MAX_TIMER_MS } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { durationMs } from "../validation/durations.ts";
 import { type InNamespace, jobKey } from "./arguments.ts";
 

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { type Instant, isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
+import { checkPart } from "../compat/fallbacks.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
@@ -9,7 +10,6 @@ import { decodeInput } from "../model/input.ts";
 import { factsOf, readJob, type WorkSpec } from "../model/job-state.ts";
 import { DEFAULT_NAMESPACE, type JobRecord, type JobWrite } from "../model/records.ts";
 import { EARLIER_IDS, type HandlerCalls, type Repeatable } from "../runtime/context.ts";
-import { checkPart } from "../stores/custom/fallbacks.ts";
 import { duration, durationMs } from "../validation/durations.ts";
 import { check, nameUpTo } from "../validation/input.ts";
 import { type AttemptHandle, completeWithin, SNOOZE } from "./attempt/attempt.ts";

@@ -1,5 +1,6 @@
 import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/deadlines";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { isContract } from "../model/contract.ts";
 import { typeError } from "../model/errors.ts";
@@ -13,7 +14,6 @@ import type {
 import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
@@ -15,7 +16,6 @@ import {
 } from "../model/records.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";

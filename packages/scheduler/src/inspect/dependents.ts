@@ -1,9 +1,9 @@
 import type { Dependents, JobRow } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Edge } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 

@@ -1,10 +1,10 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isInScan, type ScannedJobs } from "../stores/listing.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import { namespaceOf } from "../validation/input.ts";

@@ -1,13 +1,13 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
+import { findKeyHolders, partsOf } from "../compat/fallbacks.ts";
+import { readProgress } from "../compat/progress.ts";
 import { sumOf } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { flowColumns } from "../model/flow-keys.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { findKeyHolders, partsOf } from "../stores/custom/fallbacks.ts";
-import { readProgress } from "../stores/custom/progress.ts";
 import {
   type FilterScan,
   isCutBySize,

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import {
@@ -9,7 +10,6 @@ import {
   type ScheduleKey,
 } from "../model/records.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { failureGroupOf } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { readDependents } from "./dependents.ts";

@@ -1,7 +1,7 @@
 import { nearestName } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { type QueueDirectory, queueDirectory } from "../stores/queue-directory.ts";
 import type { DashboardFilter, ResolvedFilter } from "./filter.ts";

@@ -1,9 +1,9 @@
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome, type Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";

@@ -3,10 +3,11 @@
 
 import type { JobWaitFor } from "@mesh/jobs";
 import type { WaitRow } from "@mesh/views";
-import { BOOKKEEPING, LABEL_LENGTH, labelOf } from "../handlers/calls/calls.ts";
+import { BOOKKEEPING } from "../handlers/calls/calls.ts";
 import { groupBy } from "../model/collections.ts";
 import { dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
+import { LABEL_LENGTH, labelOf } from "../model/stored-names.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { isRealTime, waitingSince, waitsOf } from "../model/waits.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";

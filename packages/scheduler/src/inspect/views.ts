@@ -8,6 +8,7 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
@@ -17,7 +18,6 @@ import { type JobTemplate, scheduleFields, stateOf } from "../model/schedule.ts"
 import { decodeOutcome } from "../model/values.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { type JobDataEntry, logOf } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";

@@ -1,9 +1,9 @@
 // What `job` and `waitFor` say about the messages and children of a Job.
 
+import { unreadMessages } from "../compat/wait-reads.ts";
 import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import { callPrefixOf } from "../model/waits.ts";
-import { unreadMessages } from "../stores/custom/wait-reads.ts";
 import type { JobWithMail } from "../stores/internal.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";

@@ -2,6 +2,7 @@ import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@m
 import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { isWaitOver } from "../jobs/notices.ts";
 import { groupBy } from "../model/collections.ts";
@@ -11,7 +12,6 @@ import { factsOf, flowOf, readJob } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { describeWaits, isRealTime, MAX_DESCRIBED_WAITS, waitsOf } from "../model/waits.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";

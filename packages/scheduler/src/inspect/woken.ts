@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
+import { mailboxOf } from "../compat/mailbox.ts";
 import { isWaitOver } from "../jobs/notices.ts";
 import { earliest } from "../model/collections.ts";
 import { flowOf, storedState } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { waitsOf, wakeUp } from "../model/waits.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import type { Scope } from "../stores/flow.ts";
 import { loadableBatches, type NoticedJob } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";

@@ -1,9 +1,9 @@
 import { archiveTasks, type Task } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { readJob, refusalsOf, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 
 // Each attempt reads and writes its Job's history. So that this costs the same however many came

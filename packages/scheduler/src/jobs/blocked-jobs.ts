@@ -1,10 +1,10 @@
 import { currentTask, decideDependencies } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Edge, EdgeState, SpentEdge } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";

@@ -1,12 +1,12 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { quote } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";

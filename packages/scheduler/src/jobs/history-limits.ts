@@ -1,8 +1,8 @@
+import { partsOf } from "../compat/fallbacks.ts";
 import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
 import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { unlockedOf } from "../stores/internal.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import { heldKeys, latestRunKeys } from "./retention.ts";

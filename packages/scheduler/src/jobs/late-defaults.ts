@@ -1,11 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { JobPosition } from "../stores/listing.ts";
 import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 import { storeLateHooks } from "./follow-up.ts";

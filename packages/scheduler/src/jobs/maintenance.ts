@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
@@ -13,7 +14,6 @@ import {
 } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { heldUntil } from "../stores/waits.ts";
 import { heldKeys, latestRunKeys, type RetentionProgress, sweepRetention } from "./retention.ts";
 import { type PendingEvent, sendEvents } from "./transitions.ts";

@@ -1,4 +1,6 @@
 import { type ChildrenFacts, decideChildren, isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
+import { mailboxOf } from "../compat/mailbox.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
@@ -11,8 +13,6 @@ import {
 } from "../model/records.ts";
 import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { loadableBatches, unlockedOf } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 import type { Notice } from "../stores/waits.ts";

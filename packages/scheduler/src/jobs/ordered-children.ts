@@ -1,9 +1,9 @@
+import { partsOf } from "../compat/fallbacks.ts";
 import { rangeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { NO_CALL } from "../model/waits.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 

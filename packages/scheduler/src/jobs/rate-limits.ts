@@ -2,6 +2,7 @@
 
 import type { Instant } from "@mesh/input";
 import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/deadlines";
+import { extendPause } from "../compat/pauses.ts";
 import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf, refusalsOf } from "../model/job-state.ts";
@@ -9,7 +10,6 @@ import type { JobRecord } from "../model/records.ts";
 import { headlineOf } from "../model/thrown.ts";
 import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { extendPause } from "../stores/custom/pauses.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { AttemptEnding } from "./transitions.ts";
 

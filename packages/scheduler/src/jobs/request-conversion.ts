@@ -3,6 +3,7 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask, isJobSpecError } from "@mesh/jobs";
+import { mailboxOf } from "../compat/mailbox.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
@@ -11,7 +12,6 @@ import { readJob } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import { internalOf } from "../stores/internal.ts";
 import type { StoredRequest } from "../stores/requests.ts";
 import { MAX_MESSAGE_BYTES } from "../stores/waits.ts";

@@ -1,11 +1,11 @@
 // The pass that follows up on dependencies, notices and requests from SQL, after one probe for all.
 
+import { partsOf } from "../compat/fallbacks.ts";
 import { byKeyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { internalOf, loadableBatches } from "../stores/internal.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";

@@ -4,6 +4,8 @@
 
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
+import { sweepsOf } from "../compat/sweeps.ts";
 import { isKept, readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keepsLatestRuns, keyText } from "../model/records.ts";
@@ -15,8 +17,6 @@ import {
   type ScopedRetention,
 } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
-import { sweepsOf } from "../stores/custom/sweeps.ts";
 import {
   internalOf,
   loadableBatches,

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
 import type { Refusals } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
@@ -18,7 +19,6 @@ import {
   withResult,
 } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";

@@ -3,12 +3,12 @@
 
 import { quote } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { mailboxOf } from "../compat/mailbox.ts";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { mailboxOf } from "../stores/custom/mailbox.ts";
 import type { JobWithMail } from "../stores/internal.ts";
 
 const MAX_LISTED_NAMES = 10;

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import type { DashboardFilter, JobsFilter, ResolvedFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
@@ -14,7 +15,6 @@ import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { loadableBatches } from "../stores/internal.ts";
 import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";

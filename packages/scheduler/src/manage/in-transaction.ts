@@ -1,7 +1,7 @@
+import { partsOf } from "../compat/fallbacks.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { StoreError, unknownJob } from "../model/errors.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { checkDeletable } from "./rewrite.ts";
 

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
@@ -8,7 +9,6 @@ import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { waitsOf } from "../model/waits.ts";
 import { historyText } from "../model/writes.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import { oneStart, type StartOptions, startAtOf } from "../validation/durations.ts";
 import { check } from "../validation/input.ts";

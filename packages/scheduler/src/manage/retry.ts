@@ -1,4 +1,5 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
@@ -13,7 +14,6 @@ import { byKeyText, keyText } from "../model/records.ts";
 import { stateOf } from "../model/schedule.ts";
 import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
 import type { Store } from "../stores/store.ts";

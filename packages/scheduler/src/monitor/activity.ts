@@ -1,7 +1,7 @@
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Rollup } from "../stores/monitor.ts";
 import type { Store } from "../stores/store.ts";
 

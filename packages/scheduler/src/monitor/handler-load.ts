@@ -1,9 +1,9 @@
 import { decideBacklog, type FlowLimits, type FlowUsage, type WaitFacts } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
+import { findStalledGroups, findStarts, partsOf } from "../compat/fallbacks.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
-import { findStalledGroups, findStarts, partsOf } from "../stores/custom/fallbacks.ts";
 import type { LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";

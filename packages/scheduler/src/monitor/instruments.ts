@@ -1,7 +1,7 @@
 import type { BatchObservableResult, Meter, ObservableGauge } from "@opentelemetry/api";
+import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { GAUGES, readGauges, type Sample } from "./gauges.ts";
 
 type Measure = (value: number, labels: Labels) => void;

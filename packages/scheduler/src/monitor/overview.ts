@@ -5,6 +5,7 @@ import {
   type HandlerQueue,
   type Overview,
 } from "@mesh/views";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
@@ -12,7 +13,6 @@ import { findWoken } from "../inspect/woken.ts";
 import { earliest, groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
 import { internalOf } from "../stores/internal.ts";
 import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";

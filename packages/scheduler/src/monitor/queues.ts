@@ -1,10 +1,10 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { FOREVER } from "@mesh/views";
+import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { countJobs } from "../inspect/list.ts";
 import { findWoken } from "../inspect/woken.ts";
 import { compare, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
-import { checkPart, partsOf } from "../stores/custom/fallbacks.ts";
 import type { HandlerRecord, WorkPause } from "../stores/flow.ts";
 import { internalOf } from "../stores/internal.ts";
 import type { QueuedCount } from "../stores/monitor.ts";

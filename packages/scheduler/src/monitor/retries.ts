@@ -1,4 +1,5 @@
 import type { RetryGroup, RetryGroups } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
 import { countRequeued, type Requeued } from "../inspect/requeued.ts";
@@ -8,7 +9,6 @@ import { storedState } from "../model/job-state.ts";
 import { delayOf, dueAtOf } from "../model/phase.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import type { MonitorStore } from "../stores/monitor.ts";
 import { fairShare } from "./census.ts";

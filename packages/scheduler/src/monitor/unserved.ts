@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { type Attention, formatCount, type HandlerOverview } from "@mesh/views";
+import { partsOf } from "../compat/fallbacks.ts";
 import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { GRACE_MS } from "../inspect/overdue.ts";
@@ -8,7 +9,6 @@ import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { groupKeyOf, NO_GROUP } from "../model/flow-keys.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { LeasedJob } from "../stores/flow.ts";
 import type { TimedQueuedCount } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";

@@ -10,6 +10,7 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { keyHolders } from "../jobs/insert.ts";
@@ -38,7 +39,6 @@ import type {
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { RunFilter } from "../stores/listing.ts";
 import { templateOf } from "./decide.ts";
 import { editSchedule, unknownSchedule } from "./edit.ts";

@@ -1,11 +1,11 @@
 // The rules for schedules that have an owner, which `sync` and the control plane share.
 
 import { quote } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { CronJobInput, Edited, PlannedEdit, PreparedSchedule } from "./edit.ts";
 import { emitPassedOver, planEdit, prepareSchedule, removalOf, warningsOf } from "./edit.ts";
 

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { runHandler } from "../handlers/execute.ts";
 import { storeLateDefaults } from "../jobs/late-defaults.ts";
@@ -16,7 +17,6 @@ import { keyText } from "../model/records.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideDue } from "../schedules/tick.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
 import { internalOf } from "../stores/internal.ts";
 import { abortReasonOf } from "../worker/active-jobs.ts";

@@ -1,6 +1,6 @@
 // `Store` is public, so each of its members must be supported for ever, and it gains no more. What
 // the scheduler needs beyond it is declared here, and kept under a key that no entry point exports.
-// `{ ...store }` copies that key. A caller's own store lacks it: see `custom/`.
+// `{ ...store }` copies that key. A caller's own store lacks it: see `compat/`.
 
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
@@ -64,7 +64,7 @@ export interface InternalStore {
   ): Promise<readonly JobRecord[]>;
 }
 
-/** What `FlowStore` lacks. Call it through `custom/`. */
+/** What `FlowStore` lacks. Call it through `compat/`. */
 export interface InternalPauses {
   /**
    * Stores the pause unless the scope has one that lasts as long, and notifies with `pauseNotice`.
@@ -75,7 +75,7 @@ export interface InternalPauses {
   readonly replaces: FlowStore["setPause"];
 }
 
-/** What `JobDataStore` lacks. Call it through `custom/`. */
+/** What `JobDataStore` lacks. Call it through `compat/`. */
 export interface InternalProgress {
   /** The stored progress of those of the Jobs that have any, by `keyText`, in one statement. */
   read(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
@@ -88,7 +88,7 @@ export interface WaitParts {
   readonly internal: InternalWaits;
 }
 
-/** What `WaitStore` lacks. Call it through `custom/`. */
+/** What `WaitStore` lacks. Call it through `compat/`. */
 export interface InternalWaits {
   readonly mailbox: Mailbox;
   /** `WaitStore.children` without the attempts. */
@@ -234,4 +234,14 @@ export async function loadableBatches<T extends JobKey>(
       batch.slice(n * maxItems, (n + 1) * maxItems),
     ),
   );
+}
+
+export interface ClaimOptions extends Pick<Store, "now" | "waitingWorks"> {
+  /** How soon a blocked queue is due again, where the end of an attempt sends no notification. */
+  readonly pollMs: number;
+}
+
+export interface ClaimMethods extends Required<Pick<Store, "claimJobs" | "reserveJobs">> {
+  /** When the next Job of these handlers is due, and not blocked as far as the last claim saw. */
+  nextDueAt(works: readonly string[]): Promise<Instant | undefined>;
 }

@@ -1,3 +1,4 @@
+import { exchangeOfMethods, ownExchange } from "../compat/exchange.ts";
 import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
@@ -5,7 +6,6 @@ import type { JobRecord } from "../model/records.ts";
 import { transientSet } from "../model/transient-set.ts";
 import type { Cancel } from "../runtime/clock.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
-import { exchangeOfMethods, ownExchange } from "../stores/custom/exchange.ts";
 import type { ExchangeResult, ReservedJob, ServedQueue } from "../stores/exchange.ts";
 import { currentLeaseMs, followsOutage } from "./leases.ts";
 import { recordExchange } from "./pace.ts";

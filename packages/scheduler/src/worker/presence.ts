@@ -1,10 +1,10 @@
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import type { Store } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 

@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { partsOf } from "../compat/fallbacks.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitMsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -15,7 +16,6 @@ import {
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { type Rollup, rollupKey } from "../stores/monitor.ts";
 import type { Store } from "../stores/store.ts";
 

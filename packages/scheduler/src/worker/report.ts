@@ -1,4 +1,5 @@
 import { currentTask, lateSuccess } from "@mesh/jobs";
+import { partsOf } from "../compat/fallbacks.ts";
 import { NOT_COMMITTED } from "../handlers/context.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
 import {
@@ -20,7 +21,6 @@ import { batched } from "../runtime/batcher.ts";
 import { sleep } from "../runtime/clock.ts";
 import type { AttemptResult, Runtime } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
 import { unlockedOf } from "../stores/internal.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";

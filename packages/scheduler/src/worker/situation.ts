@@ -1,4 +1,4 @@
-import { ownExchange } from "../stores/custom/exchange.ts";
+import { ownExchange } from "../compat/exchange.ts";
 import type { Plan, Situation } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, findQueue, type Queue } from "./queues.ts";

@@ -1,5 +1,6 @@
 import { crashIsolationMs } from "@mesh/jobs";
 import { freezeSuspicion } from "@mesh/jobs/deadlines";
+import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";
@@ -7,7 +8,6 @@ import { withStoredTimeout } from "../model/losses.ts";
 import type { JobRecord } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import { sleep } from "../runtime/clock.ts";
-import { partsOf } from "../stores/custom/fallbacks.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import { startAttempt } from "./active-jobs.ts";
 import { currentLeaseMs } from "./leases.ts";

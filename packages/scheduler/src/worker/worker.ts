@@ -1,4 +1,5 @@
 import type { Instant } from "@mesh/input";
+import { ownExchange } from "../compat/exchange.ts";
 import { pauserOf } from "../jobs/rate-limits.ts";
 import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -7,7 +8,6 @@ import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import { type Rotation, startRotation } from "../runtime/rotation.ts";
 import { turns } from "../runtime/turns.ts";
-import { ownExchange } from "../stores/custom/exchange.ts";
 import { type QueueReport, type ServedQueue, withoutBookmark } from "../stores/exchange.ts";
 import { hasOpenOffer, OFFER_MS } from "../stores/fairness.ts";
 import type { Scope } from "../stores/flow.ts";

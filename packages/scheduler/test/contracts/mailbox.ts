@@ -1,4 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
+import { partsOf } from "../../src/compat/fallbacks.ts";
+import { readChildren, unreadMessages } from "../../src/compat/wait-reads.ts";
 import {
   createScheduler,
   type HandlerContext,
@@ -11,8 +13,6 @@ import { PLAIN } from "../../src/inspect/job-page.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { NO_TIMEOUT } from "../../src/model/waits.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import { partsOf } from "../../src/stores/custom/fallbacks.ts";
-import { readChildren, unreadMessages } from "../../src/stores/custom/wait-reads.ts";
 import type { Store } from "../../src/stores/store.ts";
 import { deadlineNameOf } from "../../src/stores/waits.ts";
 import { START, WAIT } from "../support/exchange.ts";

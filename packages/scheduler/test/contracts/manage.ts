@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { findKeyHolders } from "../../src/compat/fallbacks.ts";
 import { createScheduler, type JobContext, type JobsQuery, type Store } from "../../src/index.ts";
-import { findKeyHolders } from "../../src/stores/custom/fallbacks.ts";
 import { gate } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { extendPause } from "../../src/compat/pauses.ts";
 import {
   createScheduler,
   type JobContext,
@@ -10,7 +11,6 @@ import {
   type Store,
   type WorkDefinition,
 } from "../../src/index.ts";
-import { extendPause } from "../../src/stores/custom/pauses.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";

@@ -1,12 +1,12 @@
 import { mapOf } from "@mesh/input";
 import { currentTask, isJobSpecError } from "@mesh/jobs";
+import { partsOf } from "../../compat/fallbacks.ts";
 import { isCallError, PermanentError } from "../../model/errors.ts";
 import type { CompleteOptions } from "../../model/handler.ts";
 import { readJob } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { anyValue, check } from "../../validation/input.ts";
 
 /** The running attempt that steps, progress, logs and `complete` write for. */

@@ -1,9 +1,9 @@
 import { quote } from "@mesh/input";
+import { partsOf } from "../../compat/fallbacks.ts";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { errorOf } from "../../model/values.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { encodeOrWarn } from "./warnings.ts";

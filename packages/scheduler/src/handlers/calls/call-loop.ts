@@ -3,6 +3,7 @@
 // are left, it suspends the handler. See docs/internals/waits.md.
 
 import type { Instant } from "@mesh/input";
+import { hasLostRace, storeWinner } from "../../compat/released-races.ts";
 import { readJob } from "../../model/job-state.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
@@ -23,7 +24,6 @@ import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
-import { hasLostRace, storeWinner } from "./released-races.ts";
 import { MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
 /** How long a plain await can keep the slot of a Job that would otherwise be suspended. */

@@ -23,7 +23,7 @@ import { followUnwinding, handled, markHandled } from "./unwinding.ts";
 import { type Allowance, watchWithHooks } from "./with-hooks.ts";
 import { watchWithoutHooks } from "./without-hooks.ts";
 
-export { BOOKKEEPING, LABEL_LENGTH, labelOf } from "./journal.ts";
+export { BOOKKEEPING } from "./journal.ts";
 export { nextTurn } from "./unwinding.ts";
 export { NOT_WATCHED, type Unmet, type Watcher };
 

@@ -1,5 +1,7 @@
 // Creates the Jobs of a call of `children`, and reopens them after a retry of their parent.
 
+import { partsOf } from "../../compat/fallbacks.ts";
+import { readChildren } from "../../compat/wait-reads.ts";
 import {
   childRecords,
   describeEscape,
@@ -15,8 +17,6 @@ import { type JobRecord, keyText } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
 import { retryWrite } from "../../model/writes.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
-import { readChildren } from "../../stores/custom/wait-reads.ts";
 import { loadableBatches } from "../../stores/internal.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";

@@ -4,6 +4,7 @@
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
 import { summarizeError } from "@mesh/views";
+import { partsOf } from "../../compat/fallbacks.ts";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
@@ -14,7 +15,6 @@ import { errorFrom } from "../../model/stored-error.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
 import { anyValue, check } from "../../validation/input.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";

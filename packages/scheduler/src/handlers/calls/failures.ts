@@ -10,6 +10,7 @@ import {
   errorClasses,
   noCopy,
 } from "../../model/replayed-error.ts";
+import { storedName } from "../../model/stored-names.ts";
 import { fieldOf, statusOf } from "../../model/thrown.ts";
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { rateLimitOf } from "../attempt/rate-limit.ts";
@@ -17,7 +18,7 @@ import { RetryAfterError } from "../attempt/retry-after.ts";
 import { warn } from "../attempt/warnings.ts";
 import type { Call, Replayed } from "./call.ts";
 import type { Journal, Position, Round } from "./journal.ts";
-import { isCurrentRound, roundOf, storedName } from "./journal.ts";
+import { isCurrentRound, roundOf } from "./journal.ts";
 
 /** The failures that one run stores. A handler can repeat a failed step without end. */
 const MAX_FAILURES = 1_000;

@@ -1,24 +1,22 @@
 // What a Job's calls have stored: entries of the kind `step`, which one statement reads. Earlier
 // releases read the field `value` of an entry and ignore the others.
 
-import { createHash } from "node:crypto";
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
+import { partsOf } from "../../compat/fallbacks.ts";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
 import { PermanentError } from "../../model/errors.ts";
 import { readJob, taskAt } from "../../model/job-state.ts";
 import type { Loss } from "../../model/lost-values.ts";
 import { isActive } from "../../model/phase.ts";
 import type { JobRecord } from "../../model/records.ts";
+import { storedName } from "../../model/stored-names.ts";
 import type { Outcome } from "../../model/values.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
 import type { JobDataEntry } from "../../stores/job-data.ts";
 import { type AttemptHandle, leaseLost } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
-/** The characters of a name and key that the stored name repeats, to be read by people. */
-export const LABEL_LENGTH = 160;
 /** The entries that are no call of the handler. */
 export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
 
@@ -119,18 +117,6 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
     },
   };
 }
-
-/** A readable name that only these parts have. It is stored, so its derivation must not change. */
-export function storedName(
-  kind: "key" | "due" | "race" | "error",
-  ...parts: readonly string[]
-): string {
-  const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
-  return `${labelOf(parts.join(" "))} (${kind} ${hash.slice(0, 16)})`;
-}
-
-export const labelOf = (text: string): string =>
-  text.slice(0, LABEL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, " ");
 
 /** The stored name of a call, without the suffix of its kind. */
 export const keyedName = (name: string, key: string | undefined): string =>

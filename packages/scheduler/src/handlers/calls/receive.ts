@@ -1,11 +1,12 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
+import { partsOf } from "../../compat/fallbacks.ts";
+import { mailboxOf } from "../../compat/mailbox.ts";
 import { isPermanentError } from "../../model/errors.ts";
 import { jobEvent } from "../../model/events.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
+import { storedName } from "../../model/stored-names.ts";
 import { decodeOutcome } from "../../model/values.ts";
 import { NO_TIMEOUT } from "../../model/waits.ts";
-import { partsOf } from "../../stores/custom/fallbacks.ts";
-import { mailboxOf } from "../../stores/custom/mailbox.ts";
 import { deadlineNameOf, type Message } from "../../stores/waits.ts";
 import { duration, durationMs } from "../../validation/durations.ts";
 import { anyValue, check } from "../../validation/input.ts";
@@ -22,7 +23,7 @@ import {
   perPoll,
   RANK,
 } from "./call.ts";
-import { dueTime, type Journal, keyedName, saveEntry, storedName } from "./journal.ts";
+import { dueTime, type Journal, keyedName, saveEntry } from "./journal.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 

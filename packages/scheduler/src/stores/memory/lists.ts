@@ -1,8 +1,8 @@
 import type { JobStatus } from "@mesh/jobs";
+import { selectOldRuns } from "../../compat/fallbacks.ts";
 import { compare, groupBy } from "../../model/collections.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
-import { selectOldRuns } from "../custom/fallbacks.ts";
 import {
   isInScan,
   type JobPosition,

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { claimMethods } from "../../compat/claim-methods.ts";
 import { earliest } from "../../model/collections.ts";
 import { refusalsOf, storedState } from "../../model/job-state.ts";
 import { isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
@@ -16,7 +17,6 @@ import type {
 import { KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import { claimMethods } from "../claim-methods.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { INTERNAL, type InternalStore } from "../internal.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";

@@ -6,6 +6,7 @@ import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
 import type { Exchange, QueueStore } from "../exchange.ts";
 import type { FlowTransaction } from "../flow.ts";
+import type { ClaimMethods, ClaimOptions } from "../internal.ts";
 import type { JobDataStore, NewEdge } from "../job-data.ts";
 import type { FilterScan } from "../listing.ts";
 import type { RequestScope, RequestStore } from "../requests.ts";
@@ -160,6 +161,8 @@ export interface JobDriver {
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
   /** The deprecated methods of a transaction. */
   readonly groupClaims: (run: Run) => Pick<FlowTransaction, "groups" | "claim" | "saveTurn">;
+  /** Builds the claim methods of the public `Store` on an exchange. */
+  readonly claimMethods: (exchange: Exchange, options: ClaimOptions) => ClaimMethods;
   readonly peers?: QueueStore["peers"];
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */

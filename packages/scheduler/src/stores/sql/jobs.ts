@@ -3,7 +3,6 @@ import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import { splitWrites } from "../../model/sizes.ts";
-import { claimMethods } from "../claim-methods.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
@@ -69,7 +68,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   };
   const waitingWorks: Store["waitingWorks"] = (except = []) =>
     select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]);
-  const claims = claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
+  const claims = driver.claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
   const replaced = {
     claimJobs: claims.claimJobs,
     // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.

@@ -1,7 +1,7 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
+import { groupClaimStatements } from "../../../src/compat/group-claim.ts";
 import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
-import { groupClaimStatements } from "../../../src/stores/custom/group-claim.ts";
 import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";
 import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";

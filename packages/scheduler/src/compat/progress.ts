@@ -1,9 +1,9 @@
 // `InternalStore.progress` for any store. The memory store, a caller's own store, or a `read` that
 // a wrapper has replaced, is asked for one Job at a time.
 
-import { type JobRecord, keyText } from "../../model/records.ts";
-import { internalOf } from "../internal.ts";
-import type { Store } from "../store.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import { internalOf } from "../stores/internal.ts";
+import type { Store } from "../stores/store.ts";
 import { checkPart, partsOf } from "./fallbacks.ts";
 
 /** The stored progress of those of the Jobs that have any, by `keyText`. */

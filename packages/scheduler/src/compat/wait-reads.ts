@@ -1,10 +1,10 @@
 // The reads of `InternalWaits`, which a caller's own store answers from its `WaitStore`.
 
-import type { JobKey, JobRecord } from "../../model/records.ts";
-import { type ChildSummaries, summarizeChildren } from "../child-summaries.ts";
-import { internalOf } from "../internal.ts";
-import type { Store } from "../store.ts";
-import type { UnreadMessage } from "../waits.ts";
+import type { JobKey, JobRecord } from "../model/records.ts";
+import { type ChildSummaries, summarizeChildren } from "../stores/child-summaries.ts";
+import { internalOf } from "../stores/internal.ts";
+import type { Store } from "../stores/store.ts";
+import type { UnreadMessage } from "../stores/waits.ts";
 import { partsOf } from "./fallbacks.ts";
 import { mailboxOf } from "./mailbox.ts";
 

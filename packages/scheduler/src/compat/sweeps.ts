@@ -1,10 +1,10 @@
 // `Store.longKeptJobs`, which only the retention sweep of a store without `InternalStore` calls.
 
-import type { JobRecord } from "../../model/records.ts";
-import { internalOf, type SweepPosition, type SweepStore } from "../internal.ts";
-import type { SqlDatabase } from "../sql/dialect.ts";
-import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts";
-import type { Store } from "../store.ts";
+import type { JobRecord } from "../model/records.ts";
+import { internalOf, type SweepPosition, type SweepStore } from "../stores/internal.ts";
+import type { SqlDatabase } from "../stores/sql/dialect.ts";
+import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../stores/sql/job-rows.ts";
+import type { Store } from "../stores/store.ts";
 
 /** The store's own sweep, or a new one that keeps its positions in memory. */
 export function sweepsOf(store: Store): SweepStore {

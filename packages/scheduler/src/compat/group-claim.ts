@@ -2,10 +2,10 @@
 
 import { compareQueued, type QueuePosition } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
-import { groupBy } from "../../model/collections.ts";
-import { NO_GROUP } from "../../model/flow-keys.ts";
-import type { Row, Run } from "../database.ts";
-import type { FlowTransaction, GroupClaim } from "../flow.ts";
+import { groupBy } from "../model/collections.ts";
+import { NO_GROUP } from "../model/flow-keys.ts";
+import type { Row, Run } from "../stores/database.ts";
+import type { FlowTransaction, GroupClaim } from "../stores/flow.ts";
 import {
   firstOfGroupIn,
   GROUP,
@@ -16,9 +16,9 @@ import {
   type Scan,
   sameKeyAheadOf,
   TAKEN,
-} from "../sql/claim-statements.ts";
-import type { JobDriver, SqlDatabase, SqlDialect } from "../sql/dialect.ts";
-import { takenJob } from "../sql/job-rows.ts";
+} from "../stores/sql/claim-statements.ts";
+import type { JobDriver, SqlDatabase, SqlDialect } from "../stores/sql/dialect.ts";
+import { takenJob } from "../stores/sql/job-rows.ts";
 
 type TakeStatements = Record<"claimByPriority" | "claimInOrder" | "claimUngrouped", string>;
 

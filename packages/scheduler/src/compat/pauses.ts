@@ -2,9 +2,9 @@
 // replaced, is read first. Its `setPause` never shortens a pause either, so a race between two
 // processes only makes both report that they began it.
 
-import type { Scope, WorkPause } from "../flow.ts";
-import { internalOf } from "../internal.ts";
-import type { Store } from "../store.ts";
+import type { Scope, WorkPause } from "../stores/flow.ts";
+import { internalOf } from "../stores/internal.ts";
+import type { Store } from "../stores/store.ts";
 import { partsOf } from "./fallbacks.ts";
 
 /** Stores the pause unless the scope has one that lasts as long. True if it had none. */

@@ -1,7 +1,7 @@
 // The exchange of a store that has only the released methods, or that overrides one of them.
 
 import type { Instant } from "@mesh/input";
-import type { JobRecord } from "../../model/records.ts";
+import type { JobRecord } from "../model/records.ts";
 import {
   type Exchange,
   type ExchangeResult,
@@ -11,8 +11,8 @@ import {
   type ReservedJob,
   type ServedQueue,
   storedFlags,
-} from "../exchange.ts";
-import type { Store } from "../store.ts";
+} from "../stores/exchange.ts";
+import type { Store } from "../stores/store.ts";
 
 /** The store's own exchange, unless a caller has overridden a method that it would bypass. */
 export function ownExchange(store: Store): Exchange | undefined {

@@ -1,9 +1,9 @@
 // `Mailbox` for any store. A caller's own store, or a method that a wrapper has replaced, is called
 // through `Store`, which knows neither when a message was sent nor whether it is late.
 
-import { byKeyText } from "../../model/records.ts";
-import { internalOf, type Mailbox } from "../internal.ts";
-import type { Store } from "../store.ts";
+import { byKeyText } from "../model/records.ts";
+import { internalOf, type Mailbox } from "../stores/internal.ts";
+import type { Store } from "../stores/store.ts";
 import { partsOf } from "./fallbacks.ts";
 
 export function mailboxOf(store: Store): Mailbox {

@@ -1,6 +1,5 @@
 // The released methods that claim, for the test scheduler and for a caller that wraps a store.
 
-import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
 import {
   claimableAt,
@@ -9,18 +8,9 @@ import {
   type QueueReport,
   queueNames,
   type ReservedJob,
-} from "./exchange.ts";
-import type { ClaimRequest, Store } from "./store.ts";
-
-interface ClaimOptions extends Pick<Store, "now" | "waitingWorks"> {
-  /** How soon a blocked queue is due again, where the end of an attempt sends no notification. */
-  readonly pollMs: number;
-}
-
-export interface ClaimMethods extends Required<Pick<Store, "claimJobs" | "reserveJobs">> {
-  /** When the next Job of these handlers is due, and not blocked as far as the last claim saw. */
-  nextDueAt(works: readonly string[]): Promise<Instant | undefined>;
-}
+} from "../stores/exchange.ts";
+import type { ClaimMethods, ClaimOptions } from "../stores/internal.ts";
+import type { ClaimRequest } from "../stores/store.ts";
 
 /** A store's methods that only claim, as exchanges without results. */
 export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMethods {

@@ -1,20 +1,20 @@
 // A caller's own store may lack the parts that were added to `Store` after its first release. This
 // file fills them in, so that no other code has to ask whether a part is there.
 
-import { groupBy } from "../../model/collections.ts";
-import { typeError } from "../../model/errors.ts";
-import { isFinished } from "../../model/phase.ts";
+import { groupBy } from "../model/collections.ts";
+import { typeError } from "../model/errors.ts";
+import { isFinished } from "../model/phase.ts";
 import type {
   JobKey,
   JobRecord,
   JobWrite,
   LedgerRecord,
   ScheduleRecord,
-} from "../../model/records.ts";
-import type { FlowStore, FlowTransaction, RateStarts, Scope } from "../flow.ts";
-import type { ListedRun, Occurrence, OldRunFilter } from "../listing.ts";
-import type { Store } from "../store.ts";
-import { readsOf } from "../usage.ts";
+} from "../model/records.ts";
+import type { FlowStore, FlowTransaction, RateStarts, Scope } from "../stores/flow.ts";
+import type { ListedRun, Occurrence, OldRunFilter } from "../stores/listing.ts";
+import type { Store } from "../stores/store.ts";
+import { readsOf } from "../stores/usage.ts";
 
 type Part = "flow" | "jobData" | "waits" | "manage" | "monitor";
 type Feature = Part | "editSchedules" | "storesFollowUps" | "sharedQueues";

@@ -1,0 +1,18 @@
+// The names under which the calls of a handler, such as steps and waits, are stored.
+
+import { createHash } from "node:crypto";
+
+/** The characters of a name and key that the stored name repeats, to be read by people. */
+export const LABEL_LENGTH = 160;
+
+/** A readable name that only these parts have. It is stored, so its derivation must not change. */
+export function storedName(
+  kind: "key" | "due" | "race" | "error",
+  ...parts: readonly string[]
+): string {
+  const hash = createHash("sha256").update(JSON.stringify(parts)).digest("base64url");
+  return `${labelOf(parts.join(" "))} (${kind} ${hash.slice(0, 16)})`;
+}
+
+export const labelOf = (text: string): string =>
+  text.slice(0, LABEL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, " ");
