@@ -20,8 +20,8 @@ import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { Store } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
-import { isoText, type Naming } from "./job-page.ts";
-import { caughtUpTest } from "./merged-occurrences.ts";
+import { isoText, type Naming, PLAIN } from "./job-page.ts";
+import { caughtUpTest, mergedTest } from "./merged-occurrences.ts";
 import { type Failure, type FailureGroup, findOpenFailures } from "./open-failures.ts";
 import { OVERDUE_REASON, overdueMarks, overdueOf } from "./overdue.ts";
 import { findRefusedJobs } from "./refused-jobs.ts";
@@ -65,8 +65,9 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
   for (const [uid, runs] of missedBy) {
     const schedule = current.get(uid);
     if (schedule === undefined) continue;
-    const isCaughtUp = await caughtUpTest(runtime, schedule);
-    const lost = runs.filter(({ row }) => !isCaughtUp(row));
+    // A fleet's alerts and metrics report every outage, and its list must agree with them.
+    const isSettled = await (naming === PLAIN ? caughtUpTest : mergedTest)(runtime, schedule);
+    const lost = runs.filter(({ row }) => !isSettled(row));
     const item = await missedOf(runtime, schedule, lost, missed.isComplete);
     found.push(item && { ...item, ...namesOf(schedule, hasUnlistedMissed) });
   }
