@@ -30,7 +30,10 @@ import {
 import type { Running, StartingJob, WorkerState } from "./state.ts";
 import { mayHandOver, releaseSuccessors, takeSuccessor } from "./successors.ts";
 
-/** Starts the handler of a claimed Job, in a slot that it has occupied `since` a monotonic time. */
+/**
+ * Starts the handler of a claimed Job. `since` is when its slot was taken, on the monotonic clock.
+ * `isRecorded` is false if the store still shows the Job as pending.
+ */
 export function startAttempt(
   worker: WorkerState,
   { record, spec }: StartingJob,
@@ -74,14 +77,18 @@ export function startAttempt(
     { runtime: worker.runtime, attempt, spec, signal, pause, tools: undefined },
     (ending) => {
       if (attempt.ending === undefined) finish(worker, attempt, ending);
-      // It was abandoned. If its result cannot be stored, the retry does the work.
+      // The attempt was abandoned, and its handler has ended after all. An error in storing the
+      // late result is ignored, because the retry does the work.
       else reportLate(worker, attempt, ending).catch(() => undefined);
     },
   );
   return attempt;
 }
 
-/** Ends the attempt. Its slot and lease wait for `onError`, so that no retry overtakes that. */
+/**
+ * Ends the attempt. The slot and the lease are kept while the `onError` hook runs, so that the
+ * retry cannot start before the hook returns.
+ */
 function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   attempt.ending = ending;
   clearTimers(attempt);
@@ -96,10 +103,13 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
     void awaitHook(worker, attempt, ending, hook).then(() => vacateInTurn(worker, attempt, ending));
 }
 
-/** How long before its deadline an ending is sent, so that the deadline does not replace it. */
+/** A result is stored this long before a deadline, so that it is not replaced by a timeout. */
 const DEADLINE_MARGIN_MS = 500;
 
-/** Waits for at most a lease, and neither into a deadline nor until the retry would miss one. */
+/**
+ * Waits for the `onError` hook, for at most one lease. The wait ends earlier if the attempt would
+ * pass its deadline, or its retry could no longer start before the Job's deadline.
+ */
 function awaitHook(
   worker: WorkerState,
   attempt: Running,
@@ -122,7 +132,10 @@ function awaitHook(
   });
 }
 
-/** If successors are on their way, the slot waits for them. */
+/**
+ * Calls `vacate`, but first waits for a running request for successors (Jobs reserved to take over
+ * this queue's slots) if the queue has none in hand.
+ */
 function vacateInTurn(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   const { jobs, awaiting } = queueOf(worker.queues, attempt.record).successors;
   if (awaiting !== undefined && jobs.length === 0)
@@ -130,7 +143,9 @@ function vacateInTurn(worker: WorkerState, attempt: Running, ending: AttemptEndi
   else vacate(worker, attempt, ending);
 }
 
-/** Frees the slot or hands it to a successor, and stores the ending. */
+/**
+ * Frees the slot or starts the queue's next reserved Job in it, and stores the attempt's result.
+ */
 function vacate(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   const queue = queueOf(worker.queues, attempt.record);
   queue.successors.slots = queue.running;
@@ -166,8 +181,8 @@ const isFirstSuccess = (
   (record.history ?? record.scheduleUid) === undefined;
 
 /**
- * Most attempts are the first of their Job, and succeed. That is stored as columns, from which
- * `replayJob` derives its state, so these attempts are written without building that state at all.
+ * The fast path for the common case, a Job that succeeds at its first attempt. It writes plain
+ * columns without building the Job's state, which `replayJob` can derive from them.
  */
 function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: AttemptEnding): void {
   const { store, retention, emit } = worker.runtime;
@@ -186,7 +201,10 @@ function storeFirstSuccess(worker: WorkerState, attempt: Running, ending: Attemp
   });
 }
 
-/** Tries the exchange first, unless that has just failed, and then writes until it is stored. */
+/**
+ * Stores how an attempt ended: with the worker's next batched round trip if possible, and otherwise
+ * with separate writes that are retried. `triesExchange` is false if the batch has just failed.
+ */
 async function storeEnding(
   worker: WorkerState,
   attempt: Running,
@@ -200,19 +218,19 @@ async function storeEnding(
   if (!isCutShort(attempt)) await report(worker, attempt, ending);
   else if (!attempt.isReleased) await release(worker, attempt);
   forget(worker, attempt);
-  // A limit's slot is free only now.
+  // The attempt counted against the queue's limit until this write, so claim for the queue again.
   const queue = queueOf(worker.queues, attempt.record);
   if (queue.report?.isLimited) worker.wakeQueue(queue.name);
 }
 
 function forget(worker: WorkerState, attempt: Running): void {
-  // `abortAll` is still storing the ending of a released attempt.
+  // `abortAll` ends the span of an attempt that it has released, once it has stored the result.
   if (!attempt.isReleased || attempt.stored !== undefined) endSpan(worker, attempt);
   followSuccess(worker, attempt);
   worker.running.delete(attempt);
   attempt.endIsolation?.();
   if (worker.running.size === 0) for (const listener of worker.idleListeners.splice(0)) listener();
-  // Starts pause while too many results wait.
+  // No Job starts while too many results are unstored, so let the worker check again.
   worker.onStored();
 }
 
@@ -239,7 +257,10 @@ async function release(worker: WorkerState, attempt: Running): Promise<void> {
     await report(worker, attempt, { ...LOST, completion: attempt.ending?.completion });
 }
 
-/** A handler that fails because its process stops or lost the lease has not failed the work. */
+/**
+ * Whether the handler failed after a shutdown or a lost lease interrupted it. Such a failure is not
+ * counted against the Job.
+ */
 const isCutShort = ({ isInterrupted, ending }: Running): boolean =>
   isInterrupted && ending?.status === "failed" && ending.snoozeUntil === undefined;
 
@@ -254,7 +275,10 @@ function signalOf(attempt: Running): AbortSignal {
   return attempt.controller.signal;
 }
 
-/** Why a signal is aborted. `takenOver` is a lost lease that the store has confirmed. */
+/**
+ * The reasons for aborting a handler's signal. `leaseLost` is a lease that is about to expire, and
+ * `takenOver` a loss that the store has confirmed.
+ */
 const REASONS = {
   cancelled: { code: "cancelled", text: "the Job was cancelled" },
   deadline: { code: "deadline", text: "its deadline has passed" },
@@ -269,7 +293,10 @@ type AbortCause = keyof typeof REASONS;
 export const abortReasonOf = (cause: AbortCause): Error =>
   Object.assign(new Error(REASONS[cause].text), { code: REASONS[cause].code });
 
-/** Aborts the handler's signal and starts its grace period. Repeating a cause changes nothing. */
+/**
+ * Aborts the handler's signal and starts its grace period. A second call with the same cause does
+ * not restart the grace period.
+ */
 export function abort(worker: WorkerState, attempt: Running, cause: AbortCause): void {
   if (attempt.ending !== undefined || attempt.isReleased) return;
   const { code, text } = REASONS[cause];
@@ -288,7 +315,10 @@ export function abort(worker: WorkerState, attempt: Running, cause: AbortCause):
   inNeutralContext(() => attempt.controller?.abort(attempt.abortReason));
 }
 
-/** A handler cannot be killed. Abandoning it frees its slot and lets its Job move on. */
+/**
+ * Reports a handler that still runs after its grace period. A handler cannot be killed, so after a
+ * cancellation, deadline or takeover its attempt is ended without it, which frees the slot.
+ */
 async function endGrace(worker: WorkerState, attempt: Running, reason: string): Promise<void> {
   const { store, emit } = worker.runtime;
   const message = `${attempt.record.id} was asked to stop, because ${reason}, and still runs`;
@@ -305,7 +335,10 @@ async function endGrace(worker: WorkerState, attempt: Running, reason: string): 
   });
 }
 
-/** `Supersede` cancels runs routinely, and promises that the next one waits for their real end. */
+/**
+ * Whether a cancelled attempt must not be abandoned, because its schedule has the policy
+ * `Supersede`, which guarantees that the next run starts only after this handler has returned.
+ */
 async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise<boolean> {
   const { scheduleUid: uid } = attempt.record;
   if (uid === undefined) return false;
@@ -313,12 +346,15 @@ async function mustAwaitEnd({ runtime }: WorkerState, attempt: Running): Promise
     const [schedule] = await runtime.store.listSchedules({ uid, limit: 1 });
     return schedule !== undefined && stateOf(schedule).spec.concurrencyPolicy === "Supersede";
   } catch {
-    // An overlap is worse than a slot in use.
+    // The policy is unknown, so keep waiting: overlapping runs are worse than an occupied slot.
     return true;
   }
 }
 
-/** Enforces the deadline of a running handler. The store does too, if this process dies. */
+/**
+ * Aborts a running handler at its deadline. If this process dies, another one applies the deadline
+ * that is stored with the Job.
+ */
 function watchDeadline(worker: WorkerState, attempt: Running): void {
   const { now } = worker.runtime.store;
   const first = readJob(attempt.record);
@@ -343,7 +379,7 @@ function watchDeadline(worker: WorkerState, attempt: Running): void {
   wait();
 }
 
-/** Whether this process still has the attempt, when its Job has become `now`. */
+/** Whether the Job as it is stored (`now`) is still in the attempt that this worker runs. */
 export function isSameAttempt(
   worker: WorkerState,
   { record }: Running,
@@ -363,7 +399,9 @@ export function allStored({ running, idleListeners }: WorkerState): Promise<void
   return new Promise((resolve) => (running.size === 0 ? resolve() : idleListeners.push(resolve)));
 }
 
-/** The same, and their `onSucceeded` has returned. */
+/**
+ * Resolves when every attempt has ended and is stored, and all `onSucceeded` hooks have settled.
+ */
 export async function allSettled(worker: WorkerState): Promise<void> {
   await allStored(worker);
   await Promise.all(worker.successHooks);
@@ -384,7 +422,7 @@ export async function abortAll(worker: WorkerState): Promise<void> {
   const ended = late.filter((attempt) => attempt.ending !== undefined && !isCutShort(attempt));
   const ends = ended.map((one) => endOf(one, one.ending as AttemptEnding, runtime.store.now()));
   for (const attempt of open) endSpan(worker, attempt);
-  // If this fails, other processes reclaim them when their leases expire.
+  // If these writes fail, other processes reclaim the Jobs when their leases expire.
   const storing = sendEvents(runtime, ends).catch(() => []);
   const [sent] = await Promise.all([storing, releaseClaims(worker, open)]);
   for (const [i, attempt] of ended.entries()) {

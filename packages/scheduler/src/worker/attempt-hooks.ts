@@ -15,8 +15,8 @@ import type { Runtime } from "../runtime/context.ts";
 import { attemptResultOf } from "./report.ts";
 import type { Running } from "./state.ts";
 
-// The hooks of a definition that follow an attempt in its worker. Each call returns undefined
-// if there is no hook to call, and otherwise a promise that never rejects.
+// Calls the hooks `onError` and `onSucceeded` in the worker that ran the attempt. Each call returns
+// undefined if there is no hook to call, and otherwise a promise that never rejects.
 
 /** Calls `onError` if storing this ending will fail the attempt. */
 export function callOnError(
@@ -33,7 +33,8 @@ export function callOnError(
     const result = attemptResultOf({ ending, stored, abortReason, isInterrupted });
     if (result.outcome !== "failed") return;
     const willRetry = startWindowMs(readJob(stored)) > 0;
-    // The worker may not know yet of a cancellation, or that `complete` was committed.
+    // Read the Job again: it may have been cancelled, or the handler's `complete` may have been
+    // committed. In both cases the attempt has not failed.
     const loading = runtime.store.loadJobs([record]);
     const [latest] = await (ending.completion ? loading : loading.catch(() => [record]));
     if (latest?.status === "cancelled" || (ending.completion && latest?.status === "succeeded"))
@@ -44,7 +45,7 @@ export function callOnError(
   });
 }
 
-/** An error for any other thrown value, with its `code` as in `onFailed`. */
+/** Wraps a thrown value that is not an `Error`, and copies its `code`, as `onFailed` does. */
 function wrap(cause: unknown, message: string | undefined): Error {
   const code = fieldOf(cause, "code");
   return Object.assign(new Error(message, { cause }), code === undefined ? {} : { code });

@@ -31,20 +31,20 @@ import { startLeased } from "./start.ts";
 import type { PendingWrite, Running, WorkerState } from "./state.ts";
 import { addSuccessors, releaseSuccessors } from "./successors.ts";
 
-// The worker's cycle. One exchange stores the results that have gathered and claims for every due
-// queue, in one round trip. A few can be under way at once, so that a free slot does not wait for
-// another's round trip. `plan.ts` decides what each asks for.
+// The worker's main cycle. An exchange is one round trip to the store, which writes the pending
+// results and claims Jobs for every due queue. Several exchanges can be in flight, so that a free
+// slot does not wait for an earlier round trip. `plan.ts` decides what each exchange asks for.
 
 const RETRY_MS = 1_000;
 
 export interface Exchanger {
-  /** Sends what there is to send, once the current tick's results have gathered. */
+  /** Sends pending writes and claims after the current tick, so that they share a round trip. */
   wake(): void;
   /** Stores a write with the next exchange. */
   add(write: PendingWrite): void;
-  /** Changes to these queues, as soon as no exchange is under way. */
+  /** Replaces the queues that the worker serves, as soon as no exchange is in flight. */
   serve(queues: readonly ServedQueue[]): void;
-  /** Resolves when nothing is under way and nothing can be sent. Rejects if a claim fails. */
+  /** Resolves when no exchange is in flight and there is none to send. Rejects if a claim fails. */
   quiet(): Promise<void>;
   /** For a stopped worker: resolves when nothing is left to send. Later writes are still sent. */
   stop(): Promise<void>;
@@ -100,7 +100,7 @@ export function createExchanger(worker: WorkerState, prefetch: Prefetch): Exchan
       const promised = Array.from(inFlight).reduce((sum, { plan }) => sum + plan.slots, 0);
       const hasRoom = mayClaim && hasRoomBeside(worker, prefetch, worker.busy - promised);
       if (isBehind(queues, { hasRoom, now })) queues.rotation.setAvailable(false);
-      // A claim that is under way may use up the room, so its result decides.
+      // Rejoin the rotation only with no claim in flight, since a claim may fill the free slots.
       else if (hasRoom && promised === 0) queues.rotation.setAvailable(true);
     }
     if (inFlight.size === 0) for (const { resolve } of waiters.splice(0)) resolve();
@@ -158,7 +158,10 @@ function hasRoomBeside(worker: WorkerState, prefetch: Prefetch, busy: number): b
   return isOpen && busy + prefetch.size() < worker.concurrency;
 }
 
-/** Running attempts move to the new queues of their handlers, and reserved Jobs go back. */
+/**
+ * Replaces the worker's queues. Reserved Jobs are released, and each running attempt is counted in
+ * the new queue of its handler.
+ */
 function changeQueues(
   worker: WorkerState,
   prefetch: Prefetch,
@@ -172,7 +175,10 @@ function changeQueues(
   }
 }
 
-/** Sends one exchange, settles its writes and starts its Jobs. Rejects if the store has failed. */
+/**
+ * Sends one round trip to the store, tells each write whether it was stored, and starts the claimed
+ * Jobs. Rejects if the store fails.
+ */
 async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Promise<void> {
   const { runtime, clock, pauseMark } = worker;
   const { asks } = plan;
@@ -192,13 +198,15 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
     const { rotation } = worker.queues;
     const busy = worker.busy - promised + result.jobs.length;
     const hasRoom = !result.queues.some(leavesJobs) && hasRoomBeside(worker, prefetch, busy);
-    // A handler can block the process, so the worker leaves before it starts any.
+    // A worker without room leaves the rotation (the workers that take turns at notifications)
+    // before it starts the handlers, because a handler can block the event loop.
     if (!hasRoom && result.jobs.length > 0) {
       const at = runtime.store.now();
       rotation.setAvailable(false, { isCaughtUp: isCaughtUp(worker.queues, result.queues, at) });
     }
     const leaving = rotation.leaving();
-    // A rate limit has counted the starts already, so they wait only for an idle connection's send.
+    // The Jobs start once the other workers are told that this one is busy. A rate limit has
+    // counted its starts at the claim, so with one they wait only a tick, enough to send that.
     const mayBeMetered = result.queues.some(({ prefetch }) => prefetch === "none");
     if (leaving !== undefined) await (mayBeMetered ? clock.yield() : leaving);
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;
@@ -222,7 +230,8 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       others.add(queue.name);
     }
     prefetch.add(reserved.filter((job) => !others.has(nameOf(job))));
-    // A report also covers a pause whose notification does not name it, or was lost.
+    // Also trust the claim's report of a paused queue: the notification of the pause may have been
+    // lost, or may not name the queue.
     const paused = result.queues.flatMap(({ name, state }) => (state === "paused" ? name : []));
     const isPaused = (record: JobRecord): boolean =>
       paused.includes(queueOf(worker.queues, record).name) ||
@@ -252,7 +261,10 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
   }
 }
 
-/** Undefined if the store refused the data of a write, which is no outage. */
+/**
+ * Calls the store's exchange. Returns undefined if the store rejected the data of a write, which
+ * must not be treated as an outage.
+ */
 async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | undefined> {
   const { runtime, clock, queues, leaseMs } = worker;
   const { store } = runtime;
@@ -301,7 +313,10 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
   }
 }
 
-/** A queue that this exchange did not ask for is due now that its attempt has ended. */
+/**
+ * Tells each write whether it was stored. An ended attempt frees room under its queue's limit, so
+ * that queue becomes due unless this exchange has already claimed for it.
+ */
 function settle({ queues }: WorkerState, plan: Plan, stored: readonly boolean[]): void {
   const asked = new Set(plan.asks.map(({ queue }) => queue));
   plan.writes.forEach(({ write, kind, settle }, i) => {

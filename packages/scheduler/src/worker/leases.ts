@@ -10,7 +10,10 @@ import { abort, isSameAttempt } from "./active-jobs.ts";
 import { releaseOf } from "./reserved-jobs.ts";
 import type { Running, WorkerState } from "./state.ts";
 
-/** A suspended machine looks like a blocked event loop, and must not get leases of hours. */
+/**
+ * The most that is added to a lease after the event loop was blocked. A suspended machine looks the
+ * same, and must not get leases of hours.
+ */
 const MAX_EXTENSION_MS = 30 * 60_000;
 /** When to try again for a Job whose row was locked. */
 const LOCKED_MS = 100;
@@ -24,13 +27,16 @@ export function currentLeaseMs(worker: WorkerState): number {
   return worker.leaseMs + (now < until ? ms : 0);
 }
 
-/** Notices that heartbeats could not be sent in time. Returns the monotonic time. */
+/**
+ * Detects that the event loop was blocked for too long to send heartbeats, and if so warns and
+ * extends future leases. Returns the monotonic time.
+ */
 function detectBlocking(worker: WorkerState): number {
   const { runtime, running, leaseMs, extension } = worker;
   const now = worker.clock.elapsed();
   const blockedMs = Math.round(now - worker.tickAt);
   worker.tickAt = now;
-  // Up to a third of a lease has passed when its heartbeat is due.
+  // A heartbeat is due after a third of a lease, so a block of over two thirds can outlast it.
   if (blockedMs <= (2 * leaseMs) / 3 || running.size === 0) return now;
   worker.outageAt = now;
   const previousMs = now < extension.until ? extension.ms : 0;
@@ -58,7 +64,8 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   const leaseMs = currentLeaseMs(worker);
   const dueAt = store.now() + leaseMs;
   const leaseEndsAt = worker.clock.elapsed() + leaseMs;
-  // A retry can start here before its lost attempt has ended: the later one holds the lease.
+  // A retry can start in this worker while the Job's lost attempt still runs. Only the later
+  // attempt holds the lease.
   const latest = new Map(attempts.map((attempt) => [keyText(attempt.record), attempt]));
   const records = Array.from(latest.values(), ({ record }) => record);
   const keys = await store.keepJobs(records, leaseMs);
@@ -90,7 +97,7 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
       continue;
     }
     const task = currentTask(state);
-    // Its end is stored, although the response has not arrived yet.
+    // The attempt's result is already stored; the response to that write has not arrived yet.
     if (isTerminalTask(task.actualStatus)) continue;
     attempt.record = record;
     if (task.desiredStatus === "running") continue;
@@ -99,17 +106,23 @@ export async function renewLeases(worker: WorkerState): Promise<Instant | undefi
   return retryAt;
 }
 
-/** After a failover that lost a claim, the next claim of that Job has the same version. */
+/**
+ * Whether the stored Job still has the claim that this worker knows. The version is not enough: if
+ * a database failover loses a claim, the next claim of the Job gets the same version.
+ */
 const isSameClaim = (stored: JobRecord, known: JobRecord): boolean =>
   stored.version === known.version &&
   (stored.worker === undefined ||
     (stored.worker === known.worker && stored.claimedAt === known.claimedAt));
 
-/** After `complete`, the handler may run on without a lease. */
+/**
+ * Whether this attempt has marked its Job as succeeded with `complete`. If so, its lease is made
+ * endless here, so that the handler can run on without being aborted.
+ */
 function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
   if (stored.status !== "succeeded") return false;
   const [known, state] = [readJob(attempt.record), readJob(stored)];
-  // A late success of an earlier attempt leaves a message.
+  // A task with a message was completed by the late success of an earlier attempt instead.
   const isOwn =
     currentTask(state).id === currentTask(known).id &&
     !isStartedAnew(known, state) &&
@@ -118,7 +131,10 @@ function hasCompletedItself(attempt: Running, stored: JobRecord): boolean {
   return isOwn;
 }
 
-/** A result is normally stored long before the lease of its attempt matters. */
+/**
+ * Whether to renew the attempt's lease. An ended attempt is skipped while its lease is fresh,
+ * because its result is normally stored long before the lease expires.
+ */
 function needsRenewal(worker: WorkerState, attempt: Running): boolean {
   const { abandonFor, hasSlot, leaseEndsAt } = attempt;
   if (abandonFor === "takenOver") return false;
@@ -142,8 +158,8 @@ export function abortExpired(worker: WorkerState): void {
 }
 
 /**
- * A pass that declares attempts with an expired lease lost, also those of handlers that this worker
- * lacks. Returns when the next lease of its own handlers ends.
+ * Returns a periodic task that marks attempts with an expired lease as lost, for all handlers. The
+ * task returns when to run again: when the next lease of this worker's handlers can expire.
  */
 export function reclaimer(worker: WorkerState): () => Promise<Instant | undefined> {
   const { runtime, leaseMs } = worker;
@@ -155,16 +171,16 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     const followsFailure = hasFailed;
     const startedAt = worker.clock.elapsed();
     hasFailed = true;
-    // A process that slept is not dead.
+    // Renew first, so that a process that was suspended does not reclaim its own attempts.
     await renewLeases(worker);
     const records = await store.lapsedJobs(works, RECLAIMED_JOBS, { ofAllHandlers: true });
     hasFailed = false;
-    // An outage kept the others from renewing, too: give them time for one heartbeat.
+    // After an outage, other workers could not renew their leases either: allow one heartbeat.
     const wasDelayed = followsFailure || worker.clock.elapsed() - startedAt > leaseMs / 3;
     if (wasDelayed) worker.outageAt = worker.clock.elapsed();
     hasWaited = wasDelayed && records.length > 0 && !hasWaited;
     if (hasWaited) return store.now() + leaseMs / 2;
-    // A reservation that holds its group's slot has no attempt to lose.
+    // A Job without a worker was only reserved, so it is released instead of losing an attempt.
     const releases = records.flatMap((record) =>
       record.worker === undefined ? { ...releaseOf({ record }), isAbandoned: true } : [],
     );
@@ -178,7 +194,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
     );
     if (records.length === RECLAIMED_JOBS) return at;
     const nextAt = await store.nextDueAt(works, "claimed");
-    // A lease that is taken from now on ends no sooner than this.
+    // Run again within one lease, since a lease that is taken after this check ends no sooner.
     const latest = Math.min(nextAt ?? Infinity, at + leaseMs);
     return records.length > 0 ? latest : Math.max(latest, at + LOCKED_MS);
   };

@@ -2,7 +2,7 @@
 const SHORT_ROUND_TRIPS = 10;
 const MIN_SHORT_MS = 50;
 const MAX_SHORT_MS = 250;
-/** A worker prefetches what it will start during this many exchanges. */
+/** A worker prefetches as many Jobs as it can start during this many round trips to the store. */
 const HORIZON_EXCHANGES = 2.5;
 const MIN_HORIZON_MS = 5;
 const MAX_HORIZON_MS = 250;
@@ -10,7 +10,10 @@ const MAX_HORIZON_MS = 250;
 const HOLD_MS = 100;
 /** Attempts in a row that must have been short before anything is prefetched. */
 const MIN_STREAK = 20;
-/** The bound of a worker with fewer slots. This many Jobs can wait a lease for a dead worker. */
+/**
+ * The default limit of prefetched Jobs, unless the worker has more slots than this. If the worker
+ * dies, that many Jobs are delayed by one lease.
+ */
 const DEFAULT_PREFETCH = 250;
 export const MAX_PREFETCH = 1_000;
 /** Bounds the memory of prefetched inputs. */
@@ -19,13 +22,13 @@ export const MAX_PREFETCH_BYTES = 4_000_000;
 /** How fast a worker has recently finished its attempts and exchanges, as moving averages. */
 export interface Pace {
   readonly queues: Map<string, { meanMs: number }>;
-  /** Of all short attempts. */
+  /** The mean duration of attempts in short queues, whose Jobs are quick enough to prefetch. */
   meanMs: number;
   meanCharacters: number;
-  /** Short attempts since prefetched Jobs last had to be released. */
+  /** The number of short attempts since prefetched Jobs last had to be released. */
   streak: number;
   exchangeMs: number;
-  /** The fastest recent exchange, which is mostly the network. */
+  /** The duration of the fastest recent exchange, as an estimate of the network latency. */
   roundTripMs: number;
 }
 
@@ -38,7 +41,7 @@ export const newPace = (): Pace => ({
   roundTripMs: 0,
 });
 
-/** Adds an attempt that held its slot for `durationMs`. */
+/** Updates the moving averages with an attempt that held its slot for `durationMs`. */
 export function recordAttempt(
   pace: Pace,
   { queue, spec }: { readonly queue: string; readonly spec: string },
@@ -54,13 +57,13 @@ export function recordAttempt(
   pace.meanCharacters += (spec.length - pace.meanCharacters) * weight;
 }
 
-/** Adds an exchange that claimed. */
+/** Updates the moving averages with the duration of a round trip that claimed Jobs. */
 export function recordExchange(pace: Pace, durationMs: number): void {
   pace.exchangeMs += (durationMs - pace.exchangeMs) / 8;
   pace.roundTripMs = Math.min(durationMs, pace.roundTripMs + 1);
 }
 
-/** False for a queue that has not finished an attempt yet. */
+/** Whether the queue's attempts are quick enough to prefetch. False until one has finished. */
 export function isShort(pace: Pace, queue: string): boolean {
   return (pace.queues.get(queue)?.meanMs ?? Infinity) < shortMs(pace);
 }
@@ -82,7 +85,10 @@ export function prefetchLimit(options: {
   return Math.min(Math.max(DEFAULT_PREFETCH, concurrency), MAX_PREFETCH);
 }
 
-/** How many Jobs to hold ready for this many slots. It at most doubles from claim to claim. */
+/**
+ * How many Jobs to prefetch for this many slots. The count grows only with the short attempts that
+ * have finished, so it at most doubles from claim to claim.
+ */
 export function prefetchCount(pace: Pace, slots: number, limit: number): number {
   const { meanMs, meanCharacters, streak } = pace;
   if (streak < MIN_STREAK || slots <= 0) return 0;

@@ -1,5 +1,5 @@
-// A stored pause stops later claims. This file stops the Jobs that a worker already has, or that
-// are on their way to it.
+// A stored pause stops later claims. This file applies a pause to the Jobs that a worker has
+// already reserved, or is claiming at that moment.
 
 import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { refusalOf } from "../jobs/rate-limits.ts";
@@ -12,10 +12,15 @@ import { findQueue, queueOf } from "./queues.ts";
 import { siblingsOf } from "./siblings.ts";
 import type { PauseMark, WorkerState } from "./state.ts";
 
-/** After this time the Job is snoozed without its pause. */
+/**
+ * How long to wait for a pause to be stored. After that, the rate-limited Job is snoozed anyway.
+ */
 const MAX_WRITE_MS = 5_000;
 
-/** Stores the pause of a `RateLimitError`. Meanwhile this process claims nothing of the queue. */
+/**
+ * Stores the pause that a `RateLimitError` asks for, and returns whether it was stored. During the
+ * write, this process claims no Job of that queue.
+ */
 export async function pauseFor(
   worker: WorkerState,
   record: JobRecord,
@@ -36,7 +41,10 @@ export async function pauseFor(
   return isStored;
 }
 
-/** Releases the reserved Jobs of a scope that was just paused, and those of claims under way. */
+/**
+ * Applies a new pause of a queue or group: releases its reserved Jobs, and records the pause so
+ * that claims in flight release their Jobs too.
+ */
 export function followPause(worker: WorkerState, scope: Scope): void {
   if (findQueue(worker.queues, scope.work) === undefined) return;
   const before = worker.pauseMark;
@@ -45,7 +53,7 @@ export function followPause(worker: WorkerState, scope: Scope): void {
   worker.releaseReserved((record) => isPausedSince(worker, before, record));
 }
 
-/** Whether the Job's queue or group was paused since `mark` was the worker's `pauseMark`. */
+/** Whether the worker has learned of a pause of the Job's queue or group after the point `mark`. */
 export function isPausedSince(worker: WorkerState, mark: PauseMark, record: JobRecord): boolean {
   for (let { next } = mark; next !== undefined; next = next.mark.next) {
     const { work, groupKey } = next.scope;

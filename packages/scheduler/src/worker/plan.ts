@@ -24,22 +24,25 @@ import { isSlotWanted } from "./successors.ts";
 // several reports in a row have shown room.
 
 const MAX_WRITES = 1_000;
-/** After this many full claims, a queue that needs leases ends prefetch, to get its turns. */
+/**
+ * A queue that cannot be prefetched turns off the worker's prefetch after this many claims in a row
+ * have left it a backlog, so that it gets its share of the slots.
+ */
 const BACKLOG_CLAIMS = 3;
-/** While an exchange is under way, results go out alone once they have waited this long. */
+/** While an exchange is in flight, results are sent without a claim only after this delay. */
 export const LONE_RESULTS_MS = 10;
-/** From this number on they always do. */
+/** This many pending results are sent at once, without waiting for a claim or a delay. */
 const MANY_RESULTS = 400;
-/** One exchange serves at most this many backlogs beyond its free slots; the others are next. */
+/** An exchange claims for at most this many more backlogged queues than there are free slots. */
 const MAX_BACKLOGS = 8;
 /** How much of the prefetch target must be missing before more is reserved. */
 const REFILL_SHARE = 0.25;
-/** How often a queue below its limit is asked whether it still is, while no slot is free. */
+/** While no slot is free, how often to check that a queue is still below its global limit. */
 const PROBE_MS = 50;
 
 type QueueView = Readonly<Queue>;
 
-/** A worker at one moment. */
+/** A snapshot of a worker, from which its next exchange with the store is planned. */
 export interface Situation {
   readonly now: number;
   readonly pending: readonly Pick<PendingWrite, "kind">[];
@@ -55,11 +58,14 @@ export interface Situation {
   /** Attempts that run, or whose results are not stored yet. */
   readonly running: number;
   readonly hasTooManyUnstored: boolean;
-  /** As the methods of `Prefetch` return them. */
+  /** The values of the methods of `Prefetch` with these names. */
   readonly reserved: Readonly<Record<"size" | "target" | "room" | "freeBytes", number>>;
 }
 
-/** What an exchange asks of one queue. A probe asks for nothing. */
+/**
+ * What an exchange requests from one queue. A request for no Jobs is a probe, which only finds out
+ * whether the queue's limit has room.
+ */
 export interface Ask {
   readonly queue: Queue;
   readonly mayLease: boolean;
@@ -69,14 +75,14 @@ export interface Ask {
 
 interface Claim {
   readonly asks: readonly Ask[];
-  /** The most leases, for all queues together. */
+  /** The most Jobs to lease, for all queues together. */
   readonly slots: number;
-  /** The most reservations, apart from successors. */
+  /** The most Jobs to prefetch. Successors are counted separately, in `asks`. */
   readonly ahead: number;
   readonly aheadBytes: number;
 }
 
-/** One exchange. */
+/** What one exchange (a round trip to the store) claims and writes. */
 export interface Plan extends Claim {
   readonly writes: readonly PendingWrite[];
   readonly plannedAt: number;
@@ -84,18 +90,18 @@ export interface Plan extends Claim {
 
 export interface Decision {
   readonly claim: Claim;
-  /** How many pending writes go with the claim, counting those that `released` adds. */
+  /** How many pending writes to send with the claim, including the releases for `released`. */
   readonly writeCount: number;
-  /** The queues that release their successors, because they can get leases instead. */
+  /** The queues that give up their reserved Jobs, because they can lease Jobs for free slots. */
   readonly released: readonly Queue[];
   readonly contenders: readonly Queue[];
   readonly withheld: number;
 }
 
-/** What the queues of one claim share. */
+/** The free slots and the prefetch allowance that the queues of one claim share. */
 interface Supply {
   readonly free: number;
-  /** The queues for which an exchange under way reserves. */
+  /** The queues for which an exchange in flight is reserving Jobs. */
   readonly reserving: ReadonlySet<QueueView>;
   /** Whether this claim may reserve Jobs or successors. */
   readonly mayReserve: boolean;
@@ -104,8 +110,8 @@ interface Supply {
 }
 
 /**
- * Undefined if no other exchange may be under way. A decision without asks and writes sends
- * nothing, but the rest of it applies.
+ * Decides what the next exchange claims and writes. Returns undefined if the most exchanges are
+ * already in flight. A decision with nothing to send must still be applied to the worker.
  */
 export function nextPlan(situation: Situation): Decision | undefined {
   if (situation.inFlight.length >= situation.maxInFlight) return undefined;
@@ -116,7 +122,10 @@ export function nextPlan(situation: Situation): Decision | undefined {
   return { claim, writeCount, released, contenders, withheld };
 }
 
-/** Results alone never use up the exchanges, so that a claim can always follow at once. */
+/**
+ * Whether to send results in an exchange that claims nothing. Such exchanges never take all the
+ * places in flight, unless there is only one, so that a claim need not wait for them.
+ */
 function maySendAlone({ inFlight, maxInFlight, now }: Situation, writes: number): boolean {
   const alone = inFlight.filter(({ asks }) => asks.length === 0).length;
   const sinceLastMs = now - (inFlight.at(-1)?.plannedAt ?? -Infinity);
@@ -126,18 +135,19 @@ function maySendAlone({ inFlight, maxInFlight, now }: Situation, writes: number)
   );
 }
 
-/** Serves the queues that need leases first. Prefetch gets the slots and the room that are left. */
+/** Plans a claim. Queues that need leases get the free slots first, and prefetch gets the rest. */
 function planClaim(situation: Situation): Omit<Decision, "writeCount"> {
   const supply = supplyOf(situation);
   const { free, reserving, target } = supply;
   const isPrefetched = (queue: QueueView): boolean =>
     target > 0 && queue.fullClaims + queue.reserved > 0 && !needsLeases(situation, queue);
   const open = situation.due.filter((queue) => !reserving.has(queue));
-  // A reserved Job can wait until results are stored, but a leased one starts at once.
+  // With too many unstored results, lease nothing: a leased Job would have to start at once.
   const leasing = situation.hasTooManyUnstored
     ? []
     : open.filter((queue) => !isPrefetched(queue) && queue.reserved === 0);
-  // Other processes soon fill what a limit leaves, so only lasting room is worth a slot.
+  // A queue with a global limit waits for a slot only if several reports have shown room, because
+  // other processes usually fill that room first.
   const waiting = leasing.filter((queue) => !isProbed(queue) || hasLastingBacklog(queue));
   const contenders = waiting.filter(({ fullClaims }) => free === 0 || fullClaims > 0);
 
@@ -168,7 +178,10 @@ function supplyOf(situation: Situation): Supply {
   };
 }
 
-/** Without prefetch, a slot is free only in or after the exchange that stores its result. */
+/**
+ * How many slots a new claim may fill. Without prefetch, an ended attempt keeps its slot until the
+ * exchange that stores its result.
+ */
 function freeSlots(situation: Situation): number {
   const { concurrency, busy, running, pending, inFlight } = situation;
   if (situation.prefetch) return Math.max(0, concurrency - busy);
@@ -179,7 +192,10 @@ function freeSlots(situation: Situation): number {
   return Math.max(0, concurrency - Math.max(busy, used));
 }
 
-/** Asks for the queues that are not prefetched. Also returns how many more Jobs may be reserved. */
+/**
+ * Plans the requests for queues that are not prefetched. `room` is how many more Jobs may be
+ * reserved after those requests.
+ */
 function planLeases(
   situation: Situation,
   supply: Supply,
@@ -192,7 +208,8 @@ function planLeases(
   for (const queue of leasing) {
     const hasBacklog = queue.report?.state === "backlog";
     if (hasBacklog && ++backlogs > supply.free + MAX_BACKLOGS) continue;
-    // Its limit has room for a free slot, and a lease must not overtake its successors.
+    // The queue can lease for a free slot. Its reserved successors are earlier in the order, so
+    // they are released first.
     const releases = hasBacklog && supply.free > 0 && countSuccessors(queue) > 0;
     if (releases) {
       released.push(queue);
@@ -208,7 +225,10 @@ function planLeases(
   return { asks, released, room };
 }
 
-/** The successors that the queue should hold: its share of the prefetch, and one for each slot. */
+/**
+ * How many successors (Jobs reserved for the queue's own slots) the queue should hold: its share of
+ * the worker's prefetch, and at least one for each of its slots. 0 if it may have none.
+ */
 function successorTarget(situation: Situation, queue: QueueView): number {
   const { pace, concurrency, reserved, now } = situation;
   const mayHaveAny =
@@ -223,7 +243,10 @@ function successorTarget(situation: Situation, queue: QueueView): number {
   return count === 0 ? 0 : Math.max(count, slots);
 }
 
-/** Leases, successors or a probe for a queue that holds `held` successors and lacks `missing`. */
+/**
+ * The request for one queue, or undefined if none is worthwhile. `held` counts the Jobs that are
+ * reserved for the queue's own slots, and `missing` how many more it should have.
+ */
 function askOf(
   { now }: Situation,
   { free, reserving, mayReserve }: Supply,
@@ -239,7 +262,10 @@ function askOf(
   return isWorthAsking ? { queue, mayLease, mayReserve: false, successors } : undefined;
 }
 
-/** Refills the prefetched Jobs, and the free slots that are not asked for as `slots`. */
+/**
+ * Plans the reservations that refill the prefetch buffer, plus one for each free slot that the
+ * claim does not lease a Job for.
+ */
 function planReservations(
   { reserved }: Situation,
   { free, mayReserve, target }: Supply,
@@ -255,11 +281,17 @@ function planReservations(
   return { asks, ahead: asks.length > 0 ? missing : 0 };
 }
 
-/** Whether an exchange can tell, without a free slot, if the queue is at its limit. */
+/**
+ * Whether the queue has a global limit and due Jobs, so that a request for no Jobs (a probe) can
+ * tell whether the limit has room.
+ */
 const isProbed = ({ report }: QueueView): boolean =>
   report?.prefetch === "successors" && (report.state === "full" || report.state === "backlog");
 
-/** A full queue is probed whenever it is due, and one that had room every `PROBE_MS`. */
+/**
+ * Whether to ask if the queue's global limit has room: whenever the queue is due if it was at the
+ * limit, and otherwise every `PROBE_MS`.
+ */
 const isProbeDue = (queue: QueueView, now: number): boolean =>
   isProbed(queue) &&
   queue.asked === 0 &&

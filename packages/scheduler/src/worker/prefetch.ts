@@ -26,14 +26,14 @@ import { releaseSuccessors } from "./successors.ts";
 // shorter one would repeat an attempt that only blocks the event loop. The number of reservations
 // is bounded instead, and with it the Jobs that wait for a blocked or dead worker.
 
-/** An attempt that runs this long is recorded as running. */
+/** A prefetched Job starts without a write. After this long, it is stored as running. */
 const RECORD_MS = 50;
 /** Handlers that never wait for I/O yield to the event loop this often. */
 const SLICE_MS = 4;
 
 interface Batch {
   readonly jobs: readonly ReservedJob[];
-  /** On the monotonic clock. */
+  /** The monotonic time after which the Jobs that have not started are released. */
   readonly startBy: number;
   next: number;
 }
@@ -41,21 +41,30 @@ interface Batch {
 /** The Jobs that a worker has reserved and not yet started. */
 export interface Prefetch {
   size(): number;
-  /** How many more Jobs may be reserved, successors included. Negative above a lowered bound. */
+  /**
+   * How many more Jobs may be reserved, successors included. Negative if the limit was lowered
+   * below the number that is held.
+   */
   room(): number;
-  /** How much more input may be reserved, counting a byte for each character that is held. */
+  /** How many more bytes of input may be reserved. Each character that is held counts as a byte. */
   freeBytes(): number;
-  /** Whether Jobs are reserved, successors included, are being released, or are deferred. */
+  /**
+   * Whether the worker has reserved Jobs, is still writing their release, or has postponed Jobs
+   * that are suspected of a crash.
+   */
   holdsJobs(): boolean;
   readonly track: WorkerState["track"];
   /** How many Jobs the worker should hold now. */
   target(): number;
   add(jobs: readonly ReservedJob[]): void;
-  /** From now on releases reserved Jobs that wait too long, and records long attempts. */
+  /**
+   * Starts a timer that releases reserved Jobs that wait too long, and has long attempts stored as
+   * running.
+   */
   watch(): void;
   /** Starts Jobs in the free slots. */
   fillSlots(): void;
-  /** Releases all Jobs or those that match, successors included. */
+  /** Releases the reserved Jobs that match, or all without a filter. This includes successors. */
   release(matches?: (record: JobRecord) => boolean): void;
   /** Releases all Jobs, and resolves when every write is stored or has failed. */
   stop(): Promise<void>;
@@ -187,9 +196,9 @@ export function createPrefetch(worker: WorkerState): Prefetch {
   };
 }
 
-/** Keeps a slot for each Job while an exchange stores its start. */
+/** Stores reserved Jobs as running, and then starts them. Each holds a slot during the write. */
 async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[]): Promise<void> {
-  // Storing the start of a prefetched Job is part of its pace; an ordinary claim is not.
+  // The write counts towards the attempt's duration, from which the prefetch size is derived.
   const since = worker.clock.elapsed();
   const { pauseMark } = worker;
   let kept = reserved.length;
@@ -202,7 +211,7 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
     const dueAt = worker.runtime.store.now() + currentLeaseMs(worker);
     const next = { ...claimedRecord(worker, before, before.version + 1), dueAt };
     const write = { before, next };
-    // A lock on another Job's row also keeps an exchange from storing this.
+    // The batched write also fails if another Job's row is locked, so retry this write alone.
     const isStored =
       (await new Promise((settle) => worker.write({ write, kind: "other", settle }))) ||
       (await worker.runtime.store.saveJobs([write])).length > 0;
@@ -218,7 +227,10 @@ async function recordAndStart(worker: WorkerState, reserved: readonly JobRecord[
   }
 }
 
-/** Attempts are in the order of their start, so this reads only the old ones. */
+/**
+ * Counts the attempts that have run much longer than the average. `running` is in start order, so
+ * the loop stops at the first recent attempt.
+ */
 function countLongRunning({ running, clock, pace }: WorkerState): number {
   const before = clock.elapsed() - RECORD_MS - pace.meanMs;
   let count = 0;

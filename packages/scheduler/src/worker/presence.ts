@@ -8,7 +8,8 @@ import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 
-// A worker's entry in `workers()`, and the limits and defaults that are in force because of it.
+// Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
+// that its handlers declare.
 
 /** The least time between two reconciliations, however many notifications arrive. */
 const RECONCILE_MS = 250;
@@ -17,7 +18,9 @@ const RECONCILE_MS = 250;
 export interface Presence {
   /** Stores a heartbeat that lasts as long as a lease, and returns when the next one is due. */
   beat(leaseMs?: number, prunes?: boolean): Promise<Instant>;
-  /** Never rejects: after an error the entry expires by itself. */
+  /**
+   * Removes the worker from the list. Never rejects: after an error the entry expires by itself.
+   */
   leave(): Promise<void>;
 }
 
@@ -37,15 +40,15 @@ export function presenceOf(store: Store, worker: Listed): Presence {
 }
 
 /**
- * Stores the limits and defaults of a worker that is about to start. It is listed first, so that an
- * earlier worker that finds them also finds their owner. Returns the function that undoes the
- * listing, for a worker that is not started after all.
+ * Adds a starting worker to `workers()`, and then stores its limits and defaults. In this order, an
+ * older worker that sees the new limits also sees their owner. Returns a function that removes the
+ * entry, in case the worker does not start after all.
  */
 export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["leave"]> {
   const { store, definitions, emit } = runtime;
   if (self.works.length === 0) return async () => undefined;
   const { leave } = presenceOf(store, self);
-  // The first heartbeat repeats a listing that fails.
+  // An error is ignored, because the first heartbeat stores the entry again.
   await saveListing(store, self, self.startedAt, self.leaseMs).catch(() => undefined);
   try {
     await declareHandlers(runtime, self);
@@ -62,7 +65,10 @@ export async function enlist(runtime: Runtime, self: Listed): Promise<Presence["
   return leave;
 }
 
-/** Stores what must be in force before a worker claims the first Job of one of its handlers. */
+/**
+ * Stores the limits and defaults of a worker's handlers, and applies them to existing Jobs where
+ * needed. This must precede the worker's first claim.
+ */
 export async function declareHandlers(runtime: Runtime, self: Listed): Promise<void> {
   await catchUpWithDefinitions(runtime, self.works);
   await runtime.definitions?.declare(runtime.emit, (names) =>
@@ -71,9 +77,9 @@ export async function declareHandlers(runtime: Runtime, self: Listed): Promise<v
 }
 
 /**
- * A pass that stores a worker's limits and defaults again once no later worker has their handler.
- * While the stored ones are its own, it costs one read. It returns the next heartbeat, or else when
- * the listing of a later worker expires.
+ * Returns a periodic task that restores this worker's limits and defaults once no newer worker has
+ * the same handler. It costs one read while nothing differs. The task returns when to run again: at
+ * the next heartbeat, or earlier if a newer worker's entry expires.
  */
 export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instant> {
   const { store, definitions, emit } = runtime;
@@ -87,13 +93,14 @@ export function reconciler(runtime: Runtime, self: Listed): () => Promise<Instan
       nextAt = Math.min(nextAt, until);
       return owned;
     });
-    // Only after a success: a pass that returns early must not end an outage.
+    // Set only after a success. Otherwise the next call would return early without an error, which
+    // the loop would take for the end of an outage.
     ranAt = performance.now();
     return nextAt;
   };
 }
 
-/** A worker contends for its handlers, and for the queues that they are in. */
+/** Finds the handlers and queues among `names` whose limits and defaults this worker may store. */
 async function readOwnership(
   { store, definitions }: Runtime,
   self: Listed,
@@ -103,7 +110,7 @@ async function readOwnership(
     ...worker,
     works: worker.works.flatMap((work) => [work, definitions?.queueOf(work) ?? work]),
   }));
-  // A handler that was registered meanwhile waits for its own `declareHandlers`.
+  // Skip handlers that were registered but are not served yet: `declareHandlers` stores those.
   const served = new Set(self.works);
   const works = names.filter((name) => served.has(name) || !definitions?.handlers.has(name));
   return decideOwnership({ self: { ...self, works }, workers, isStarting, now: store.now() });

@@ -11,33 +11,39 @@ import { EVERY_WORKER } from "../stores/notifications.ts";
 
 /** What a worker knows about one queue. Its times are on the monotonic clock. */
 export interface Queue extends ServedQueue {
-  /** Its attempts that occupy a slot. */
+  /** The number of this queue's attempts that occupy a slot. */
   running: number;
-  /** Its prefetched Jobs that have not started. */
+  /** The number of this queue's prefetched Jobs that have not started. */
   reserved: number;
   readonly successors: Successors;
-  /** The exchanges under way that ask for it. */
+  /** The number of exchanges in flight that claim for this queue. */
   asked: number;
-  /** When a wake-up or a poll makes it due. With a backlog it is always due. */
+  /** When to claim for this queue next. A queue with a backlog is claimed regardless of this. */
   dueAt: number;
   /**
-   * When its next delayed Job is due, on the store's clock, unless a notification or a poll has
-   * come since. A claim that takes nothing after that time has lost a race to another worker.
+   * When the queue's next delayed Job is due, on the store's clock; `Infinity` after a notification
+   * or a poll. An empty claim after this time means that another worker took the Job.
    */
   awaitedAt: Instant;
-  /** Undefined before the first claim. */
+  /** What the last claim found in this queue. Undefined before the first claim. */
   report: QueueReport | undefined;
   reportedAt: number;
-  /** Claims in a row that filled their share. */
+  /** The number of claims in a row that got all the Jobs they could take from this queue. */
   fullClaims: number;
   /** Claims in a row that took nothing although a Job was due. */
   lockedClaims: number;
 }
 
-/** The reserved Jobs that can only start in a slot that the queue already has. */
+/**
+ * The Jobs that are reserved for a queue with a global limit. Each can start only in the slot of an
+ * ended attempt of that queue, so the limit holds.
+ */
 export interface Successors {
   readonly jobs: { readonly job: ReservedJob; readonly startBy: number }[];
-  /** While a request for more is under way: the ended attempts whose slots wait for it. */
+  /**
+   * Set while more successors are being fetched: callbacks of the ended attempts that keep their
+   * slots until the response arrives.
+   */
   awaiting: (() => void)[] | undefined;
   /** How many slots the queue had when its last attempt ended. */
   slots: number;
@@ -45,27 +51,30 @@ export interface Successors {
 }
 
 export interface Queues {
-  /** By name, the least recently served first. */
+  /** The queues by name, the least recently served first. */
   readonly all: Map<string, Queue>;
-  /** By the names of the worker's handlers. */
+  /** The queue of each handler, by the handler's name. */
   readonly ofHandler: Map<string, Queue>;
   readonly clock: Clock;
   readonly rotation: Rotation;
 }
 
-/** A queue as an exchange left it. */
+/** The result of a claim for one queue. */
 export interface Outcome {
   readonly report: QueueReport;
-  /** The Jobs that it gave. */
+  /** The number of Jobs that were claimed or reserved. */
   readonly count: number;
 }
 
-/** Without a rotation: how often a queue in each state is polled. An end sends no notification. */
+/**
+ * The poll interval for a queue in each state, if workers do not take turns at polling. Polls are
+ * needed because the end of an attempt in another process sends no notification.
+ */
 const POLL_MS: Partial<Record<QueueState, number>> = { waiting: 250, full: 250, paused: 2_000 };
 const IDLE_POLL_MS = 10_000;
-/** Queues in one state are together polled at most once in this time. */
+/** The least poll interval per queue in the same state, so that many queues poll less often. */
 const POLL_SPACING_MS = 25;
-/** New Jobs do not unblock a queue, so their notifications wake it at most this often. */
+/** A notification wakes a paused or full queue at most this often: a new Job cannot unblock it. */
 const BLOCKED_WAKE_MS = 250;
 const MAX_LOCKED_DELAY_MS = 50;
 
@@ -86,7 +95,7 @@ export function hasQueues({ all }: Queues, served: readonly ServedQueue[]): bool
   return all.size === served.length && served.every(isSame);
 }
 
-/** Forgets all that is known about the queues, and starts anew with these. */
+/** Replaces the worker's queues with `served`, and discards their counters and reports. */
 export function replaceQueues({ all, ofHandler }: Queues, served: readonly ServedQueue[]): void {
   all.clear();
   for (const queue of served.map(newQueue)) {
@@ -142,11 +151,14 @@ export function isBehind(
   return false;
 }
 
-/** Whether the claim may have left Jobs that others can start, for lack of slots or of a share. */
+/** Whether the claim may have left due Jobs that other workers could start. */
 export const leavesJobs = ({ state, wakes }: QueueReport): boolean =>
   state === "backlog" || (wakes?.includes(EVERY_WORKER) ?? false);
 
-/** Whether the claim with these reports, which has just returned, leaves nothing to look for. */
+/**
+ * Whether the claim that returned these reports has drained its queues, with no delayed Job due
+ * soon, no other claim in flight, and no queue waiting to be claimed.
+ */
 export function isCaughtUp({ all }: Queues, reports: readonly QueueReport[], at: Instant): boolean {
   const isEmpty = ({ state, nextAt }: QueueReport): boolean =>
     state === "drained" && nextAt - at > 2 * POLL_TURN_MS;
@@ -155,7 +167,7 @@ export function isCaughtUp({ all }: Queues, reports: readonly QueueReport[], at:
   return reports.every(isEmpty) && asked === reports.length && !isAwaited;
 }
 
-/** When the first queue that is not due yet will be. */
+/** The earliest future time at which a queue becomes due, or `Infinity`. */
 export function nextDueAt({ all }: Queues, now: number): number {
   let next = Infinity;
   for (const { dueAt } of all.values()) if (dueAt > now && dueAt < next) next = dueAt;
@@ -166,19 +178,24 @@ export function nextDueAt({ all }: Queues, now: number): number {
 export const hasLockedJobs = ({ all }: Queues): boolean =>
   [...all.values()].some(({ lockedClaims }) => lockedClaims > 0);
 
-/** Follows a notification about the Jobs of these handlers, or of any. */
+/**
+ * Makes queues due after a notification about Jobs of `works`, or of any handler if that is
+ * undefined. `ticket` selects the worker whose turn it is to claim.
+ */
 export function notify(queues: Queues, works?: readonly string[], ticket?: number): void {
   const { all, clock, rotation } = queues;
   const now = clock.elapsed();
   rotation.noteTicket(ticket);
   const isForAll = works?.includes(EVERY_WORKER) ?? false;
-  // In a shared queue, the notification may say that another worker has left room.
+  // A queue of several handlers never counts as blocked, because its notification may mean that
+  // another worker has left room under the limit.
   const isBlocked = (queue: Queue): boolean =>
     !isForAll &&
     queue.works === undefined &&
     (queue.report?.state === "paused" || (queue.report?.state === "full" && queue.running > 0));
   const named = works?.flatMap((name) => findQueue(queues, name) ?? []) ?? [...all.values()];
-  // The worker whose turn it is may be at its own limit.
+  // Out of turn, still claim for queues with a per-process limit: the worker whose turn it is may
+  // have reached that limit.
   const woken =
     isForAll || rotation.hasTurn(ticket)
       ? named
@@ -190,7 +207,7 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   }
 }
 
-/** Makes the queues due, in this worker's turn. Many paused ones are each polled less often. */
+/** Makes all queues due for a poll. The more queues are paused, the less often each of those is. */
 export function poll({ all, clock }: Queues): void {
   const isPaused = ({ report }: Queue): boolean => report?.state === "paused";
   const pausedMs = spaced(0, [...all.values()].filter(isPaused).length);
@@ -201,7 +218,7 @@ export function poll({ all, clock }: Queues): void {
   }
 }
 
-/** Marks the queues as asked for. What wakes one from now on counts for the next exchange. */
+/** Marks the queues as being claimed. A wake-up during the claim makes a queue due again. */
 export function beginClaim(asked: readonly Queue[]): void {
   for (const queue of asked) {
     queue.asked += 1;
@@ -217,11 +234,11 @@ export function endClaim(
 ): void {
   const { all, clock, rotation } = queues;
   const now = clock.elapsed();
-  // The queue that got the remainder of an uneven deal goes last.
+  // Sort by Jobs received, so that the queue that got the most is served last next time.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
   for (const { report, count } of inTurn) {
     const queue = all.get(report.name) as Queue;
-    // A queue that the claim did not reach is as it was, unless its limits have changed.
+    // Keep the old report of a queue that the claim skipped, unless its prefetch mode has changed.
     const isUnread = report.state === "skipped" && report.prefetch === queue.report?.prefetch;
     if (!isUnread) queue.report = report;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
@@ -245,8 +262,8 @@ export function endClaim(
     if (state !== "locked") queue.fullClaims = state === "backlog" ? queue.fullClaims + 1 : 0;
     const hasLostRace = count === 0 && queue.awaitedAt <= sentAt;
     if (!hasLostRace) queue.awaitedAt = nextAt;
-    // One worker is enough to wait for a delayed Job: one that polls shortly before, or that got
-    // the previous one.
+    // With peers, only one worker needs a timer for a delayed Job: the one that polls shortly
+    // before it is due, or the one that claimed the previous Job. The others set no timer.
     const leavesTimer =
       rotation.hasPeers() &&
       !report.hasProcessLimit &&

@@ -20,7 +20,7 @@ import { type Rollup, rollupKey } from "../stores/monitor.ts";
 import type { Store } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;
-/** Chart data must not hold up a shutdown for longer. */
+/** The longest that a shutdown waits for the last write of the dashboard's chart data. */
 const LAST_FLUSH_MS = 3_000;
 
 const OUTCOMES = new Map<SchedulerEvent["type"], "succeeded" | "failed" | "retried">([
@@ -36,14 +36,14 @@ interface Minute {
 }
 
 export function createRecorder(store: Store): Recorder {
-  /** By handler, in order of first use. */
+  /** The per-minute statistics that are not stored yet, by handler. */
   const unstored = new Map<string, Minute[]>();
   const tallyAt = (work: string, instant: Instant): Tally => {
     const at = stepStart(instant, RANGES.hour.stepMs);
     const minutes = unstored.get(work) ?? [];
     for (const minute of minutes) if (minute.at === at) return minute.tally;
     const tally = emptyTally();
-    // Bounds the memory of a process that cannot flush.
+    // Keep only the last hour, to bound the memory of a process that cannot reach the store.
     unstored.set(work, [...minutes.slice(-RANGES.hour.count), { work, at, tally }]);
     return tally;
   };
@@ -73,11 +73,12 @@ export function createRecorder(store: Store): Recorder {
   };
 }
 
-/** Flushes periodically, and once more when it stops. */
+/** Stores the recorded chart data periodically, and once more on `stop`. */
 export function startFlushing({ recorder, store, emit, failing }: Runtime): Pick<Loop, "stop"> {
   let hasWarned = false;
   let flushing: Promise<void> | undefined;
-  // Lost chart data is no outage, which would delay the takeover of expired leases.
+  // A failed flush is only a warning. Counted as an outage, it would delay the takeover of expired
+  // leases.
   const warn = (error: Error): void => {
     if (hasWarned || failing.size > 0) return;
     hasWarned = true;

@@ -26,15 +26,16 @@ import { unlockedOf } from "../stores/internal.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Running, WorkerState } from "./state.ts";
 
-/** How long a result is kept for a database that is down or locked. */
+/** How long a worker keeps trying to store a result while the database is down or locked. */
 const OUTAGE_MS = 3_600_000;
 
-/** How long a result waits for the lock of its Job before that is reported. */
+/** How long a result waits for a lock on its Job's row before the wait is reported as an error. */
 const LOCKED_MS = 10_000;
 
 /**
- * Returns the worker's `send`. An event whose Job is locked rejects at once with `locked`, because
- * its batch would otherwise wait for that transaction, and lose the leases of its other Jobs.
+ * Returns a function that stores Job events in batches. An event whose Job is locked rejects at
+ * once with `locked`. Otherwise the whole batch would wait for the lock, and the leases of its
+ * other Jobs could expire.
  */
 export function eventSender(runtime: Runtime): WorkerState["send"] {
   const send = batched(async (events: readonly PendingEvent[]) => {
@@ -53,7 +54,10 @@ export function eventSender(runtime: Runtime): WorkerState["send"] {
   };
 }
 
-/** Stores how an attempt ended with the next exchange. False if it needs `report` instead. */
+/**
+ * Stores how an attempt ended with the worker's next batched round trip. False if that is not
+ * possible or fails: the caller must then use `report`.
+ */
 export function reportInExchange(
   worker: WorkerState,
   attempt: Running,
@@ -88,7 +92,8 @@ export async function report(
   const since = runtime.store.now();
   for (let delayMs = 50; !attempt.isReleased; delayMs = Math.min(delayMs * 2, 2_000)) {
     try {
-      // Ending this lease before its successor has one would let another Job exceed the limit.
+      // The Job that took over this slot runs under this attempt's lease. Ending the lease before
+      // that Job has its own would let the queue exceed its limit.
       if (!isCounted(attempt.successor)) await worker.renew();
       if (!isCounted(attempt.successor)) {
         await sleep(worker.clock, delayMs);
@@ -158,7 +163,7 @@ export async function reportLate(
 }
 
 /**
- * Undoes the claims of Jobs whose work was not done because the process stops: that is no attempt.
+ * Undoes the claims of Jobs that did not run or were interrupted, so that no attempt is counted.
  * Returns whether all of them were released.
  */
 export async function releaseClaims(
@@ -179,7 +184,10 @@ type Facts = Pick<Running, "ending" | "stored" | "abortReason" | "isInterrupted"
 const DEADLINE = { type: "deadlineExceeded", message: "its deadline has passed" };
 const LEASE_LOST = { type: "leaseLost", message: "its lease was lost" };
 
-/** The outcome of an attempt. The stored Job decides, whatever the handler returned or threw. */
+/**
+ * The outcome of an attempt. It follows the stored Job, even if the handler returned or threw
+ * something else.
+ */
 export function attemptResultOf({
   ending,
   stored,
@@ -209,11 +217,14 @@ export function attemptResultOf({
   if (ending?.status === "failed" && ending.message === NOT_COMMITTED) {
     return { outcome: "failed", error: { type: "notCommitted", message: NOT_COMMITTED } };
   }
-  // Otherwise only a deadline that another process has noticed turns a return into a failure.
+  // The handler returned, yet the Job did not succeed: another process has applied its deadline.
   return { outcome: "failed", error: DEADLINE };
 }
 
-/** Whether a lease counts for the attempt that now runs in this successor's slot, if any does. */
+/**
+ * Follows the chain of attempts that took over one slot. Returns false if one of them runs without
+ * a stored lease, and so is not yet counted against the queue's limit.
+ */
 function isCounted(successor: Running | undefined): boolean {
   for (let attempt = successor; attempt !== undefined; attempt = attempt.successor) {
     if (attempt.hasLease) return true;

@@ -7,16 +7,20 @@ import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { ReservedJob } from "../stores/exchange.ts";
 import type { StartingJob, WorkerState } from "./state.ts";
 
-// What can become of a Job that a worker has reserved or claimed, and has not started.
+// Decides whether a reserved or claimed Job may start, and builds the records to start or release
+// it.
 
-/** This bounds the finished Jobs that a crash repeats. */
+/** The most results that may wait to be stored, and so the most finished Jobs a crash repeats. */
 const MAX_UNSTORED = 1_000;
 
 /** Whether so many results wait to be stored that no more Jobs start. */
 export const hasTooManyUnstored = ({ running, busy }: WorkerState): boolean =>
   running.size - busy >= MAX_UNSTORED;
 
-/** The one check before a handler is called, whichever way its Job arrived. */
+/**
+ * Decides whether a claimed or prefetched Job starts, fails at its deadline, or is released because
+ * too little of its lease is left.
+ */
 export function checkStart(
   { record, spec }: StartingJob,
   leaseMs: number,
@@ -27,9 +31,9 @@ export function checkStart(
 }
 
 /**
- * The Job as if it were claimed, or undefined if its start must be stored first: where a lost
- * attempt has to be counted, a schedule or a deadline depends on whether it runs, or it awaits
- * defaults.
+ * Returns a reserved Job in the form in which it can start without a write. Returns undefined if
+ * the start must be stored first: a lost attempt would have to be counted, a schedule or a deadline
+ * depends on the start, or the Job still lacks its handler's defaults.
  */
 export function unrecordedStart(
   worker: WorkerState,
@@ -43,12 +47,12 @@ export function unrecordedStart(
     const spec = JSON.parse(record.spec) as WorkSpec;
     return spec.countsLost || spec.failurePolicy ? undefined : { record, spec };
   } catch {
-    // The recorded start reports why it cannot be read.
+    // Invalid JSON: the Job takes the path with a stored start, which reports the error.
     return undefined;
   }
 }
 
-/** The Job as it runs under its reservation. */
+/** The record of a reserved Job as running in this worker, with its reservation as its lease. */
 export function claimedRecord(
   { id, runtime }: WorkerState,
   reserved: JobRecord,
@@ -65,7 +69,10 @@ export function claimedRecord(
   };
 }
 
-/** The Job keeps its place in the queue. */
+/**
+ * The write that releases a reserved Job. Any write ends a reservation, so only the version
+ * changes, and the Job keeps its place in the queue.
+ */
 export function releaseOf({ record }: Pick<ReservedJob, "record">): JobWrite {
   return { before: record, next: { ...record, version: record.version + 1 } };
 }

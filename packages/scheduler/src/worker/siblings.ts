@@ -4,11 +4,12 @@ import { type InTurn, turns } from "../runtime/turns.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { WorkerState } from "./state.ts";
 
-// `start` and each `runDue` of one scheduler have a worker of their own, and share `perProcess`.
+// One scheduler can have several workers: one for `start`, and one for each call of `runDue`. These
+// siblings share the `perProcess` limits.
 
 interface Siblings {
   readonly workers: Set<WorkerState>;
-  /** Two claims at once could together exceed that limit. */
+  /** Serializes the workers' claims, since two at once could together exceed `perProcess`. */
   readonly inTurn: InTurn;
   /** The pauses that are being stored. */
   readonly pausing: Set<Scope>;
@@ -16,7 +17,7 @@ interface Siblings {
 
 const byRuntime = new WeakMap<Runtime, Siblings>();
 
-/** The workers of this one's scheduler. Each adds and removes itself. */
+/** The state shared by all workers of the same scheduler. Each worker adds and removes itself. */
 export function siblingsOf({ runtime }: WorkerState): Siblings {
   const siblings = byRuntime.get(runtime) ?? {
     workers: new Set(),
@@ -27,7 +28,7 @@ export function siblingsOf({ runtime }: WorkerState): Siblings {
   return siblings;
 }
 
-/** The attempts of a queue that count against its `perProcess`. */
+/** The number of a queue's running attempts that count against its `perProcess` limit. */
 export function runningInProcess(worker: WorkerState, name: string): number {
   const isShared = worker.queues.all.get(name)?.report?.hasProcessLimit ?? true;
   const counted = isShared ? [...siblingsOf(worker).workers] : [worker];

@@ -6,15 +6,18 @@ import { hasTooManyUnstored } from "./reserved-jobs.ts";
 import { siblingsOf } from "./siblings.ts";
 import type { WorkerState } from "./state.ts";
 
-/** Exchanges under way at once, on a database that can run several. */
+/** The most concurrent exchanges of one worker, on a database that allows several writers. */
 const MAX_IN_FLIGHT = 3;
 
 interface Cycle extends Pick<Situation, "pending" | "inFlight" | "now"> {
-  /** False while claims rest after a failure. */
+  /** False during the delay that follows a failed exchange. */
   readonly mayClaim: boolean;
 }
 
-/** Reads what `nextPlan` needs. Lists and queues are not copied, so it is valid for one plan. */
+/**
+ * The snapshot of a worker for `nextPlan`. It shares the worker's lists and queues, so it is valid
+ * for one call only.
+ */
 export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycle): Situation {
   const { pending, inFlight, now } = cycle;
   const mayClaim = cycle.mayClaim && isReadyToClaim(worker, inFlight);
@@ -42,7 +45,8 @@ export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycl
 }
 
 function isReadyToClaim(worker: WorkerState, inFlight: readonly Plan[]): boolean {
-  // The methods of a caller's own store claim for all queues, so two calls could exceed a limit.
+  // A custom store without `exchange` claims for all queues in each call, so two concurrent claims
+  // could exceed a limit.
   const isSerial = ownExchange(worker.runtime.store) === undefined;
   return (
     worker.isListed &&
@@ -52,7 +56,7 @@ function isReadyToClaim(worker: WorkerState, inFlight: readonly Plan[]): boolean
   );
 }
 
-/** A claim must not overtake a pause that this process is storing. */
+/** The due queues, except those for which this process is still storing a pause. */
 function claimableQueues(worker: WorkerState, now: number): readonly Queue[] {
   const due = dueQueues(worker.queues, now);
   const { pausing } = siblingsOf(worker);

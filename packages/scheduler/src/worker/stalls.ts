@@ -3,19 +3,19 @@ import type { WorkerState } from "./state.ts";
 
 /** After how many leases without a free slot a worker counts as stalled. */
 const STALL_LEASES = 10;
-/** How long claims may find due Jobs without starting one, unless a lease is shorter. */
+/** How long claims may find due Jobs and start none before a warning; at most one lease. */
 const STARVED_MS = 10_000;
 
 /**
- * Follows a claim, of which `late` Jobs arrived too late to start. Reports once when the worker has
- * room and due Jobs, and still starts none.
+ * Called after each claim. Emits `worker.stalled` once if the worker has free slots and due Jobs,
+ * but keeps starting none. `late` counts the Jobs that arrived with too little of their lease left.
  */
 export function noteClaim(worker: WorkerState, late: number, now: number): void {
   const { runtime, queues, leaseMs } = worker;
   const locked = [...queues.all.values()].filter(({ lockedClaims }) => lockedClaims > 0);
-  // After an outage, expired reservations are left alone on purpose.
+  // Locked Jobs are no stall after an outage, when claims skip expired reservations on purpose.
   if (late === 0 && (locked.length === 0 || followsOutage(worker))) {
-    // Late Jobs return to their queues, so only an empty claim of those ends the starvation.
+    // Jobs that arrived late were put back, so that stall ends only when no queue is due.
     if (!worker.starvation?.isLate || [...queues.all.values()].every(({ dueAt }) => dueAt > now)) {
       worker.starvation = undefined;
     }
@@ -38,7 +38,10 @@ export function noteClaim(worker: WorkerState, late: number, now: number): void 
   runtime.emit({ type: "worker.stalled", at: runtime.store.now(), message });
 }
 
-/** A pass that reports once when handlers hold every slot for long while Jobs are waiting. */
+/**
+ * Returns a periodic task that emits `worker.stalled` once if handlers hold every slot for a long
+ * time while Jobs are waiting.
+ */
 export function stallWatcher(worker: WorkerState): () => Promise<number> {
   const { runtime, leaseMs } = worker;
   const { store, emit } = runtime;

@@ -24,16 +24,16 @@ export function expiryOfClaim(record: JobRecord, at: Instant): PendingEvent {
 
 interface Claim {
   readonly freeSlots: () => void;
-  /** The worker's, from before the claim was sent. */
+  /** The worker's position in its list of pauses before the claim, to detect later pauses. */
   readonly pauseMark: PauseMark;
-  /** When the slots were occupied, if that was earlier. */
+  /** When the slots were taken, on the monotonic clock. The default is when each Job starts. */
   readonly since?: number;
 }
 
 /**
- * Starts leased Jobs in the slots that `freeSlots` frees just before. Those that have no slot, or
- * were paused meanwhile, are released. Returns how many were released because too little of their
- * lease was left.
+ * Starts leased Jobs, after calling `freeSlots` to free the slots that were held for them. A Job
+ * that gets no slot, or was paused meanwhile, is released. Returns how many Jobs were released
+ * because too little of their lease was left.
  */
 export async function startLeased(
   worker: WorkerState,
@@ -48,7 +48,8 @@ export async function startLeased(
   const expired: PendingEvent[] = [];
   const released: { readonly record: JobRecord }[] = [];
   let late = 0;
-  // Another claim may have started a suspect meanwhile.
+  // Check again here: during the awaits above, another claim may have started a Job that must run
+  // in isolation.
   const isAdmitted = ({ record, state }: ClaimedJob): boolean =>
     !isPausedSince(worker, pauseMark, record) &&
     !worker.isStopped &&
@@ -80,7 +81,7 @@ export async function startLeased(
   try {
     if (expired.length + released.length > 0) await undoClaims(worker, expired, released);
   } finally {
-    // Not awaited: it may wait for results that only the next exchange stores.
+    // Not awaited, because the suspect may wait for results that only the next exchange stores.
     if (suspect !== undefined) worker.track(startOrRelease(worker, suspect));
   }
   return late;
@@ -109,7 +110,10 @@ async function undoClaims(
   for (const { record } of [...expired, ...released]) worker.wakeQueue(record.work);
 }
 
-/** A Job that was cancelled or timed out since its claim keeps its lease until its attempt ends. */
+/**
+ * Ends the attempts of claimed Jobs that were cancelled or timed out before their handlers started.
+ * Such a Job would otherwise keep its lease.
+ */
 async function endStopping(runtime: Runtime, claimed: readonly JobRecord[]): Promise<void> {
   const known = byKeyText(claimed);
   const stopping = (await runtime.store.loadJobs(claimed)).filter((record) => {

@@ -14,19 +14,27 @@ import type { Queue, Queues } from "./queues.ts";
 export interface WorkerOptions {
   /** The name under which this process claims. */
   readonly id: string;
-  /** On the store's clock. */
+  /** When the worker started, on the store's clock. */
   readonly startedAt: Instant;
   readonly handlers: ReadonlyMap<string, Handler>;
-  /** The handlers that it serves. One that is registered later joins them once it is declared. */
+  /**
+   * The names of the handlers that the worker claims for. A handler that is registered later is
+   * added once its limits and defaults are stored.
+   */
   readonly works: readonly string[];
   readonly concurrency: number;
   /** After how long without a heartbeat this process counts as dead. */
   readonly leaseMs: number;
   /** How long a handler may take to end after its signal is aborted. */
   readonly graceMs: number;
-  /** The option of `start`. False also keeps each slot until its result is stored. */
+  /**
+   * The `prefetch` option of `start`. With false, an attempt also keeps its slot until its result
+   * is stored.
+   */
   readonly prefetch: boolean | number;
-  /** Whether it gets the store's notifications, and so can take turns with others. */
+  /**
+   * Whether the worker gets the store's notifications, and so can take turns with other workers.
+   */
   readonly isNotified?: boolean;
   readonly clock: Clock;
 }
@@ -43,9 +51,12 @@ export interface StartingJob {
 /** A write that waits for the next exchange. */
 export interface PendingWrite {
   readonly write: JobWrite;
-  /** `handover` is an end whose slot a successor has taken. */
+  /**
+   * `end` is the result of an attempt, and `handover` the result of an attempt whose slot the next
+   * reserved Job has already taken.
+   */
   readonly kind: "end" | "handover" | "other";
-  /** Gets false after a conflict or an error. */
+  /** Called with whether the write was stored: false after a version conflict or an error. */
   readonly settle: (isStored: boolean) => void;
 }
 
@@ -58,36 +69,47 @@ export interface Running {
   abortReason: Error | undefined;
   readonly startedAt: number;
   leaseEndsAt: number;
-  /** Until then no other Job that is suspected of a crash starts in this process. */
+  /** If this Job is suspected of crashing workers: until when no other such Job starts here. */
   readonly isolatedUntil: number;
   /** Set when the handler has ended or is abandoned. */
   ending: AttemptEnding | undefined;
   endedAt: number | undefined;
-  /** The Job after the store has accepted that ending. */
+  /** The Job's record once the attempt's result is stored. */
   stored: JobRecord | undefined;
-  /** False while it runs under a reservation, and the store shows its Job as pending. */
+  /** False while a prefetched Job runs without a stored start, so the store shows it as pending. */
   isRecorded: boolean;
   cancelDeadline: Cancel | undefined;
   cancelGrace: Cancel | undefined;
-  /** Set while it runs alone. Lets other Jobs start again. */
+  /**
+   * Set while this attempt runs alone in the worker, because its Job is suspected of freezing
+   * workers. Calling it lets the worker start other Jobs again.
+   */
   endIsolation?: (() => void) | undefined;
   /** Why the handler is abandoned if it outlasts the grace period. */
   abandonFor: "cancelled" | "deadline" | "takenOver" | undefined;
   /** The lease was lost or the process stops, so a failure of the handler does not count. */
   isInterrupted: boolean;
-  /** True until it ends, and after that while successors for its slot are on their way. */
+  /**
+   * Whether the attempt occupies a slot. It can keep the slot after its handler has ended, while
+   * `onError` runs or the queue's next Jobs are being fetched.
+   */
   hasSlot: boolean;
-  /** The attempt that took over its slot. It runs under this lease until it has its own. */
+  /**
+   * The attempt that took over this slot. It runs under this attempt's lease until it has its own.
+   */
   successor: Running | undefined;
-  /** The store has confirmed its lease. */
+  /** Whether the store has confirmed a lease for this attempt. */
   hasLease: boolean;
   /** The stopping process has released the Job: the handler's result no longer counts. */
   isReleased: boolean;
-  /** It has ended, but keeps its slot and lease until `onError` returns. */
+  /** The handler has ended, but the attempt keeps its slot and lease until `onError` returns. */
   awaitsHook: boolean;
 }
 
-/** A point in the pauses that a worker has learned of. It leads to all later ones. */
+/**
+ * A position in the linked list of pauses that a worker has learned of. Following `next` gives
+ * every later pause.
+ */
 export interface PauseMark {
   next?: { readonly scope: Scope; readonly mark: PauseMark };
 }
@@ -100,11 +122,11 @@ export interface WorkerState extends WorkerOptions {
   readonly successHooks: Set<Promise<void>>;
   readonly running: TransientSet<Running>;
   readonly queues: Queues;
-  /** Sends events that no exchange can carry, in one batch with others of the same time. */
+  /** Stores a Job event outside the worker's exchanges. Concurrent calls share one batch. */
   readonly send: (event: PendingEvent) => Promise<Sent | undefined>;
   /** Stores a write with the next exchange. */
   readonly write: (pending: PendingWrite) => void;
-  /** Asks for the queue again. */
+  /** Makes the queue of this name or handler due, so that the next exchange claims for it. */
   readonly wakeQueue: (name: string) => void;
   readonly onFreeSlot: () => void;
   readonly onStored: () => void;
@@ -114,7 +136,7 @@ export interface WorkerState extends WorkerOptions {
   countStarted: number;
   /** When the store or the event loop was last unavailable for long enough to endanger leases. */
   outageAt: number;
-  /** Keeps `stop()` waiting for a write about reserved Jobs, and warns if it fails. */
+  /** Registers a background write of reserved Jobs: `stop()` waits for it, and a failure warns. */
   readonly track: (write: Promise<unknown>) => void;
   /** Releases the prefetched Jobs and the successors that match. */
   readonly releaseReserved: (matches: (record: JobRecord) => boolean) => void;
@@ -127,25 +149,31 @@ export interface WorkerState extends WorkerOptions {
   prefetch: boolean | number;
   /** Slots in use, including those reserved for a claim in progress. */
   busy: number;
-  /** Free slots that prefetched Jobs leave to queues that need leases. */
+  /** The number of free slots that prefetched Jobs must leave to queues that cannot prefetch. */
   withheld: number;
   /** The due queues that wait for a slot. */
   contenders: readonly Queue[];
-  /** Successors that have started, and get their leases with the next exchange. */
+  /** Jobs that have started in an ended attempt's slot, and get leases with the next exchange. */
   readonly startedSuccessors: Running[];
-  /** `start()` waits for the worker to be listed, and no handler may run before that. */
+  /**
+   * True once the first write of this worker's entry in `workers()` has settled. Nothing is claimed
+   * earlier, so that no handler runs while `start()` waits for that write.
+   */
   isListed: boolean;
   isStopped: boolean;
   /** When an attempt last started. */
   progressAt: number;
   /** Since when claims have found due Jobs without starting one. */
   starvation: { readonly since: number; readonly isLate: boolean; isReported: boolean } | undefined;
-  /** A suspect runs alone or is about to, so nothing else is claimed or started. */
+  /**
+   * True while a Job that may freeze the worker runs alone or is about to. No other Job is claimed
+   * or started meanwhile.
+   */
   isExclusive?: boolean;
-  /** When the suspects that this worker has put back are all due again. */
+  /** By when all Jobs that this worker has postponed as crash suspects are due again. */
   suspectsDueAt?: number;
   /** When the event loop was last seen running. */
   tickAt: number;
-  /** Added to leases after the event loop was blocked. */
+  /** After the event loop was blocked, `ms` is added to each lease until the time `until`. */
   extension: { readonly ms: number; readonly until: number };
 }

@@ -11,10 +11,13 @@ import type { Running, StartingJob, WorkerState } from "./state.ts";
 // holds because the lease of that attempt counts until one transaction both ends it and gives the
 // successor a lease.
 
-/** How long a queue gets no successors after one that could not start without a stored start. */
+/** How long a queue reserves no successors after it got one whose start must be stored first. */
 const REST_MS = 1_000;
 
-/** Adds what an exchange has reserved, or releases all if the queue may have none any more. */
+/**
+ * Adds newly reserved Jobs to the queue's successors. Releases them all if the worker has stopped,
+ * or the queue's limits no longer allow successors.
+ */
 export function addSuccessors(
   worker: WorkerState,
   queue: Queue,
@@ -26,7 +29,10 @@ export function addSuccessors(
   if (worker.isStopped || queue.report?.prefetch !== "successors") releaseSuccessors(worker, queue);
 }
 
-/** Whether the attempt has a lease that is certain to count until its end is stored. */
+/**
+ * Whether the next Job may start in this attempt's slot, under its lease. That lease must be
+ * certain to count against the queue's limit until the attempt's result is stored.
+ */
 export function mayHandOver(worker: WorkerState, attempt: Running, ending: AttemptEnding): boolean {
   const { abortReason, record, leaseEndsAt } = attempt;
   return (
@@ -35,7 +41,10 @@ export function mayHandOver(worker: WorkerState, attempt: Running, ending: Attem
   );
 }
 
-/** The Job to start in a slot of the queue. If the first cannot start, all are released. */
+/**
+ * Takes the next reserved Job to start in a slot that the queue has just freed. If that Job cannot
+ * start, all of the queue's successors are released.
+ */
 export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | undefined {
   const [first] = queue.successors.jobs;
   if (first === undefined) return undefined;
@@ -57,7 +66,10 @@ export function takeSuccessor(worker: WorkerState, queue: Queue): StartingJob | 
   return job;
 }
 
-/** Returns them to the queue with the next exchange, which then finds them in their places. */
+/**
+ * Releases the queue's reserved successors with the next exchange. They keep their places in the
+ * queue, so that same exchange can claim them.
+ */
 export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
   const released = queue.successors.jobs.splice(0);
   if (released.length === 0) return;
@@ -71,6 +83,9 @@ export function releaseSuccessors(worker: WorkerState, queue: Queue): void {
   worker.wakeQueue(queue.name);
 }
 
-/** Queues take turns for slots, so none keeps its own while another waits. */
+/**
+ * Whether another queue waits for a slot. If so, `queue` must not pass its slots on to its own next
+ * Jobs.
+ */
 export const isSlotWanted = (contenders: readonly Queue[], queue: Queue): boolean =>
   contenders.some((other) => other !== queue);

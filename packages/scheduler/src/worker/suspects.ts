@@ -15,15 +15,16 @@ import { releaseClaims } from "./report.ts";
 import { checkStart } from "./reserved-jobs.ts";
 import type { ClaimedJob, Running, WorkerState } from "./state.ts";
 
-// Jobs that may have crashed or frozen a worker run apart, so that only the culprit fails.
+// A suspect is a Job that may have crashed or frozen a worker. Suspects run in isolation, so that
+// only the Job that causes the problem fails.
 
 const MIN_DELAY_MS = 500;
 const MAX_DELAY_MS = 30_000;
 
 /**
- * The claimed Jobs that may start. A process runs one suspect of a crash at a time, so that a Job
- * that kills its process does not take the same neighbours with it on every retry. Other suspects
- * are released before anything starts, and are charged nothing.
+ * Returns the claimed Jobs that may start, and postpones the rest without counting an attempt. A
+ * process runs only one Job that is suspected of a crash at a time, so that the real cause does not
+ * take the same other Jobs down on every retry.
  */
 export async function deferSuspects(
   worker: WorkerState,
@@ -42,7 +43,7 @@ export async function deferSuspects(
   const delayMs = Math.min(Math.max(elapsedMs, MIN_DELAY_MS), MAX_DELAY_MS);
   const writes = Array.from(deferred, ({ record }) => ({
     before: record,
-    // Spread out, so that one is due soon after the current suspect ends.
+    // Jitter spreads the postponed Jobs, so that one is due soon after the running suspect ends.
     next: withoutClaim(record, store.now() + Math.round(delayMs * (0.5 + worker.clock.random()))),
   }));
   worker.suspectsDueAt = now + 2 * delayMs;
@@ -50,15 +51,15 @@ export async function deferSuspects(
   return claimed.filter((job) => !deferred.has(job));
 }
 
-/** The suspect that keeps other suspects from starting here. */
+/** The running attempt that is suspected of a crash, and so keeps other suspects from starting. */
 export function isolatedAttempt({ running, clock }: WorkerState): Running | undefined {
   return [...running].find(({ isolatedUntil }) => isolatedUntil > clock.elapsed());
 }
 
 /**
- * Starts a Job that may freeze its worker, after storing its timeout. The caller has made the
- * worker exclusive, which ends here or, if the Job runs alone, when its result is stored. Returns
- * false if the Job must be released instead.
+ * Starts a Job that may freeze its worker, after storing its timeout for other processes to
+ * enforce. The caller has set `worker.isExclusive`. That is cleared on return or, if the Job runs
+ * alone, when its isolation ends. Returns false if the caller must release the Job.
  */
 export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promise<boolean> {
   const { runtime, clock, leaseMs } = worker;
@@ -73,7 +74,7 @@ export async function startSuspect(worker: WorkerState, job: ClaimedJob): Promis
     const isAccountable = !runsAlone || isRepeated || isIdle(worker);
     const { record: before } = job;
     const now = runtime.store.now();
-    // The wait uses up neither its timeout nor its lease.
+    // Renew the claim, so that the wait for other attempts uses up neither timeout nor lease.
     const dueAt = now + currentLeaseMs(worker);
     const renewed = { ...before, version: before.version + 1, claimedAt: now, dueAt };
     const record = isAccountable ? withStoredTimeout(renewed) : renewed;
@@ -110,14 +111,14 @@ const DRAIN_POLL_MS = 20;
 const isIdle = ({ running, busy }: WorkerState): boolean => running.size + busy === 0;
 
 /**
- * Waits for claims under way and for attempts that began less than a third of a lease ago, which is
- * as long as any claim may take. Returns false if the Job was paused meanwhile.
+ * Lets the worker drain before a Job runs alone: waits for claims in flight and recently started
+ * attempts, for at most a third of a lease. Returns false if the Job was paused meanwhile.
  */
 async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean> {
   const { runtime, clock, running, leaseMs } = worker;
   const { flow } = partsOf(runtime.store);
   const queue = queueDirectory(await flow.handlers()).find(record.work);
-  // A rate limit has counted this start at the claim.
+  // Do not delay a rate-limited Job, because the limit counted its start at the claim.
   if (JSON.parse(queue.limits ?? "{}").rateLimit !== undefined) return true;
   const beganAt = clock.elapsed();
   const isRecent = (at: number): boolean => clock.elapsed() - at < leaseMs / 3;

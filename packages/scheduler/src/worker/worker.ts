@@ -39,14 +39,19 @@ export interface Worker {
     readonly concurrency?: number | undefined;
     readonly prefetch?: boolean | number | undefined;
   }): void;
-  /** Follows a notification about the Jobs of these handlers, or of any. */
+  /** Handles a notification about Jobs of `works`, or of any handler if that is undefined. */
   wake(works?: readonly string[], ticket?: number): void;
   readonly rotation: Rotation;
-  /** A pass that follows other workers' declarations, and serves newly registered handlers. */
+  /**
+   * Starts serving newly registered handlers, and reconciles the stored limits and defaults with
+   * other workers. Returns when to run again.
+   */
   reconcile(): Promise<Instant>;
   /** Renews the leases now, which also finds cancelled Jobs. */
   renewSoon(): void;
-  /** Resolves when `workers()` lists this one, or the first attempt to store that has failed. */
+  /**
+   * Resolves when this worker appears in `workers()`, or the first write of its entry has failed.
+   */
   readonly listed: Promise<unknown>;
   /** Resolves when nothing runs here and no Job may start. Rejects if a claim fails. */
   idle(): Promise<void>;
@@ -55,8 +60,8 @@ export interface Worker {
   countStarted(): number;
   isStopped(): boolean;
   /**
-   * Claims nothing more, lets handlers run for `drainMs`, then aborts them. Of several calls, the
-   * one whose time is up first decides.
+   * Stops claiming, lets handlers run for `drainMs`, and then aborts them. With several calls, the
+   * earliest deadline applies.
    */
   stop(drainMs: number): Promise<void>;
 }
@@ -93,7 +98,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
       exchanger.wake();
     },
     onFreeSlot() {
-      // First, so that the next exchange is under way while prefetched Jobs run.
+      // Wake the exchanger first, so that its round trip overlaps with the prefetched Jobs.
       exchanger.wake();
       prefetch.fillSlots();
     },
@@ -136,7 +141,8 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
     presence.beat(currentLeaseMs(worker), rotation.hasUpkeepTurn());
   const beats = startLoop(runtime, () => listed.then(beat), clock);
   const rollups = startFlushing(runtime);
-  // A reclaim skips the rows that another is writing, so `idle` must not overtake the loop's.
+  // Reclaims run one at a time. A reclaim skips locked rows, so `idle` could otherwise miss the
+  // Jobs that the background reclaim is writing.
   const inTurn = turns();
   const reclaim = reclaimer(worker);
   const watchers = [
@@ -147,7 +153,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const renewals = startLoop(runtime, () => renewLeases(worker), clock);
   const timers = [
     every(clock, options.leaseMs / 3, renewals.wake),
-    // The store may be so slow that no renewal fails before the lease ends.
+    // Check leases on a timer too: on a slow store, a renewal can hang until the lease has expired.
     every(clock, options.leaseMs / CHECKS_PER_LEASE, () => abortExpired(worker)),
   ];
   const reconcile = reconciler(runtime, worker);
@@ -241,7 +247,10 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   };
 }
 
-/** Returns a check that warns of each `perProcess` above the slots, once until either changes. */
+/**
+ * Returns a function that warns of each `perProcess` limit above the worker's concurrency. A
+ * warning is repeated only after one of the two numbers changes.
+ */
 function limitChecker(worker: WorkerState): () => void {
   const { definitions, emit, store } = worker.runtime;
   let warned: ReadonlySet<string> = new Set();
@@ -265,14 +274,19 @@ function limitChecker(worker: WorkerState): () => void {
   };
 }
 
-/** When `idle` asks again for a Job that is due, but locked, reserved or left to others. */
+/**
+ * How long `idle` waits to claim again if a due Job is locked, reserved or left to other workers.
+ */
 const LOCKED_MS = 50;
 const WOKEN_GROUPS = 200;
-/** Waking groups gets one part in this many of the time. */
+/** The pause between checks of groups is this many times the duration of the last check. */
 const WAKE_SHARE = 200;
 const MIN_WAKE_INTERVAL_MS = 5_000;
 
-/** A pass that checks a page of groups for one that has lost its turn. */
+/**
+ * Returns a periodic task that checks a page of groups with due Jobs, and puts back any that has
+ * dropped out of its queue's round robin.
+ */
 function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
   const { runtime, clock } = worker;
   const first: Scope = { work: "", groupKey: "" };
@@ -288,7 +302,7 @@ function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
     for (const { work } of woken) worker.wakeQueue(work);
     const waitMs = Math.max((clock.elapsed() - began) * WAKE_SHARE, MIN_WAKE_INTERVAL_MS);
     notBefore = began + Math.min(waitMs, 60 * MIN_WAKE_INTERVAL_MS);
-    // A sweep that has begun is finished, and the next waits for this worker's turn.
+    // Keep going until the last page. The next sweep then waits for this worker's turn at upkeep.
     const waitsForTurn = after === first && worker.queues.rotation.isShared;
     return waitsForTurn ? undefined : now() + MIN_WAKE_INTERVAL_MS;
   };
