@@ -6,24 +6,28 @@ import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
 
-// Each attempt reads and writes its Job's history. So that this costs the same however many came
-// before, the older ones move to entries of `JobDataStore`, which are written once.
+// Each attempt reads and writes its Job's whole history. To keep that cost constant, older attempts
+// are archived in entries of `JobDataStore`, which are written once.
 
-/** Older attempts are archived once a history has this many. */
+/** Older attempts are archived once a Job's history has this many attempts. */
 const MAX_IN_HISTORY = 50;
 
-/** Whether the next write should archive attempts. A remote worker finds its tasks by index. */
+/**
+ * Whether the next write should archive old attempts. Only leased Jobs are archived, because a
+ * remote worker finds its tasks by their index in the history.
+ */
 export const hasLongHistory = (job: JobRecord, state: WorkState): boolean =>
   state.tasks.length >= MAX_IN_HISTORY && isLeased(job);
 
 /**
- * Stores the older attempts of a Job, and returns the write without them. If that write is lost,
- * the next one replaces the entry, which is named after its first attempt.
+ * Archives the older attempts of a Job, and returns `write` without them in its history. It is safe
+ * to repeat if `write` is lost: the entry is named after its first attempt, and is replaced.
  */
 export async function archiveAttempts(store: Store, write: JobWrite): Promise<JobWrite> {
   const { before, next } = write;
   if (next?.history === undefined) return write;
-  // Every write of this version of the Job archives the same attempts.
+  // Keep the attempts that this write adds as well, so that all writes based on one version of the
+  // Job archive the same attempts.
   const added = readJob(next).tasks.length - readJob(before).tasks.length;
   const { state, tasks } = archiveTasks(readJob(next), KEPT_MESSAGES + added);
   const name = String(tasks[0]?.restartCount);

@@ -1,13 +1,13 @@
 import type { WorkSpec } from "../model/job-state.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
 
-/** The handlers that each scheduler has warned of. */
+/** For each scheduler, the handlers whose unused backoff it has already warned of. */
 const reported = /* @__PURE__ */ new WeakMap<Definitions, Set<string>>();
 
 /**
- * Warns, once for each handler, of a Job or template that has a backoff but can never wait for it:
- * only a counted retry does. `merged` includes the defaults of the handler. A `backoffLimit` of 0
- * is deliberate, because it overrides a shared policy.
+ * Warns, once per handler, of a Job or template that has a `backoff` but no `backoffLimit`, and so
+ * is never retried. `merged` includes the handler's defaults. An explicit limit of 0 is taken as
+ * deliberate, since it can override a shared policy.
  */
 export function warnOfUnusedBackoff(
   { definitions, emit, store }: Runtime,
@@ -15,7 +15,7 @@ export function warnOfUnusedBackoff(
 ): void {
   const { work, backoff, backoffLimit } = merged;
   if (backoffLimit !== undefined || backoff === undefined || backoff.kind === "None") return;
-  // The defaults of a handler that no worker has declared yet may still bring a limit.
+  // No warning yet if no worker has declared the handler: its defaults may include a limit.
   if (definitions === undefined || definitions.awaitsDefaults(merged) !== undefined) return;
   const works = reported.get(definitions) ?? new Set();
   if (works.has(work)) return;

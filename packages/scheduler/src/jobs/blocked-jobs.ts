@@ -14,10 +14,13 @@ import { endOf, type PendingEvent, sendEvents } from "./transitions.ts";
 
 type Decision = ReturnType<typeof decideDependencies>;
 
-/** The outcome that lists the dependencies which had not succeeded when one failed the Job. */
+/** The name of the stored entry that lists a Job's unmet dependencies when one of them fails it. */
 const UNMET = "dependencies";
 
-/** What is known of a waiting Job's dependencies. Those that have no row any more are met. */
+/**
+ * Decides from its dependencies whether a blocked Job waits, starts, fails or is cancelled. A
+ * dependency whose edge was deleted counts as met.
+ */
 export async function decideForJob(store: Store, job: JobRecord): Promise<Decision> {
   return decide(job, await partsOf(store).jobData.dependencies([job]));
 }
@@ -29,8 +32,9 @@ const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
   );
 
 /**
- * Unblocks, fails or cancels those of the Jobs whose wait is over. Edges are deleted last, so it is
- * safe to repeat after a crash. Returns the keys of the Jobs that changed meanwhile.
+ * Unblocks, fails or cancels each of the Jobs whose dependencies have decided it. Dependency edges
+ * are deleted last, so it is safe to repeat after a crash. Returns the keys of the Jobs whose write
+ * had a version conflict.
  */
 export async function decideBlocked(
   runtime: Runtime,
@@ -74,11 +78,14 @@ export async function decideBlocked(
   return conflicts;
 }
 
-/** A failed dependency can still be retried. */
+/** Whether the dependency's status can never change. `failed` can, because of a manual retry. */
 const isFinal = ({ status }: EdgeState): boolean =>
   status === "succeeded" || status === "cancelled" || status === "expired";
 
-/** The edges that a failed Job needs again for a retry: none, unless a dependency has failed it. */
+/**
+ * The dependency edges to restore when a failed Job is retried. Empty unless the Job failed because
+ * of a dependency.
+ */
 export async function unmetDependencies(store: Store, record: JobRecord): Promise<readonly Edge[]> {
   if (factsOf(record).onDependencyFailure !== "Fail") return [];
   const state = readJob(record);

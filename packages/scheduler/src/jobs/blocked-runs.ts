@@ -14,15 +14,18 @@ import type { JobRecord, JobWrite, ScheduleChange, ScheduleFacts } from "../mode
 import { historyText } from "../model/writes.ts";
 import type { Store } from "../stores/store.ts";
 
-// A backfill, rerun or retry that may not overlap is stored as blocked. Each decision of its
-// schedule unblocks as many as the policy allows.
+// A backfill, rerun or retry that must not overlap other runs of its schedule is stored as blocked.
+// Each decision of the schedule unblocks as many runs as its concurrency policy allows.
 
 export const isActiveRequestedRun = (run: JobRecord): boolean =>
   isActive(run) && (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
 
 const wasReopened = (run: JobRecord): boolean => storedState(run).job?.budget !== undefined;
 
-/** A decision under the policy that holds beside a backfill or rerun. The spec stays as it is. */
+/**
+ * Calls `decideSchedule` with the concurrency policy that applies while a backfill or rerun is
+ * active. The returned schedule keeps its own policy.
+ */
 export function decideBesideRequestedRun(
   ...[schedule, active, options]: Parameters<typeof decideSchedule>
 ): Decision {
@@ -36,7 +39,10 @@ export function decideBesideRequestedRun(
   return { ...decision, schedule: { ...decision.schedule, spec } };
 }
 
-/** Nothing is decided while all schedules are suspended, so the end of a run unblocks the next. */
+/**
+ * While all schedules are suspended, unblocks the next runs of the schedules whose runs these
+ * writes have ended. Schedule decisions normally do that, but none are made during a suspension.
+ */
 export async function unblockDuringPause(store: Store, writes: readonly JobWrite[]): Promise<void> {
   const uids = new Set(
     writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || []),
@@ -55,7 +61,8 @@ export async function unblockDuringPause(store: Store, writes: readonly JobWrite
       }));
       continue;
     }
-    // Only the edit that `sync` uses reaches a removed schedule. No schedule has an empty owner.
+    // The schedule was removed, and only `editSchedules` can edit a removed one. The empty owner
+    // matches no schedule, so only the named one is loaded.
     for (const { namespace, name } of await store.listSchedules({
       uid,
       isRemoved: true,
@@ -79,7 +86,10 @@ export function unblockUndecided(
   return unblockRuns(schedule, runs.filter(isBlocked), { active, now });
 }
 
-/** A schedule's new `jobs`, blocked as far as its policy requires beside its existing `runs`. */
+/**
+ * Returns a schedule's new `jobs`, with those marked as blocked that its concurrency policy does
+ * not allow beside the existing `runs`.
+ */
 export function blockRuns(
   { spec }: ScheduleState,
   { jobs, runs }: { readonly jobs: readonly JobRecord[]; readonly runs: readonly JobRecord[] },
@@ -89,7 +99,10 @@ export function blockRuns(
   return jobs.map((job, i) => (i < count ? job : asBlocked(job)));
 }
 
-/** The writes that unblock the first of the `blocked` runs, as far as `active` others allow it. */
+/**
+ * The writes that unblock as many of the first `blocked` runs as the concurrency policy allows
+ * beside `active` other runs.
+ */
 export function unblockRuns(
   { spec }: ScheduleState,
   blocked: readonly JobRecord[],
@@ -99,7 +112,9 @@ export function unblockRuns(
   return blocked.slice(0, count).map((record) => unblock(record, now));
 }
 
-/** The state is recreated, so that the time spent blocked does not count towards a deadline. */
+/**
+ * The write that unblocks a Job. Its deadline restarts, so the time spent blocked does not count.
+ */
 export function unblock(before: JobRecord, now: Instant): JobWrite {
   const createdAt = deadlineStartAt(startTimesOf(before), now);
   const fresh = readJob({ ...before, createdAt: now });

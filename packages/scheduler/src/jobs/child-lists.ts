@@ -1,4 +1,5 @@
-// A parent builds its list of children again in each run, and pairs the outcomes with that list.
+// A parent's handler builds its list of children again each time it is replayed, possibly in
+// another order. Fingerprints match each item to the child that was created for it the first time.
 
 import { createHash } from "node:crypto";
 import { groupBy } from "../model/collections.ts";
@@ -6,7 +7,10 @@ import type { EnqueuedJob } from "../model/enqueued-job.ts";
 
 const PRINT_LENGTH = 8;
 
-/** A short hash of each item, without its options: a time among those changes from run to run. */
+/**
+ * The concatenated short hashes of the Jobs. Options such as `startAt` are left out, because they
+ * can differ between replays.
+ */
 export function fingerprintsOf(
   jobs: readonly EnqueuedJob[],
   nameOf: (work: unknown) => unknown,
@@ -21,7 +25,7 @@ export function fingerprintsOf(
   try {
     return jobs.map(printOf).join("");
   } catch {
-    // Only a later run can pass an invalid list.
+    // An invalid list gets a fingerprint that matches none. Only a replay can pass one here.
     return "?";
   }
 }
@@ -31,7 +35,10 @@ const sorted = (_: string, value: unknown): unknown =>
     ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
     : value;
 
-/** For each item of this list, its index in the first one. Undefined if it is another list. */
+/**
+ * For each item of the `current` fingerprints, its index in the `first` ones. Undefined if the two
+ * lists do not have the same items.
+ */
 export function firstIndexesOf(current: string, first: string): readonly number[] | undefined {
   if (current.length !== first.length) return undefined;
   const indexes = Array.from({ length: first.length / PRINT_LENGTH }, (_, index) => index);

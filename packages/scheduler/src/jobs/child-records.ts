@@ -15,7 +15,7 @@ import { behindRequests, keyHolders } from "./insert.ts";
 import { checkOrder } from "./ordered-children.ts";
 
 const MAX_CHILDREN = 10_000;
-/** The most generations below a Job without a parent. */
+/** The deepest nesting of children below a root Job. */
 const MAX_DEPTH = 32;
 
 const UNSUPPORTED = {
@@ -23,11 +23,13 @@ const UNSUPPORTED = {
   debounce: "a later request would replace it, so use enqueue",
 } as const;
 
-/** The id of a child that was given none. */
+/** The default id of a child, derived from its call and its index in the list. */
 export const childIdOf = (call: string, index: number): string =>
   `${call.slice(call.indexOf(":") + 1)}.${index}`;
 
-/** The records of the children of one call. Throws for the first that is invalid, by its index. */
+/**
+ * The records for the children of one call. Throws for the first invalid child, naming its index.
+ */
 export async function childRecords(
   runtime: Runtime,
   parent: JobRecord,
@@ -83,7 +85,10 @@ export function takenError(child: JobRecord): Error {
   return rangeError("conflict", `jobs[${parent?.index}]: ${cause}: ${fix}`);
 }
 
-/** Whether waiting cannot help: a Job has the child's id, or its list repeats its id or key. */
+/**
+ * Whether a child's conflict cannot be resolved by waiting: a stored Job has its id, or its own
+ * list repeats its id or unique key.
+ */
 export async function isPermanentConflict(
   store: Store,
   child: JobRecord,
@@ -98,8 +103,8 @@ const hasSameKey = (a: JobRecord, b: JobRecord): boolean =>
   a.work === b.work && flowOf(a).uniqueKey === flowOf(b).uniqueKey;
 
 /**
- * Says which unique key of these children another Job has, which frees it when it ends. Throws if
- * that Job is the parent or an ancestor, because it would not end.
+ * Describes which child's unique key is held by another Job, whose end the parent must wait for.
+ * Throws if the holder is the parent or an ancestor, because that wait would never end.
  */
 export async function describeTakenKey(
   store: Store,
@@ -120,7 +125,10 @@ export async function describeTakenKey(
   return `the unique key ${key} of a child is in use by the Job ${holder.id}`.slice(0, 200);
 }
 
-/** Says so if the parent has a group, and a child without one has a limit per group. */
+/**
+ * Returns a warning if the parent has a group, and a child without a group escapes a per-group
+ * limit of its queue. Children do not inherit the group.
+ */
 export async function describeEscape(
   { store, definitions }: Runtime,
   parent: JobRecord,

@@ -5,10 +5,10 @@ import { byKeyText, keyText } from "../model/records.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { NewEdge } from "../stores/job-data.ts";
 
-// A Job with `after` is stored as blocked, with one row for each unfinished dependency.
-// Completions know nothing of these rows: the pass of resolver.ts watches the Jobs that they name.
+// A Job with `after` is stored as blocked, with one edge row for each unfinished dependency. A
+// Job's completion does not touch these rows: resolver.ts finds the edges whose dependency ended.
 
-/** The Jobs that the requests depend on, other than those with one of their own ids. */
+/** Loads the Jobs that the new Jobs (`requests`) depend on, except those in `requests` itself. */
 export async function loadDependencies(
   tx: FlowTransaction,
   requests: readonly JobRecord[],
@@ -21,8 +21,8 @@ export async function loadDependencies(
 }
 
 /**
- * The requests with a dependency that is neither `existing` nor earlier in the list, each with the
- * id of the first such one. Refusing them also rules out cycles.
+ * Maps each new Job with an unknown dependency to the id of the first one. A dependency is known if
+ * it is `existing` or earlier in the list, a rule that also excludes cycles.
  */
 export function findUnknownDependencies(
   requests: readonly JobRecord[],
@@ -49,8 +49,8 @@ export function unknownDependency(
 }
 
 /**
- * The rows for the new Jobs. For the rest of its list, a request whose unique key was taken stands
- * for the Job that has it.
+ * The dependency edges to store for the new Jobs. If a request resolved to an existing Job by its
+ * unique key, later requests that depend on it depend on that Job instead.
  */
 export function edgesOf(
   requests: readonly JobRecord[],

@@ -21,7 +21,7 @@ import { checkInputSize, checkJob } from "../validation/input.ts";
 import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 import { warnOfLosses } from "./input-checks.ts";
 
-/** The record of a Job that is to be enqueued; throws for one that cannot be. */
+/** Validates a Job and builds its record. Throws if the Job is invalid. */
 export function recordOfJob(
   runtime: Runtime,
   job: EnqueuedJob,
@@ -89,15 +89,15 @@ function startAfter(waits: Start["waits"], spec: WorkSpec, createdAt: Instant): 
 }
 
 /**
- * A stored deadline is at least a second, so a Job that has already expired is dated a second back.
- * It waits for nothing, because each kind of wait would postpone its deadline, and it holds no
- * key, which would make it stand for a later request that can still run.
+ * The start of a Job whose deadline has already passed. A stored deadline is at least a second, so
+ * the Job is dated a second back. Its delay and dependencies are dropped, since they would postpone
+ * the deadline, and so are its keys, so that no later enqueue is deduplicated against it.
  */
 function expiredStart(spec: WorkSpec, now: Instant): Start {
   return { waits: { startAt: now }, spec: withShortestDeadline(spec), createdAt: now - 1000 };
 }
 
-/** A label for the Job's policy, which the name of a handler need not be. */
+/** Turns a handler's name into a valid label for `spec.name`: lowercase, at most 63 characters. */
 export function nameOf(work: string): string {
   const label = work.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   return label.replace(/^-+/, "").slice(0, 63).replace(/-+$/, "") || "work";
@@ -106,7 +106,9 @@ export function nameOf(work: string): string {
 const MAX_BATCH_JOBS = 10_000;
 const MAX_BATCH_BYTES = 64 * 2 ** 20;
 
-/** The records of the argument of `enqueueMany`. An error names the index of its Job. */
+/**
+ * Builds the records for a list of Jobs, within the batch limits. An error names the Job's index.
+ */
 export function recordsOfJobs(
   jobs: readonly EnqueuedJob[],
   recordOf: (job: EnqueuedJob, index: number) => JobRecord,
@@ -136,7 +138,7 @@ export function recordsOfJobs(
   });
 }
 
-/** Keeps the error's class and code. */
+/** Prefixes the message and stack in place, so that the error keeps its class and code. */
 function prefixMessage(error: Error, prefix: string): void {
   const { message, stack } = error;
   error.message = prefix + message;
@@ -148,15 +150,19 @@ const SECONDS = /s(0[1-9]|[1-5]\d)$/;
 const STAMP = /(19[7-9]\d|2[01]\d\d)(\d\d)(\d\d)([01]\d|2[0-3])(\d\d)$/;
 
 /**
- * Throws for an id that a schedule could give to a run, unless it ends in a UUID or seconds. Runs
- * and enqueued Jobs share one id space, so such a Job would displace that run.
+ * Throws for an id of the form that schedules give to their runs: runs and enqueued Jobs share one
+ * id space, so the Job would displace that run. An id that ends in a UUID or in seconds passes
+ * here, and is left to `checkNoOwner`.
  */
 function checkIdIsFree(id: string): void {
   if (possibleOwner(id) !== undefined && !ENDS_IN_UUID.test(id) && !SECONDS.test(id))
     throw reserved(id);
 }
 
-/** Throws if a schedule exists whose runs have such ids. Seconds count only if it uses them. */
+/**
+ * Throws if an existing schedule could give this id to one of its runs. An id that ends in seconds
+ * conflicts only with a schedule that can run at such seconds.
+ */
 export async function checkNoOwner(
   store: Store,
   { namespace, id }: JobKey,
@@ -164,7 +170,8 @@ export async function checkNoOwner(
 ): Promise<void> {
   const name = possibleOwner(id);
   if (name === undefined) return;
-  // Unlike a list, an edit can read on the caller's connection, which may be the pool's last.
+  // Read with `editSchedule`, which can use the caller's transaction. `listSchedules` would need a
+  // second connection, and the pool may have none left.
   const exists = await store.editSchedule(
     { namespace, name },
     (facts) => ({
@@ -175,7 +182,10 @@ export async function checkNoOwner(
   if (exists) throw reserved(id);
 }
 
-/** The label before a hyphen and a real minute of the years 1970 to 2199, with optional seconds. */
+/**
+ * The name of the schedule whose run could have this id, or undefined. A run's id is
+ * `<schedule>-<YYYYMMDDhhmm>`, for a valid time from 1970 to 2199, with optional seconds.
+ */
 export function possibleOwner(runId: string): string | undefined {
   const id = runId.at(-3) === "s" ? runId.replace(SECONDS, "") : runId;
   if (id.at(-13) !== "-") return undefined;

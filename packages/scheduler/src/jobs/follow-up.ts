@@ -6,12 +6,18 @@ import { isFinished } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 
-/** A Job that fails at its deadline counts only once its attempt has stopped. */
+/**
+ * Whether this write finishes its Job as failed. A Job that has passed its deadline counts only
+ * once its running attempt has stopped.
+ */
 export function failsForGood(write: JobWrite | undefined): boolean {
   return write?.next?.status === "failed" && isFinished(write.next) && !isFinished(write.before);
 }
 
-/** The write with the Job that calls `onFailed`, if it needs one. Refresh the definitions first. */
+/**
+ * If the write fails a Job whose handler has `onFailed`, adds the Job that calls the hook. The
+ * caller must refresh the definitions first.
+ */
 export function withFollowUp(runtime: Runtime, write: JobWrite): JobWrite {
   const { definitions, newId, store, retention } = runtime;
   if (!write.next || !failsForGood(write) || !definitions?.hasOnFailed(write.next.work)) {
@@ -21,7 +27,10 @@ export function withFollowUp(runtime: Runtime, write: JobWrite): JobWrite {
   return { ...write, followUp: hookJobOf(readJob(write.next), context) };
 }
 
-/** Stores the hooks of those failed Jobs whose deadline passed before a worker declared any. */
+/**
+ * Creates the `onFailed` Jobs for Jobs that failed, without ever starting, before any worker had
+ * declared their handler and its hook.
+ */
 export async function storeLateHooks(
   { store, retention }: Runtime,
   failed: readonly JobRecord[],
@@ -30,13 +39,13 @@ export async function storeLateHooks(
     try {
       const state = readJob(record);
       if (factsOf(record).awaitsDefaults === undefined || startsOf(state).count > 0) return [];
-      // The same id each time, so that a start that is repeated adds no second hook.
+      // A deterministic id, so that repeating this at another worker start adds no second hook.
       const hash = createHash("sha256").update(`${record.createdAt} ${record.id}`);
       const context = { uid: hash.digest("hex").slice(0, 18), now: store.now(), retention };
       const next = { ...record, version: record.version + 1 };
       return { before: record, next, followUp: hookJobOf(state, context) };
     } catch (error) {
-      // A newer release wrote it.
+      // Skip a Job whose state was written by a newer release and cannot be read.
       if (isStateError(error)) return [];
       throw error;
     }

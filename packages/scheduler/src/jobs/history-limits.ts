@@ -7,7 +7,7 @@ import { unlockedOf } from "../stores/internal.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import { heldKeys, latestRunKeys } from "./retention.ts";
 
-/** Runs are deleted in pages, and only so many at a time that other work does not wait long. */
+/** Old runs are deleted in a bounded number of pages, so that other work does not wait long. */
 const PAGE = 200;
 const MAX_PAGES = 25;
 
@@ -21,7 +21,8 @@ export async function applyHistoryLimits(
   for (const { endsRun, before } of writes) {
     if (endsRun && before.scheduleUid) limits.set(before.scheduleUid, factsOf(before).history);
   }
-  // The limits that a run was created with count only if its schedule was removed.
+  // A schedule's current limits replace those stored with its run, which remain in use only if the
+  // schedule was removed.
   for (const { uid, state } of await partsOf(store).loadSchedules([...limits.keys()])) {
     limits.set(uid, readHistory(state));
   }
@@ -29,8 +30,8 @@ export async function applyHistoryLimits(
 }
 
 /**
- * Applies history limits after decisions. One can end a run, and one follows each edit, which may
- * have lowered a limit. If it creates a run, the end of that run will do it.
+ * Applies history limits after schedule decisions that ended a run, or that may follow an edit that
+ * lowered a limit. The latter is skipped if the decision created a run, whose end applies them.
  */
 export async function applyLimitsOfDecided(
   runtime: Runtime,
@@ -46,7 +47,10 @@ export async function applyLimitsOfDecided(
   }
 }
 
-/** A schedule that cannot be read reports that when it is decided, and its runs still end. */
+/**
+ * The history limits of a stored schedule, or undefined if it cannot be read. That error is
+ * reported when the schedule is decided, and must not keep its runs from ending.
+ */
 function readHistory(state: string): RunHistory | undefined {
   try {
     return historyOf(JSON.parse(state));
@@ -66,7 +70,7 @@ async function deleteOldRuns(
     if (keep === undefined) continue;
     for (let page = 0; page < MAX_PAGES; page += 1) {
       const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
-      // A cancelled run or a backfill must not displace the latest run. A limit of 0 keeps none.
+      // Keep the latest run even if a cancelled run or a backfill is newer, unless the limit is 0.
       const latest = history?.[outcome] === 0 ? [] : await latestRunKeys(runtime, old);
       const held = new Set([...(await heldKeys(store, old)), ...latest]);
       const free = await unlockedOf(

@@ -1,16 +1,16 @@
-// What follows the encoding of the input of a Job or a template.
+// Warnings and schema checks for the input of a Job or template, after it is encoded as JSON.
 
 import { decodeInput, type InputLosses } from "../model/input.ts";
 import { describeLoss } from "../model/lost-values.ts";
 import type { Runtime } from "../runtime/context.ts";
 
-/** A path can contain data, such as an id, so a scheduler warns of no more for one handler. */
+/** The most input paths to warn of per handler. Paths can contain ids, so they are unbounded. */
 const MAX_PATHS = 100;
 
-/** The paths that a scheduler has warned of, by its `emit` and the handler. */
+/** The input paths already warned of, by scheduler (identified by its `emit`) and handler. */
 const reported = /* @__PURE__ */ new WeakMap<object, Map<string, Set<string>>>();
 
-/** Warns, once for each handler and path, of what JSON loses of the result of a `toJSON`. */
+/** Warns, once per handler and path, of values in a `toJSON` result that JSON cannot store. */
 export function warnOfLosses({ emit, store }: Runtime, work: string, losses: InputLosses): void {
   if (losses.size === 0) return;
   const byWork = reported.get(emit) ?? new Map<string, Set<string>>();
@@ -24,7 +24,10 @@ export function warnOfLosses({ emit, store }: Runtime, work: string, losses: Inp
   }
 }
 
-/** Checks the input in the JSON of a spec or template, because that is what the handler gets. */
+/**
+ * Validates a Job's input against its schema after a round trip through JSON, because the handler
+ * gets the decoded value.
+ */
 export function checkStoredInput(
   { definitions }: Runtime,
   work: string,

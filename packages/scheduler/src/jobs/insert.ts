@@ -23,12 +23,16 @@ import {
   unknownDependency,
 } from "./dependencies.ts";
 
-// Stores new Jobs. A request whose id or key is taken gets the Job that has it.
+// Stores new Jobs. A request is a Job to insert; if its id or key is taken, it resolves to the
+// existing Job.
 
-/** A round is futile only if the Job with an id or key started, ended or expired meanwhile. */
+/**
+ * The most insert rounds without progress. A round makes none only if the Job that holds an id or
+ * key starts, ends or expires between the insert and the lookup.
+ */
 const MAX_ROUNDS = 20;
 
-/** What became of a request: its own Job, or the one that had its id or key. */
+/** The result of an enqueue: the new Job, or the existing one that has its id or key. */
 export interface Enqueued {
   readonly record: JobRecord;
   readonly isNew: boolean;
@@ -36,16 +40,19 @@ export interface Enqueued {
 
 interface InsertContext {
   readonly transaction?: unknown;
-  /** `shared` if the requests are those of several calls, and `mixed` if their locks differ too. */
+  /**
+   * Set if the Jobs come from several batched calls: `mixed` if they can wait for different locks,
+   * and otherwise `shared`.
+   */
   readonly batch?: "shared" | "mixed" | undefined;
 }
 
-/** Requests, each with the existing Job that stands for it. */
+/** Pairs of a requested Job and the existing Job that already has its id or key. */
 type Matches = readonly (readonly [request: JobRecord, existing: JobRecord])[];
 type Finder = (requests: readonly JobRecord[], own: ReadonlySet<string>) => Promise<Matches>;
 type Writer = Pick<FlowTransaction, "insert" | "load" | "save">;
 
-/** Stores the Jobs of concurrent calls without a transaction in shared statements. */
+/** Batches concurrent enqueue calls that have no transaction into shared statements. */
 export interface SharedInserts {
   insert(runtime: Runtime, request: JobRecord): Promise<Enqueued | Promise<Enqueued>>;
   /** Resolves when the requests that now wait for a statement have been sent. */
@@ -67,8 +74,8 @@ export function sharedInserts(): SharedInserts {
 }
 
 /**
- * Returns a result for each request, in order. Of equal ids or keys, only the first is stored. The
- * result of a request whose id was taken can follow later, and fail without affecting the others.
+ * Inserts Jobs, and returns a result for each, in order. Of several with the same id or key, only
+ * the first is stored. If an id is taken, its result can be a promise that rejects independently.
  */
 export async function insertJobs(
   runtime: Runtime,
@@ -124,8 +131,9 @@ async function insertWithIds(
 }
 
 /**
- * One statement stores a list whole and in order, so its expired ids are freed first. Where a
- * caller's transaction can be synchronous, the store does that as part of the insert.
+ * Whether to delete expired Jobs with the requested ids before the insert, so that one statement
+ * can store the whole list in order. A caller's transaction that may be synchronous cannot await
+ * that, so there the store does it within the insert.
  */
 function freesIdsFirst(
   { store }: Runtime,
@@ -142,27 +150,33 @@ export function lockOf(job: JobRecord): string | undefined {
   return hasOwnId(job) ? keyText(job) : undefined;
 }
 
-/** The ids, the key and the group through which the order of two requests can matter. */
+/**
+ * The ids (including dependencies), unique key and group of a Job. If two batched Jobs share one of
+ * these, their order matters.
+ */
 const namesOf = (job: JobRecord): readonly string[] => [
   ...[job, ...dependencyKeys(job)].map(keyText),
   ...(job.flow?.uniqueKey === undefined ? [] : [fullKey(job)]),
   ...(job.flow?.groupKey ? [job.flow.groupKey] : []),
 ];
 
-/** The new Job, marked so that an earlier call in SQL keeps its id or key. */
+/**
+ * Marks a new Job so that it is not inserted while an unconverted `enqueue` call from SQL has its
+ * id or key. The earlier call wins.
+ */
 export const behindRequests = ({ store }: Runtime, job: JobRecord): JobRecord =>
   internalOf(store).requests && lockOf(job) !== undefined ? yieldToRequests(job) : job;
 
 /**
- * A list takes its rows in several statements, so it first locks its keys in one order. A single
- * key cannot cause a deadlock, and a mixed batch gives up on a lock before one is detected.
+ * The unique keys to lock before a list is inserted. The insert takes several statements, so
+ * locking in one order prevents deadlocks. A list with fewer than two ids or keys needs no locks.
  */
 function locksOf(requests: readonly JobRecord[]): readonly string[] {
   if (new Set(requests.flatMap((job) => lockOf(job) ?? [])).size < 2) return [];
   return [...new Set(requests.filter(({ flow }) => flow?.uniqueKey).map(fullKey))];
 }
 
-/** Only a Job with an id of the caller's has a uid. */
+/** Whether the caller chose the Job's id. Only such a Job has a `uid`. */
 const hasOwnId = (job: JobRecord): boolean => factsOf(job).uid !== undefined;
 
 async function insertWithKeys(
@@ -186,16 +200,18 @@ async function insertWithKeys(
   const dependencies = hasDependencies ? await loadDependencies(tx, requests) : [];
   if (hasDependencies) {
     const unknown = findUnknownDependencies(requests, [...repeated.keys(), ...dependencies]);
-    // The dependencies of a repeated request may have expired since its Job was created.
+    // An unknown dependency is no error for a duplicate of an existing Job, whose dependencies may
+    // have expired since. So look for duplicates by key first.
     await findExisting([...unknown.keys()], finders.slice(1), new Set(), repeated);
     for (const [request, id] of unknown) {
       if (!repeated.has(request)) throw unknownDependency(requests, request, id);
     }
   }
-  // A merge cannot be synchronous, so a debounced request is refused there even if it needs none.
+  // Merging a debounced Job needs an await, which a synchronous transaction refuses. Await always,
+  // so that the call fails there consistently, and not only when there is a Job to merge with.
   if (requests.some((job) => factsOf(job).debounce)) await Promise.resolve();
   const isInterruptible = hasDependencies && context.transaction !== undefined;
-  // A dependency on a request whose key is taken means the Job that has it.
+  // Resolve unique keys first: a dependency on a duplicate must point to the existing Job.
   if (isInterruptible && requests.length > 1) {
     await findExisting(withoutRepeats(requests), finders.slice(1, 2), new Set(), repeated);
   }
@@ -241,13 +257,16 @@ async function insertInRounds(
   return requests.map((job) => results.get(job) as Enqueued);
 }
 
-/** The first request of each id and key. A store need not insert Jobs in the order of a list. */
+/**
+ * Keeps only the first Job with each id and key, because a store may insert a list in any order.
+ */
 function withoutRepeats(requests: readonly JobRecord[]): readonly JobRecord[] {
   const seen = new Set<string>();
   const postponed = new Set<string>();
   return requests.filter((job) => {
     const names = job.flow?.uniqueKey === undefined ? [keyText(job)] : [keyText(job), fullKey(job)];
-    // If an earlier request came to stand for this Job, the Job could depend on itself.
+    // A Job with dependencies also waits for a postponed earlier request with its id or key.
+    // Otherwise that request could resolve to this Job, which could then depend on itself.
     const isOffered = !names.some(
       (name) => seen.has(name) || (isBlocked(job) && postponed.has(name)),
     );
@@ -270,7 +289,10 @@ async function findExisting(
   }
 }
 
-/** An expired Job that retention has not reached yet is deleted here, which frees its id. */
+/**
+ * Finds the existing Jobs with the requested ids. An expired Job that retention has not reached yet
+ * is deleted here, which frees its id.
+ */
 async function byId(
   runtime: Runtime,
   writer: Writer,
@@ -285,7 +307,9 @@ async function byId(
   return match(named, await writer.load(found), keyText);
 }
 
-/** Under the retention that was stored with the Job, and also under that of this process. */
+/**
+ * Whether a finished Job has expired, both by its stored expiry and by this process's retention.
+ */
 function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
   const { status, wakeAt = Infinity } = job;
   const now = store.now();
@@ -293,7 +317,7 @@ function hasExpired({ store, retention }: Runtime, job: JobRecord): boolean {
   try {
     return expiryOf(readJob(job), retention) <= now;
   } catch {
-    // A newer release wrote it.
+    // A newer release wrote a state that cannot be read, so keep the Job.
     return false;
   }
 }
@@ -312,8 +336,8 @@ async function byDebounceKey(
   if (debounced.length === 0) return [];
   const matches = match(debounced, await tx.findByKey(keysOf(debounced), { locks: true }), fullKey);
   const newest = new Map(matches.map(([request, waiting]) => [waiting, request]));
-  // Claims skip a locked Job, and overlapping merges can keep it locked forever. So an overdue Job
-  // gives up its key, as it would when claimed, and the next round creates its successor.
+  // Claims skip locked Jobs, and overlapping merges could keep a debounced Job locked forever. So a
+  // Job past its maximum delay gives up its key, and the next round inserts a new Job.
   const overdue = [...newest].flatMap(([waiting, request]) =>
     !own.has(keyText(waiting)) && isOverdue(waiting, request) ? waiting : [],
   );
@@ -328,14 +352,15 @@ async function byDebounceKey(
   return matches.filter(([, waiting]) => written.has(keyText(waiting)));
 }
 
-/** Whether the request came after the last moment to which it could postpone the waiting Job. */
+/** Whether the request came after the debounced Job's maximum delay, so it cannot postpone it. */
 function isOverdue(waiting: JobRecord, request: JobRecord): boolean {
   const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
   return debouncedDueAt(factsOf(request).debounce as Debounce, times) < request.createdAt;
 }
 
 /**
- * The waiting Job with the spec of a newer request, and a deadline that counts from its due time.
+ * Merges a newer request into a waiting debounced Job: the Job gets the request's spec, a new due
+ * time, and a deadline that counts from that time.
  */
 function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const times = { firstAt: waiting.createdAt, lastAt: request.createdAt };
@@ -344,7 +369,7 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   const run = JSON.stringify({ ...factsOf(waiting), awaitsDefaults });
   const next = { ...waiting, version: waiting.version + 1, flow: request.flow, run, dueAt };
   if (request.wakeAt === undefined) return { ...next, spec: request.spec, wakeAt: undefined };
-  // The deadline of a reopened Job counts from its retry.
+  // If the Job was retried manually, its deadline counts from that retry.
   const countsFrom = (waiting.history && readJob(waiting).job.budget?.startedAt) || times.firstAt;
   const activeDeadlineSeconds = postponedDeadline(request.wakeAt - (dueAtOf(request) as Instant), {
     createdAt: countsFrom,
@@ -354,7 +379,10 @@ function merge(waiting: JobRecord, request: JobRecord): JobRecord {
   return { ...next, spec, wakeAt: countsFrom + activeDeadlineSeconds * 1000 };
 }
 
-/** A retry or a new start time can have given the Job a deadline that overrides its spec's. */
+/**
+ * Removes the deadline override that a manual retry or a new start time has stored, so that the
+ * deadline in the Job's spec applies.
+ */
 function withDeadlineOfSpec(record: JobRecord): JobRecord {
   const stored = storedState(record).job?.budget;
   if (stored?.deadlineSeconds === undefined) return record;
@@ -377,7 +405,7 @@ function match(
 
 const fullKey = (job: JobRecord): string => `${job.work}\n${flowOf(job).uniqueKey}`;
 
-/** Without repeats, and sorted so that concurrent calls lock in the same order. */
+/** The distinct unique keys of the Jobs, sorted so that concurrent calls lock in the same order. */
 function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByKey"]>[0] {
   return [...new Set(jobs.map(fullKey))].sort().map((key) => {
     const [work = "", uniqueKey = ""] = key.split("\n");
@@ -385,7 +413,7 @@ function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByK
   });
 }
 
-/** The unfinished Jobs that now have the unique keys of these. */
+/** The unfinished Jobs that currently hold the unique keys of `records`. */
 export async function keyHolders(
   { flow }: Store,
   records: readonly JobRecord[],

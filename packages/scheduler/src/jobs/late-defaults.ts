@@ -21,14 +21,20 @@ export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boo
   definitions?.defaultsOf(record.work) !== undefined &&
   factsOf(record).awaitsDefaults !== undefined;
 
-/** The stored spec, without a `backoffLimit` that only stands in for the awaited default. */
+/**
+ * The Job's spec as its caller gave it: without the `backoffLimit` of 0 that is stored as a
+ * placeholder until the handler's defaults are known.
+ */
 export function givenSpecOf(record: JobRecord): WorkSpec {
   const spec = JSON.parse(record.spec) as WorkSpec;
   const isImplied = factsOf(record).awaitsDefaults === "all" && spec.backoffLimit === 0;
   return isImplied ? { ...spec, backoffLimit: undefined } : spec;
 }
 
-/** Stores the defaults that Jobs await, and returns all Jobs. A changed one is left as it is. */
+/**
+ * Adds the handler's defaults to the Jobs that still lack them, and returns all `records`, updated.
+ * A Job whose write has a version conflict is returned as it was given.
+ */
 export async function storeLateDefaults(
   runtime: Runtime,
   records: readonly JobRecord[],
@@ -41,7 +47,10 @@ export async function storeLateDefaults(
   return records.map((record, i) => (written.has(keyText(record)) && filled[i]) || record);
 }
 
-/** Does for the handlers that are about to be declared what cannot wait for a claim. */
+/**
+ * Before a handler is first declared, updates its existing Jobs where that cannot wait for a claim:
+ * pending Jobs get the default priority, and failed Jobs get their `onFailed` call.
+ */
 export async function catchUpWithDefinitions(
   runtime: Runtime,
   works: readonly string[],
@@ -63,7 +72,7 @@ export async function catchUpWithDefinitions(
     } while (after !== undefined);
   };
   for (const work of affected.filter((name) => !declared.has(name))) {
-    // A priority decides which Job is claimed.
+    // The priority decides which Job is claimed next, so it must be stored before any claim.
     for await (const jobs of hasPriority(work) ? pages(work, "pending") : []) {
       await storeLateDefaults(runtime, jobs.filter(isQueued));
     }
@@ -73,7 +82,7 @@ export async function catchUpWithDefinitions(
   }
 }
 
-/** The next version of the record, or undefined if it lacks nothing. */
+/** The next version of the record with its handler's defaults, or undefined if it needs none. */
 function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | undefined {
   if (!awaitsDefaults(runtime, record)) return undefined;
   try {
@@ -92,12 +101,15 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
     const deadlineAt = deadlineOf(readJob(next).job);
     return { ...next, wakeAt: record.wakeAt ?? deadlineAt };
   } catch {
-    // The start reports why the Job cannot be read.
+    // Leave an unreadable Job as it is: the error is reported when a worker tries to start it.
     return undefined;
   }
 }
 
-/** A claim erases the time to which a debounce has postponed its Job, so that counts as now. */
+/**
+ * The times from which the Job's deadline counts. A claim overwrites the due time of a debounced
+ * Job, so a claimed one uses `now`.
+ */
 function timesOf(record: JobRecord, now: Instant): ReturnType<typeof startTimesOf> {
   if (factsOf(record).debounce === undefined) return startTimesOf(record);
   const dueAt = isQueued(record) ? (record.dueAt ?? now) : now;

@@ -20,7 +20,10 @@ import { type PendingEvent, sendEvents } from "./transitions.ts";
 
 const PROBLEM_MS = 60_000;
 
-/** The states of Jobs. An unreadable one, as from a newer release, is postponed by `later`. */
+/**
+ * Reads the state of each Job. A Job that cannot be read, such as one from a newer release, is
+ * reported, left out of the result, and postponed with the record that `later` returns.
+ */
 export async function readJobs(
   { store, emit }: Runtime,
   records: readonly JobRecord[],
@@ -47,27 +50,38 @@ function laterRecord(record: JobRecord, wakeAt: number | undefined): JobRecord {
   return { ...record, version: record.version + 1, wakeAt };
 }
 
-/** Retention may have been raised since the Job finished. */
+/**
+ * Deletes a finished Job if it has expired, and otherwise stores its new expiry. Retention may have
+ * been raised since the Job finished.
+ */
 function expire(record: JobRecord, expiresAt: Instant, now: Instant): JobWrite {
   if (expiresAt <= now) return removal(record);
   return { before: record, next: laterRecord(record, expiresAt) };
 }
 
-/** Jobs per pass through the state machine, so that other passes get a turn. */
+/** The most Jobs that one pass loads and updates, so that other background work gets a turn. */
 const PAGE = 200;
-/** Jobs per call of a store that deletes them itself. */
+/** The most expired Jobs to delete in one call of `store.deleteExpired`. */
 const DELETE_PAGE = 5_000;
 /** The least wait after a retention pass that was not full, so that expiries are batched. */
 const RETENTION_PAUSE_MS = 1_000;
 const MAX_RETENTION_PAUSE_MS = 30_000;
 
-/** The poll interval while a locked Job is past its deadline, which hides when the next one is. */
+/**
+ * The poll interval while a locked Job is past its deadline. The store reports only the earliest
+ * deadline, so the next one is unknown until then.
+ */
 const LOCKED_DEADLINE_MS = 500;
 
-/** How long an expired Job is left, so that a pending `waitFor` in any process reads it. */
+/**
+ * How long an expired Job is kept, so that a pending `waitFor` in any process can still read it.
+ */
 export const EXPIRY_LAG_MS = 2_000;
 
-/** A slow pass, as over the dead rows that an old snapshot keeps, is followed by a longer wait. */
+/**
+ * The pause after a retention pass. It grows with the duration of the pass, which is slow if, for
+ * example, an old snapshot keeps dead rows.
+ */
 const retentionPauseMs = (tookMs: number): number =>
   Math.min(Math.max(10 * tookMs, RETENTION_PAUSE_MS), MAX_RETENTION_PAUSE_MS);
 
@@ -76,12 +90,12 @@ export async function passTime(runtime: Runtime, lagMs = 0): Promise<number | un
   const { store } = runtime;
   const deadlines = await passDeadlines(runtime);
   const now = store.now();
-  // Last, so that its failure delays no deadline.
+  // Retention runs after the deadlines, so that an error in it delays no deadline.
   const retention = await passRetention(runtime, lagMs);
   if (retention === "more") return now;
   const next = await store.nextWakeAt();
   if (retention === "done" && (next === undefined || next > now)) return next;
-  // What is still expired is locked by another process.
+  // Expired Jobs that remain are locked by another process, so try again after a pause.
   return Math.min((await nextDeadlineAt(runtime, deadlines)) ?? Infinity, now + RETENTION_PAUSE_MS);
 }
 
@@ -90,7 +104,10 @@ export type ExemptJobs = <T extends JobKey & Pick<JobRecord, "worker">>(
   overdue: readonly T[],
 ) => Promise<readonly T[]>;
 
-/** How long an exempt Job is postponed, so that it does not fill every page. */
+/**
+ * How long to postpone an overdue Job whose deadline the caller applies itself, so that such Jobs
+ * do not fill every page.
+ */
 const EXEMPT_MS = 10_000;
 
 /** Applies a page of deadlines. Returns when to run again. */
@@ -107,7 +124,8 @@ export async function applyRetention(runtime: Runtime, lagMs = 0): Promise<Insta
   const beganAt = store.now();
   const retention = await passRetention(runtime, lagMs);
   if (retention === "more") return store.now();
-  // The next wake may be a deadline, but finding the next expiry could read every deadline.
+  // The next wake time may be a deadline instead of an expiry. An extra pass is cheaper than
+  // searching past all deadlines for the next expiry.
   const next = retention === "busy" ? store.now() : await store.nextWakeAt();
   const now = store.now();
   if (next === undefined) return undefined;
@@ -151,7 +169,7 @@ async function passRetention(runtime: Runtime, lagMs: number): Promise<Retention
   const isPastLag = ({ wakeAt = 0 }: JobRecord): boolean => wakeAt + lagMs <= store.now();
   const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries")).filter(isPastLag);
   await wakeJobs(runtime, due);
-  // The sweep waits for the end of a backlog, all of which it would otherwise read.
+  // Sweep only once the backlog of expired Jobs is deleted, or the sweep would read all of them.
   return (page?.hasMore ?? due.length === PAGE) ? "more" : sweepRetention(runtime);
 }
 
@@ -183,7 +201,10 @@ export async function wakeJobs(runtime: Runtime, due: readonly JobRecord[]): Pro
 /** How long a Job waits before a missing handler is reported. */
 const UNCLAIMED_MS = 60_000;
 
-/** A pass that reports once for each handler that its Jobs wait while no worker has it. */
+/**
+ * Returns a periodic task that emits `work.unknown`, once per handler, if Jobs wait for a handler
+ * that no worker has.
+ */
 export function unknownWork(
   { store, emit }: Runtime,
   handlers: ReadonlyMap<string, unknown>,

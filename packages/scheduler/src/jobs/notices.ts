@@ -21,8 +21,9 @@ import { readJobs } from "./maintenance.ts";
 import { sendEvents } from "./transitions.ts";
 import { followUnread } from "./unread-messages.ts";
 
-// A notice only says where to look. The pass reads the notices, then the current facts, and deletes
-// those notices last. So it can be repeated, and a change that it misses has a notice of its own.
+// A notice is a stored request to check a Job, for example after a message or the end of a child. A
+// pass reads the notices, then the Jobs' current state, and deletes the notices last. So it is safe
+// to repeat, and any change that it misses has added a new notice.
 
 const PAGE = 500;
 
@@ -63,7 +64,7 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
   const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
   for (const key of await decideBlocked(runtime, dependents)) open.add(key);
-  // Only one process deletes a notice, so only one reports it.
+  // Report only the notices that this call has deleted, so that no two processes report the same.
   for (const notice of await waits.dismiss(notices.filter((one) => !open.has(keyText(one))))) {
     const job = jobs.get(keyText(notice));
     if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
@@ -80,7 +81,10 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
   emit({ ...event, reason, ...(uid && { uid }) });
 }
 
-/** One of several waits is enough, because the handler may have more to do after it. */
+/**
+ * Whether any message or group of children that the Job waits for is ready. One is enough, because
+ * the handler may have work to do before its next wait.
+ */
 export async function isWaitOver(store: Store, job: JobRecord, now: number): Promise<boolean> {
   const { waits } = partsOf(store);
   const all = waitsOf(job, now);
@@ -109,7 +113,7 @@ async function cancelChildren(
   if (unfinished.length === 0) return "done";
   const children = await unlockedOf(store, unfinished);
   if (children.length === 0) return "locked";
-  // A retry may have reopened the parent, and then these children, since it was read.
+  // Read the parent again: a manual retry may have reopened it and these children meanwhile.
   if (sparedCalls((await store.loadJobs([parent]))[0]) !== sparedCalls(current)) return "more";
   const message = `its parent ${parent.id} has ended`;
   const event = { type: "cancelRequested", at: store.now(), message } as const;
@@ -119,6 +123,9 @@ async function cancelChildren(
   return events.length > 0 ? "more" : "done";
 }
 
-/** The prefix of the calls that are still awaited, after a retry or by a new Job with this id. */
+/**
+ * The prefix of the calls whose children must not be cancelled. It matches none unless the parent
+ * is active again, after a manual retry or as a new Job with the same id.
+ */
 const sparedCalls = (job: JobRecord | undefined): string =>
   job === undefined || isTerminalJob(job.status as JobStatus) ? NO_CALL : callPrefixOf(job);

@@ -7,13 +7,16 @@ import { NO_CALL } from "../model/waits.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Store } from "../stores/store.ts";
 
-// A waiting Job stays the first of its ordered group, so a Job there that it waits for could never
-// start. A *place* is an ordered group of one queue.
+// Detects deadlocks between parents and children in ordered groups. A waiting Job stays first in
+// its group, so a child in the same group could never start. A *place* is one ordered group of one
+// queue.
 
-/** The most Jobs that the search for a cycle reads around. */
+/** The most Jobs whose children the search for a deadlock reads. */
 const MAX_VISITS = 200;
 
-/** Throws for a child in the place of its parent or an ancestor. */
+/**
+ * Throws for a child in the same ordered group as its parent or an ancestor: it could never start.
+ */
 export async function checkOrder(
   store: Store,
   parent: JobRecord,
@@ -27,8 +30,9 @@ export async function checkOrder(
 }
 
 /**
- * Throws for a child behind another Job that waits for one in such a place. It follows the creation
- * of the children, so that at least one of two concurrent parents sees the other's.
+ * Throws for a child that would deadlock: it is queued behind a Job that waits for something in the
+ * ordered group of this parent or an ancestor. Call this after storing the children, so that of two
+ * concurrent parents at least one sees the other's.
  */
 export async function checkNoCycle(
   store: Store,
@@ -38,7 +42,7 @@ export async function checkNoCycle(
   const { placeOf, held, firstJobs } = await readPlaces(store, parent, children);
   const seen = new Set<string | undefined>([undefined]);
   let visits = 0;
-  /** Whether the Job cannot end before an ancestor of the children does. */
+  /** Whether `job` waits, through its descendants, for an ordered group that `held` blocks. */
   const dependsOnHeld = async (job: JobRecord): Promise<boolean> => {
     if (++visits > MAX_VISITS) return false;
     for (const child of await partsOf(store).waits.unfinished(job, NO_CALL, MAX_VISITS)) {
@@ -72,7 +76,7 @@ async function readPlaces(store: Store, parent: JobRecord, children: readonly Jo
     const [{ name, limits = "{}" }, { groupKey }] = [find(job.work), flowOf(job)];
     return groupKey !== NO_GROUP && JSON.parse(limits).ordered ? `${name}\n${groupKey}` : undefined;
   };
-  /** The parent and its ancestors by their places. */
+  /** The parent and its ancestors, by the ordered group that each of them blocks. */
   const held = new Map<string | undefined, JobRecord>();
   let ancestor: JobRecord | undefined = hasGroups ? parent : undefined;
   for (let left = factsOf(parent).parent?.depth ?? 0; ancestor && left >= 0; left -= 1) {
@@ -81,7 +85,7 @@ async function readPlaces(store: Store, parent: JobRecord, children: readonly Jo
     [ancestor] =
       id === undefined ? [] : await store.loadJobs([{ namespace: parent.namespace, id }]);
   }
-  /** The oldest running and pending Jobs in the place of this one. */
+  /** The oldest running and pending Jobs in the same queue and group as `job`. */
   const firstJobs = async (job: JobRecord): Promise<readonly JobRecord[]> => {
     const { groupKey } = flowOf(job);
     const scans = (["running", "pending"] as const).flatMap((status) =>

@@ -13,10 +13,10 @@ import type { Runtime } from "../runtime/context.ts";
 import type { Scope } from "../stores/flow.ts";
 import type { AttemptEnding } from "./transitions.ts";
 
-/** The pause that a refused attempt asks for. */
+/** The pause that an attempt asks for by throwing `RateLimitError`. */
 export interface Refusal {
   readonly record: JobRecord;
-  /** `work` is the name of the Job's queue. */
+  /** The queue or group to pause. Its `work` is the name of the Job's queue. */
   readonly scope: Scope;
   readonly seconds: number;
 }
@@ -33,7 +33,10 @@ export function refusalOf(
 /** Resolves with whether the pause was stored, and never rejects. */
 export type Pauser = (refusal: Refusal) => Promise<boolean>;
 
-/** Concurrent refusals in one queue or group share a write. */
+/**
+ * Returns a function that stores the pause of a `RateLimitError`. Concurrent calls for one queue or
+ * group share a write, with the longest pause.
+ */
 export function pauserOf(runtime: Runtime): Pauser {
   const { store, emit } = runtime;
   let isFailing = false;
@@ -77,9 +80,10 @@ interface RefusedRun {
 }
 
 /**
- * The snooze of a refused attempt. Behind a stored pause the Job is due at once, so that it keeps
- * its place, and `resumeWork` lets it start. Without one, or if it keeps being refused, it waits by
- * itself. A snoozed Job stays the first of an ordered group.
+ * The snooze of an attempt that threw `RateLimitError`. If the queue's pause was stored, the Job is
+ * due at once, so it keeps its place and starts when the pause ends or is lifted. Otherwise, or if
+ * it keeps hitting the limit, the Job gets its own delay. Either way it stays first in an ordered
+ * group.
  */
 export function refusedEnding(
   { record, seconds }: Omit<Refusal, "scope">,

@@ -13,8 +13,8 @@ interface Rejection extends JobKey {
 }
 
 /**
- * The failed Job that stands for an invalid call in SQL, and the Job of its `onFailed`. It keeps
- * the input, and has the handler's defaults in place of the policy of the call, so `retry` runs it.
+ * Builds the failed Job that records an invalid `enqueue` call from SQL, and the Job that calls its
+ * `onFailed`. It has the call's input and the handler's default policy, so `retry` can run it.
  */
 export function rejectedJob(
   runtime: Runtime,
@@ -40,7 +40,7 @@ export function rejectedJob(
   return { record, hook: withFollowUp(runtime, write).followUp };
 }
 
-/** An input that no Job can have, such as one that is too deep, is kept as its JSON text. */
+/** Creates the Job. An invalid input, such as one nested too deeply, is kept as its JSON text. */
 function createWithInput(spec: WorkSpec, options: Parameters<typeof createJob>[1]) {
   try {
     return createJob(spec, options);

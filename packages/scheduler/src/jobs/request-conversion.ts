@@ -20,11 +20,11 @@ import { checkNoOwner, possibleOwner, recordOfJob } from "./enqueue.ts";
 import { type Enqueued, insertJobs } from "./insert.ts";
 import { rejectedJob } from "./rejected-job.ts";
 
-/** Why the database has refused a request in an earlier try. */
+/** Why the database rejected the data of a request from SQL in an earlier try to convert it. */
 export interface Refusal {
   readonly seq: number;
   readonly reason: string;
-  /** Set if it has also refused to store that reason. */
+  /** True if storing the request as a failure was rejected too, so that it is only reported. */
   readonly isFinal: boolean;
 }
 
@@ -52,7 +52,7 @@ export async function convertRequests(
     requests.filter((request) => request.kind === kind && request !== dropped);
   await storeJobs(conversion, ofKind("job"));
   await storeMessages(conversion, ofKind("message"));
-  // Before the commit, so that a crash can repeat an event but not lose it.
+  // Emit before the commit, so that a crash can repeat an event but not lose it.
   for (const event of events) runtime.emit(event);
 }
 
@@ -64,7 +64,8 @@ async function storeJobs(
   const { store, definitions } = runtime;
   await definitions?.refresh([...new Set(requests.map(({ name }) => name))], transaction);
   let calledAt = 0;
-  // A delay and a deadline count from the call, and this process's span is not the caller's.
+  // Build each Job as of the time of its SQL call, from which delays and deadlines count. Telemetry
+  // is off, because this process's trace is not the caller's.
   const asOfCall = {
     ...runtime,
     store: { ...store, now: () => calledAt },
@@ -76,8 +77,9 @@ async function storeJobs(
   for (const request of requests) {
     calledAt = timeOf(runtime, request);
     const job = jobOf(request);
-    // A Job with a uid is found by its id: the caller's may be in use, and a commit can have cut an
-    // earlier conversion short. Without a unique key, the insert then just does nothing.
+    // A uid makes the insert look for an existing Job with this id: the caller's own id may be in
+    // use, or an interrupted conversion may have stored the Job. Without an id or unique key, no
+    // lookup is needed, because a repeated insert does nothing.
     const { id, unique } = JSON.parse(request.options);
     const uid = (id ?? unique) === undefined ? undefined : runtime.newId();
     const owned = possibleOwner(request.id)
@@ -89,7 +91,7 @@ async function storeJobs(
       (await problemOf(() => records.push(recordOfJob(asOfCall, job, request.namespace, uid))));
     if (problem === undefined) continue;
     report(request, problem);
-    // Under the id of a schedule's run, the Job would displace that run.
+    // If the id belongs to a schedule's run, the failed Job gets a new id so as not to displace it.
     const key = { namespace: request.namespace, id: owned ? runtime.newId() : request.id };
     const { record, hook } = rejectedJob(asOfCall, job, { ...key, uid, reason: problem });
     records.push(record);
@@ -128,7 +130,9 @@ function jobOf({ id, name: work, value, options: text }: StoredRequest): Enqueue
   };
 }
 
-/** A message that cannot be delivered shows in the log of its Job. */
+/**
+ * Stores the messages that were sent from SQL. A refused one is reported, and logged in its Job.
+ */
 async function storeMessages(
   conversion: Conversion,
   requests: readonly StoredRequest[],
@@ -157,8 +161,8 @@ async function storeMessages(
 }
 
 /**
- * Why the Job's definition does not allow the message. Only a process with the handler decides
- * that, because the contract of another service may be older.
+ * Why the Job's definition does not allow the message, or undefined. Only the handler's own
+ * definition is checked, because a contract that another service imports may be outdated.
  */
 async function refusalOf(
   { definitions }: Runtime,
@@ -169,21 +173,22 @@ async function refusalOf(
     refusal = reason;
     return new Error(reason);
   };
-  // If the schema itself fails, `receive` asks it again.
+  // Ignore an error of the schema itself: `receive` validates the message again.
   await checkMessage(definitions?.definitionOf(message.work), message, refuse).catch(() => {});
   return refusal;
 }
 
-/** Returns why the message was not stored, unless its `idempotencyKey` repeats. */
+/** Stores a message from SQL. Returns the reason if its value is invalid or its Job is unknown. */
 async function storeMessage(
   { runtime, transaction }: Conversion,
   request: StoredRequest,
   value: unknown,
 ): Promise<string | undefined> {
-  // The call has checked the size, to which the quotes around large integers add a little.
+  // SQL has checked the size already. Allow more here, since encoding quotes large integers.
   const json = encodeOutcome(value, 2 * MAX_MESSAGE_BYTES);
   if (errorOf(json) !== undefined) return errorOf(json);
-  // The same key each time, because a caller's commit can cut a conversion short.
+  // The default key is deterministic, so that repeating an interrupted conversion adds no
+  // duplicate.
   const { idempotencyKey: key = `\n${request.calledAt}.${request.seq}` } = JSON.parse(
     request.options,
   );
@@ -194,7 +199,9 @@ async function storeMessage(
   return `${unknownJob(request).message}: it was deleted, or a duplicate of a unique key`;
 }
 
-/** This process's estimate of the database's clock can be slightly behind. */
+/**
+ * The time of the SQL call, capped at now: this process's estimate of the database's clock can lag.
+ */
 const timeOf = ({ store }: Runtime, { calledAt }: StoredRequest): Instant =>
   Math.min(calledAt, store.now());
 

@@ -1,6 +1,6 @@
-// Decides when the requests from SQL are converted. A notification starts a page at once. The pass
-// of resolver.ts finds those that are left, with a probe that it makes anyway. A lookup of a Job
-// waits for neither: see stores/sql/requested.ts.
+// Decides when requests (calls of `enqueue` and `send` in SQL) are converted into Jobs and
+// messages. A notification starts a conversion at once, and the periodic pass of resolver.ts finds
+// the rest. A lookup of a Job waits for neither: see stores/sql/requested.ts.
 
 import { type JobKey, keyText } from "../model/records.ts";
 import { sleep, systemClock } from "../runtime/clock.ts";
@@ -14,19 +14,24 @@ import { convertRequests, type Refusal } from "./request-conversion.ts";
 const PAGE = 1_000;
 /** How long a request is skipped when an open transaction holds its id or key. */
 const POSTPONE_MS = 500;
-/** The wait for another process's page doubles from the first to the last. */
+/** The backoff while another process converts requests: it doubles from `first` up to `last`. */
 const BUSY_MS = { first: 2, last: 500 };
 
 interface Pager {
   readonly inTurn: InTurn;
-  /** A page that fails is halved, until the request that causes it is alone. */
+  /**
+   * The page size. It is halved after a failure, until the failing request is alone in its page.
+   */
   limit: number;
   refusal?: Refusal;
 }
 
 const pagers = /* @__PURE__ */ new WeakMap<RequestStore, Pager>();
 
-/** Converts a page of requests. `onJobs` gets the handlers of its Jobs after the commit. */
+/**
+ * Converts a page of requests from SQL into Jobs and messages. After the commit, `onJobs` is called
+ * with the handlers of the new Jobs.
+ */
 export async function convertPage(
   runtime: Runtime,
   onJobs?: (works: readonly string[]) => void,
@@ -64,7 +69,7 @@ function hasKey({ options }: StoredRequest): boolean {
   return (id ?? unique ?? idempotencyKey) !== undefined;
 }
 
-/** Converts requests when woken, until none is left. It sends no statement before that. */
+/** A loop that converts requests from SQL until none is left. It is idle until the first `wake`. */
 export function startConverter(runtime: Runtime, onJobs: (works: readonly string[]) => void): Loop {
   const { now } = runtime.store;
   let loop: Loop | undefined;
@@ -102,7 +107,7 @@ export async function convertAll(runtime: Runtime): Promise<void> {
   }
 }
 
-/** Lets the store convert the requests that its lookups meet. */
+/** Lets the store convert a pending request from SQL at once when a lookup asks for its Job. */
 export function convertInLookups(runtime: Runtime): void {
   internalOf(runtime.store).requests?.convertWith?.({
     convert: (requests, transaction) => convertRequests(runtime, requests, transaction),
@@ -110,7 +115,10 @@ export function convertInLookups(runtime: Runtime): void {
   });
 }
 
-/** The `keyText` of the missing Jobs whose requests are postponed, or just converted. */
+/**
+ * The keys of those `missing` Jobs that are about to exist: their request from SQL is still
+ * pending, or was converted after the caller's read.
+ */
 export async function expectedJobs(
   { store }: Runtime,
   missing: readonly JobKey[],

@@ -1,4 +1,5 @@
-// The pass that follows up on dependencies, notices and requests from SQL, after one probe for all.
+// The background pass that resolves dependencies, wakes waiting Jobs and converts requests from
+// SQL. One query tells whether any of the three has work.
 
 import { partsOf } from "../compat/fallbacks.ts";
 import { byKeyText } from "../model/records.ts";
@@ -15,11 +16,14 @@ const PAGE = 500;
 
 type PassState = "more" | "waiting" | "none";
 
-/** A pass skips locked Jobs, so it must not overtake another one that is waking them. */
+/**
+ * Serializes each scheduler's passes. A pass skips locked Jobs, so it would miss the Jobs that a
+ * concurrent pass is waking.
+ */
 const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
 
 /**
- * Follows the notices, decides the Jobs of which a dependency has ended, and converts requests.
+ * Wakes Jobs whose wait is over, decides Jobs with an ended dependency, and converts SQL requests.
  * Returns `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
@@ -29,7 +33,7 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
     const state = await resolvePage(runtime);
     if (!internalOf(runtime.store).requests?.wereSeen()) return state;
     const left = await convertPage(runtime);
-    // A message of the last page has added a notice.
+    // Run again even if no request is left, because a converted message may have a Job to wake.
     return state === "more" || left === "more" || left === "none" ? "more" : "waiting";
   });
 }
@@ -50,20 +54,26 @@ async function resolvePage(runtime: Runtime): Promise<PassState> {
 
 /** The least time between two passes, so that a stream of completions costs few queries. */
 const PAUSE_MS = { more: 10, waiting: 25, none: 250 };
-/** For this long after a pass has found something, the next step of a tree is expected. */
+/**
+ * For this long after a pass has found work, passes may follow quickly, because the next Job of a
+ * workflow is likely to end soon.
+ */
 const BUSY_MS = 1_000;
-/** The wait for locked Jobs doubles up to this. */
+/** The longest delay between passes while Jobs are locked. The delay doubles up to this. */
 export const LOCKED_POLL_MS = 1_000;
 
 export interface Resolver extends Loop {
-  /** Follows a change that is not known to need a pass, or that another worker follows. */
+  /**
+   * Reports a change that may need a pass. If workers take turns, the pass waits for this worker's
+   * next poll, and otherwise it starts at once.
+   */
   noteChange(): void;
 }
 
 /**
- * Runs `resolveDependencies` when woken. In a rotation, notifications say when a pass is needed,
- * and other changes wait for this worker's next poll. Without one, each change starts a pass.
- * `onProgress` is for a worker that gets no notifications.
+ * Starts a loop that runs `resolveDependencies` when woken. If workers take turns (a rotation),
+ * notifications wake it, and other changes wait for this worker's next poll. Otherwise each change
+ * wakes it. `onProgress` tells a worker without notifications that Jobs may have become due.
  */
 export function startResolver(
   runtime: Runtime,
@@ -99,7 +109,7 @@ export function startResolver(
     if (rotation.isShared) wantsPoll = true;
     else wake();
   };
-  // A notification is lost if its sender exits right after an earlier one, or its receiver dies.
+  // Polls cover lost notifications: a sender can exit before it sends one, and a receiver can die.
   rotation.onPoll(() => wantsPoll && wake());
   runtime.watchers.add(noteChange);
   return {

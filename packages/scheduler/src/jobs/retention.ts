@@ -1,6 +1,6 @@
-// A Job's expiry is stored when it ends, so lowering `keepDays` must find the Jobs that have a
-// later one. The sweep examines each Job once it is older than the setting for its status, by when
-// most have been deleted anyway. Its positions are stored, so no other process starts it again.
+// A Job's expiry is stored when it ends, so after `keepDays` is lowered, a sweep must shorten the
+// stored expiries. The sweep examines each Job once it is older than the setting for its status,
+// when most Jobs are deleted already. Its position is stored, so that other processes continue it.
 
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
@@ -27,12 +27,15 @@ import {
 } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 
-/** The Jobs that one pass examines, and the records that one statement loads or changes. */
+/** The most Jobs that one pass of the retention sweep examines. */
 const EXAMINED_JOBS = 2_000;
 const PAGE = 500;
 const MIN_INTERVAL_MS = 5_000;
 const MAX_INTERVAL_MS = 3_600_000;
-/** Another process may finish an old Job with other settings, so the sweep restarts this often. */
+/**
+ * The sweep starts over this often, because a process with other retention settings may finish a
+ * Job that the sweep has already passed.
+ */
 const RESTART_MS = 24 * 3_600_000;
 
 /** Whether pages are left, another process is doing the same work, or nothing is left. */
@@ -41,8 +44,8 @@ export type RetentionProgress = "more" | "busy" | "done";
 const sweepers = new WeakMap<Runtime, { readonly sweeps: SweepStore; sweptAt: Instant }>();
 
 /**
- * Applies the current retention settings to one page of what was stored under longer ones, and to
- * schedules that are not being decided.
+ * Applies the current retention settings to one page of Jobs that were stored with a later expiry,
+ * and prunes the history of schedules, including those that are never decided.
  */
 export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;
@@ -89,7 +92,10 @@ export async function heldKeys(
   return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
 }
 
-/** The keys of those Jobs that are kept as the latest runs of their schedules, or on request. */
+/**
+ * The keys of those Jobs that retention must keep: the latest runs of a schedule, and Jobs that a
+ * user asked to keep.
+ */
 export async function latestRunKeys(
   { store, keep }: Runtime,
   jobs: readonly JobRecord[],
@@ -123,7 +129,7 @@ async function shortenExpiries(
     if ((await store.saveJobs(writes)).length < writes.length) return "busy";
     hasShortened = true;
   }
-  // A shortened Job may have expired already.
+  // Ask for another pass after shortening an expiry, because that Job may be due for deletion.
   return hasMore || hasShortened ? "more" : "done";
 }
 
@@ -133,7 +139,7 @@ function shortened(before: JobRecord, retention: Retention): readonly JobWrite[]
     if (wakeAt >= (before.wakeAt ?? 0)) return [];
     return [{ before, next: { ...before, version: before.version + 1, wakeAt } }];
   } catch {
-    // A newer release wrote it: its stored expiry stands.
+    // A newer release wrote a state that cannot be read, so keep the Job's stored expiry.
     return [];
   }
 }

@@ -32,14 +32,15 @@ export interface PendingEvent {
   readonly event: TransitionEvent;
   /** What the handler threw; passed on to `onEvent`, not stored. */
   readonly error?: unknown;
-  /** As in `AttemptEnding`. */
+  /** If the Job is due again at once, it goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
-  /** As in `AttemptEnding`. */
+  /** The Job's consecutive `RateLimitError`s, including the one that causes this event. */
   readonly refusals?: Refusals | undefined;
-  /** Stored if the event makes the Job succeed. */
+  /** The handler's encoded result, which is stored if the event makes the Job succeed. */
   readonly result?: string | undefined;
   /**
-   * What the handler wrote in its own transaction. If that was committed, it is announced instead.
+   * The write that the handler made with `complete` in its own transaction. If it was committed,
+   * the Job's success is emitted and `event` is not applied.
    */
   readonly completion?: JobWrite | undefined;
 }
@@ -91,7 +92,7 @@ export async function sendEvents(
   return results;
 }
 
-/** A Job that has ended while blocked needs its edges no longer. */
+/** Deletes the dependency edges of Jobs that have ended while they were blocked. */
 async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<void> {
   const { jobData } = partsOf(store);
   await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));
@@ -199,7 +200,9 @@ export function isStartedAnew(known: WorkState, stored: WorkState): boolean {
 const isSameEnd = (a: JobRecord, b: JobRecord): boolean =>
   a.endedAt === b.endedAt && a.worker === b.worker && a.history === b.history;
 
-/** The events with their Jobs as stored now. Events that no longer apply are left out. */
+/**
+ * Reloads the Jobs of events that had a version conflict, and returns the events to apply again.
+ */
 async function reload(
   runtime: Runtime,
   conflicts: readonly Item[],
@@ -226,9 +229,11 @@ async function reload(
       );
       return [];
     }
-    // A remote worker reports its own start, so only a leased attempt is known by it.
+    // Only a leased attempt can be identified by its start time: a remote worker reports its own
+    // start, which changes that time.
     const isOfAttempt = "taskId" in event && isLeased(pending.record);
-    // Only retention deletes a finished Job, because it knows which ones are held.
+    // `timeReached` could delete a Job that has finished meanwhile. Leave that to retention, which
+    // knows whether a parent or dependent still needs the Job.
     const mayDelete = event.type === "timeReached" && isFinished(record);
     if (mayDelete || (isOfAttempt && isStartedAnew(pending.state, state))) {
       results[index] = { record, state, wasIgnored: true };
@@ -238,10 +243,16 @@ async function reload(
   });
 }
 
-/** Together well beyond the time in which a live worker starts or releases a prefetched Job. */
+/**
+ * The delays between polls of a prefetched Job. Their sum is well above the time in which a live
+ * worker starts or releases it.
+ */
 const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
 
-/** Loads Jobs once it is known whether the workers that prefetched them have started them. */
+/**
+ * Loads Jobs, and waits up to a second while any is prefetched, since a prefetched Job may be
+ * running although it is stored as pending.
+ */
 export async function loadUnreserved(
   store: Store,
   keys: readonly JobKey[],
@@ -258,17 +269,20 @@ export async function loadUnreserved(
 
 /** How a handler ended. */
 export type AttemptEnding = TaskEnding & {
-  /** What it threw. */
+  /** What the handler threw. */
   readonly error?: unknown;
-  /** The JSON of the `Outcome` that it returned. */
+  /** The handler's return value, as the JSON of an `Outcome`. */
   readonly result?: string | undefined;
   readonly snoozeUntil?: Instant | undefined;
   readonly snooze?: Pick<SnoozeEvent, "isCounted" | "reason" | "waits"> | undefined;
   /** If the Job is due again at once, it goes back to its place in the queue. */
   readonly keepsPlace?: boolean | undefined;
-  /** With the snooze of a `RateLimitError`: the Job's refusals, including this one. */
+  /** Set after a `RateLimitError`: the Job's consecutive rate limit errors, including this one. */
   readonly refusals?: Refusals | undefined;
-  /** What `complete` wrote. If that was committed, the rest of this ending has no effect. */
+  /**
+   * The write that the handler made with `complete`. If it was committed, the other fields are
+   * ignored.
+   */
   readonly completion?: JobWrite | undefined;
 };
 

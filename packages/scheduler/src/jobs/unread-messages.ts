@@ -1,5 +1,6 @@
-// A Job can end with messages that it has never read. `send` must not lock the Job, so the notice
-// of a message turns on the notice of the Job's end, and that one causes the event.
+// Reports Jobs that end with unread messages. `send` must not lock the Job, so this takes two
+// steps: a new message makes the resolver watch the Job, and the end of a watched Job causes the
+// report.
 
 import { quote } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
@@ -14,8 +15,8 @@ import type { JobWithMail } from "../stores/internal.ts";
 const MAX_LISTED_NAMES = 10;
 
 /**
- * Reports the unread messages of the Jobs that have ended, and watches the others that have some.
- * Returns the keys of those that must be checked again, because they have just changed.
+ * Reports the unread messages of ended Jobs, and watches for the end of other Jobs that have some.
+ * Returns the keys of the Jobs that could not be watched, and must be checked again.
  */
 export async function followUnread(
   runtime: Runtime,
@@ -36,7 +37,8 @@ async function reportUnread({ store, emit }: Runtime, job: JobRecord): Promise<v
   const mailbox = mailboxOf(store);
   const unread = await mailbox.unread(job);
   if (unread.length === 0) return;
-  // Another event follows only after a retry, or for a message that is committed later.
+  // The mark prevents duplicate reports. Its name changes only after a manual retry, or when
+  // another message is committed.
   const budget = storedState(job).job?.budget?.earlierTasks ?? 0;
   if (!(await mailbox.addMark(job, `unread\n${budget}\n${unread.length}`))) return;
   const names = [...groupBy(unread, ({ name }) => name)].map(([name, { length }]) =>
