@@ -6,4 +6,9 @@
  */
 export const moved: Readonly<Record<string, string>> = {
   "internals/waits.md#the-first-wait-of-a-process": "internals/waits.md#when-promises-are-watched",
+  "library/children.md#common-mistakes": "library/step-mistakes.md",
+  "library/jobs.md#prevent-duplicates": "library/duplicates.md",
+  "library/production.md#enqueue-returned-an-old-job": "library/duplicates.md",
+  "library/production.md#schedules": "library/schedules.md",
+  "library/production.md#troubleshooting": "library/troubleshooting.md",
 };

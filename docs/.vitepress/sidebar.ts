@@ -25,8 +25,11 @@ const sections: readonly Section[] = [
   {
     text: "Library",
     folders: ["library", "examples/embed", "examples/tasks"],
-    order: `quickstart tutorial jobs handlers children flow-control schedules transactions
-      workers postgres sqlite sql dashboard nestjs nextjs observability testing production
+    order: `quickstart tutorial production jobs retries inputs handlers managing-jobs duplicates
+      flow-control queues children child-jobs replay step-mistakes
+      schedules transactions
+      workers worker-failures
+      postgres sqlite sql dashboard nestjs nextjs observability testing troubleshooting
       migrating bullmq`,
   },
   {

@@ -9,6 +9,7 @@ export const testedElsewhere: Readonly<Record<string, string>> = {
   "packages/scheduler/README.md": "packages/scheduler/system/examples.test.ts",
   "docs/library/nestjs.md": "packages/nestjs/system/replicas.test.ts",
   "docs/library/nextjs.md": "packages/scheduler/system/stacks-nextjs.test.ts",
+  "docs/library/production.md": "packages/scheduler/system/production-worker.test.ts",
   "docs/library/tutorial.md": "apps/lab/system/tutorial.test.ts",
   "docs/library/transactions.md": "packages/scheduler/system/recipes.test.ts",
 };

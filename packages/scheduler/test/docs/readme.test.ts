@@ -8,10 +8,10 @@ const examples = [
   ...examplesOf("packages/scheduler/README.md"),
   ...examplesOf("docs/library/observability.md"),
   ...examplesOf("docs/library/testing.md"),
-  ...examplesOf("docs/library/flow-control.md"),
+  ...examplesOf("docs/library/production.md"),
   String(recipesOf("docs/library/transactions.md").SQLite),
 ].map((code) => code.replaceAll('"node:sqlite"', '"@photostructure/sqlite"'));
-/** What needs PostgreSQL runs in `system/examples.test.ts`. */
+/** What needs PostgreSQL runs in the system tests. */
 const alone = examples.filter((code) => !code.includes("@mesh/scheduler/postgres"));
 
 describe("the examples of the README and the manual", () => {

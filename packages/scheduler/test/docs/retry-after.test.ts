@@ -31,7 +31,7 @@ async function secondsWaited(page: string, status: number, value: string | undef
 describe.each([
   ["flow-control.md", 429, 60],
   ["tutorial.md", 429, 60],
-  ["handlers.md", 503, 10],
+  ["retries.md", 503, 10],
 ])("the recipe in %s for a %i", (page, status, fallback) => {
   it.each([
     ["30", 30],
