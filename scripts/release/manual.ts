@@ -144,12 +144,20 @@ export const UNPUBLISHED_PAGES: readonly string[] = ["README.md", "docs/install.
 
 const UNPUBLISHED = /^<!-- unpublished -->\r?$.*?^<!-- \/unpublished -->(?:\r?\n|$)/gms;
 
-/** The page without those passages, and without the second empty line that one would leave. */
+const TARBALLS = /\/path\/to\/mesh\/tarballs\/([\w.-]+)-\{([\w,]+)\}-\*\.tgz/g;
+
+/**
+ * The page without those passages, and without the second empty line that one would leave. A
+ * remaining list of tarballs becomes the names of their packages.
+ */
 export function withoutUnpublished(markdown: string): string {
   const [first = "", ...rest] = markdown.split(UNPUBLISHED);
-  return rest.reduce(
+  const published = rest.reduce(
     (page, part) => page + (/\n\r?\n$/.test(page) ? part.replace(/^\r?\n/, "") : part),
     first,
+  );
+  return published.replace(TARBALLS, (_, scope: string, names: string) =>
+    names.replace(/(\w+)(,?)/g, (__, name, comma) => `@${scope}/${name}${comma && " "}`),
   );
 }
 

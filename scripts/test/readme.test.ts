@@ -1,4 +1,4 @@
-// Runs each example of the README in an empty project that has only what its install line names.
+// Runs each example of the README in an empty project that has only the packages that it needs.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,10 +15,18 @@ import { root } from "./planted-tree.ts";
 const TIMEOUT_MS = 300_000;
 const readme = readFileSync(join(root, "README.md"), "utf8");
 const examples = examplesOf(withoutUnpublished(readme));
-const tarballLines = readme.match(/(?<=^npm install )\/path.*/gm) ?? [];
 const scratch = mkdtempSync(join(tmpdir(), "mesh-readme-"));
 // `npm run` exports this setting, and an install refuses it as a variable.
 const env = { ...process.env, npm_config_allow_scripts: undefined };
+const PURE = ["@mesh/cron", "@mesh/jobs", "@mesh/concurrency", "@mesh/declaration"];
+// Without a major version, npm on Node.js 20 would choose a 1.x, the last whose `engines` fit.
+const driverMajor = readManifest(root).dependencies?.["@photostructure/sqlite"]?.match(/\d+/)?.[0];
+const DRIVER = `@photostructure/sqlite@${driverMajor}`;
+const SIZES = [
+  { size: "pure", packages: PURE, mostPackages: 7 },
+  { size: "library", packages: ["@mesh/scheduler", DRIVER], mostPackages: 18 },
+  { size: "fleet", packages: ["@mesh/cli"], mostPackages: Infinity },
+];
 let tarballs: readonly Tarball[] = [];
 
 beforeAll(async () => {
@@ -27,40 +35,42 @@ beforeAll(async () => {
 afterEach(stopServices);
 afterAll(() => rmSync(scratch, { recursive: true, force: true }), TIMEOUT_MS);
 
-it("the README's table lists every public package", () => {
-  const listed = readme.match(/(?<=^\| \[`)[^`]+/gm) ?? [];
+it("the README links every public package, and the four pure ones first", () => {
+  const listed = readme.match(/(?<=\[`)@[^`]+(?=`\]\([\w/]+\/README\.md\))/g) ?? [];
   const names = publicWorkspaces().map(({ manifest }) => manifest.name);
   expect(listed.toSorted()).toEqual(names.toSorted());
+  expect(listed.slice(0, 4)).toEqual(PURE);
 });
 
-it.each([
-  { size: "pure", index: 0, mostPackages: 1 },
-  { size: "library", index: 1, mostPackages: 18 },
-  { size: "fleet", index: 2, mostPackages: Infinity },
-])("the $size example runs", { timeout: TIMEOUT_MS }, async ({ index, mostPackages }) => {
-  const { install, check } = examples[index] ?? expect.unreachable();
-  const project = await installTarballs(install, tarballLines[index]);
-  expect(installed(project.cwd).length).toBeLessThanOrEqual(mostPackages);
+it.each(SIZES)("the $size example runs", { timeout: TIMEOUT_MS }, async (size) => {
+  const { check } = examples[SIZES.indexOf(size)] ?? expect.unreachable();
+  const project = await installTarballs(size.packages);
+  expect(installed(project.cwd).length).toBeLessThanOrEqual(size.mostPackages);
   await check(project);
 });
 
-// On Node.js 20, npm would choose a 1.x, the last whose `engines` include it.
-it("the library's example installs the SQLite driver that the tests use", () => {
-  const major = readManifest(root).dependencies?.["@photostructure/sqlite"]?.match(/\d+/)?.[0];
-  expect(examples[1]?.install.split(" ")).toContain(`@photostructure/sqlite@${major}`);
+it("the install command names what the examples need, as tarballs and after a release", async () => {
+  const needed = SIZES.flatMap(({ packages }) => packages);
+  expect(examples[0]?.install.split(" ").slice(2).sort()).toEqual(needed.toSorted());
+  const [line] = /(?<=^npm install ).*/m.exec(readme) ?? expect.unreachable();
+  const script = `printf '%s\\n' ${line.replaceAll("/path/to/mesh", '"$0"')}`;
+  const expanded = await run("bash", ["-c", script, scratch]);
+  expect(expanded.trimEnd().split("\n").sort()).toEqual(tarballsFor(needed));
 });
 
-/**
- * A new project with what the command installs by name, for which tarballs stand in. The README's
- * line with tarballs, which the first release removes, must expand to the same ones.
- */
-async function installTarballs(command: string, tarballLine: string | undefined) {
-  const wanted = [...new Set(command.split(" ").slice(2).flatMap(withSiblings))].sort();
-  if (tarballLine !== undefined) {
-    const script = `printf '%s\\n' ${tarballLine.replaceAll("/path/to/mesh", '"$0"')}`;
-    const expanded = await run("bash", ["-c", script, scratch]);
-    expect(expanded.trimEnd().split("\n").sort()).toEqual(wanted);
+it("the commands for a fresh clone install their tools first", () => {
+  const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  for (const name of ["start", "test", "build"]) {
+    expect(scripts[`pre${name}`], name).toContain("scripts/bootstrap.mjs");
   }
+});
+
+const tarballsFor = (names: readonly string[]): readonly string[] =>
+  [...new Set(names.flatMap(withSiblings))].sort();
+
+/** A new project with these packages, for which tarballs stand in. */
+async function installTarballs(names: readonly string[]) {
+  const wanted = tarballsFor(names);
   const project = { cwd: mkdtempSync(join(scratch, "project-")), env };
   writeFileSync(join(project.cwd, "package.json"), "{}");
   await run(...npmCommand(["install", "--no-audit", "--prefer-offline", ...wanted]), project);

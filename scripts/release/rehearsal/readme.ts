@@ -8,27 +8,27 @@ import { fetchText, freeAddress, startService } from "./services.ts";
 
 export interface Example {
   readonly title: string;
-  /** Its `npm install` command. */
+  /** The README's `npm install` command. */
   readonly install: string;
   /** Runs it in a project that has what `install` names. */
   check(project: Project): Promise<void>;
 }
 
-const CHECKS = [checkPure, checkLibrary, checkFleet];
+const CHECKS = {
+  "The four packages": checkPure,
+  "The library": checkLibrary,
+  "The fleet": checkFleet,
+};
 
-/** The examples of a README from which `release:prepare` has removed the tarball commands. */
+/** The examples of a README in which `release:prepare` has replaced the tarballs by names. */
 export function examplesOf(readme: string): readonly Example[] {
-  const [, ...sections] = /^## Three sizes\n.*?(?=^## )/ms.exec(readme)?.[0].split(/^### /m) ?? [];
-  assert.equal(sections.length, CHECKS.length, "the README has one example for each size");
-  return CHECKS.map((check, index) => {
-    const section = sections[index] ?? "";
-    const [install = "", code = ""] = section.match(/(?<=^```\w+\n).*?(?=^```)/gms) ?? [];
-    assert.match(install, /^npm install @/);
-    return {
-      title: section.slice(0, section.indexOf("\n")),
-      install: install.trim(),
-      check: (project) => check(project, code, section),
-    };
+  const [install = "", ...others] = readme.match(/^npm install .*/gm) ?? [];
+  assert.match(install, /^npm install @/);
+  assert.deepEqual(others, [], "the README has one install command");
+  return Object.entries(CHECKS).map(([title, check]) => {
+    const section = readme.split(/^## /m).find((part) => part.startsWith(`${title}\n`)) ?? "";
+    const [code] = /(?<=^```\w+\n).*?(?=^```)/ms.exec(section) ?? assert.fail(`no ${title}`);
+    return { title, install, check: (project) => check(project, code, section) };
   });
 }
 
