@@ -20,11 +20,11 @@ import type { RateLimit } from "./attempt/rate-limit.ts";
 import { encodeOrWarn } from "./attempt/warnings.ts";
 import { type Calls, callsOf, NOT_WATCHED, type Unmet, type Watcher } from "./calls/calls.ts";
 
-/** What an attempt's context is made of. */
+/** A running attempt, with everything that is needed to build its handler's context. */
 export interface AttemptSource extends AttemptHandle {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
-  /** `runHandler` sets it. */
+  /** Tracks what the handler awaits. `runHandler` sets it. */
   watcher?: Watcher;
   /** Stores the pause of a `RateLimitError`, and resolves with whether it could. */
   readonly pause: (limit: RateLimit) => Promise<boolean>;
@@ -33,8 +33,8 @@ export interface AttemptSource extends AttemptHandle {
 const SOURCE = Symbol("source");
 type WithSource = { readonly [SOURCE]: AttemptSource };
 
-// Each costs more than the rest of an attempt, so it is computed on first use. They are own
-// properties, to survive `{ ...context }`, and share their getters, to keep contexts cheap.
+// `signal`, `idempotencyKey` and `isLastAttempt` are expensive, so they are computed on first use.
+// They are own properties, to survive `{ ...context }`, and all contexts share these getters.
 const SIGNAL: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
@@ -78,7 +78,10 @@ function functionsOf(source: AttemptSource): Functions {
   };
 }
 
-/** It awaits nothing first, because a synchronous transaction would then be over. */
+/**
+ * Implements a handler's `enqueue` and `enqueueMany`. It must not await before the insert, because
+ * a synchronous transaction of the caller would be over by then.
+ */
 function enqueueFrom<Result>(
   source: AttemptSource,
   call: keyof HandlerCalls,
@@ -91,7 +94,7 @@ function enqueueFrom<Result>(
   const own = isPlainMap(options) ? { ...options, namespace } : options;
   const send = (given: EnqueueOptions) =>
     runtime.calls?.()[call](jobs as never, given) as Promise<Result>;
-  // An outage ends the handler's transaction too.
+  // Do not retry inside the handler's transaction, because an outage ends that transaction too.
   if (!isPlainMap(own) || own.transaction !== undefined) return send(own);
   const repeatable: EnqueueOptions & Repeatable = { ...own, [EARLIER_IDS]: [] };
   return duringFailover(source, () => send(repeatable));
@@ -135,8 +138,9 @@ export const attemptNumber = (record: JobRecord): number =>
   record.history === undefined ? 1 : currentTask(readJob(record)).restartCount + 1;
 
 /**
- * The argument of a handler. A definition's has its functions as own properties, which survive
- * `{ ...context }`. A plain function's inherits them, because released programs clone the rest.
+ * Builds the argument of a handler. With `ownsFunctions`, as for a definition, `step` and the other
+ * functions are own properties, which survive `{ ...context }`. Otherwise they are inherited,
+ * because existing programs clone the context, and functions cannot be cloned.
  */
 export function contextOf(source: AttemptSource, ownsFunctions: boolean): HandlerContext {
   const { record } = source.attempt;
@@ -166,13 +170,16 @@ export function contextOf(source: AttemptSource, ownsFunctions: boolean): Handle
 export const recordOf = (context: JobContext): JobRecord =>
   (context as JobContext & WithSource)[SOURCE].attempt.record;
 
-/** Runs the user's own function of a context that `contextOf` made, with its awaits watched. */
+/** Calls `run`, the user's handler function, while tracking the promises that it awaits. */
 export function enterHandler(context: object, run: () => unknown): unknown {
   const watcher = (context as Partial<WithSource>)[SOURCE]?.watcher;
   return watcher === undefined ? run() : watcher.enter(run);
 }
 
-/** An id is one Job's within its namespace only, and may itself look like one with a namespace. */
+/**
+ * The Job's id, prefixed with its namespace to make it globally unique. The prefix is left out in
+ * the default namespace, unless the id contains a slash and could be mistaken for a prefixed one.
+ */
 function runIdOf({ namespace, id }: JobRecord): string {
   return namespace === DEFAULT_NAMESPACE && !id.includes("/") ? id : `${namespace}/${id}`;
 }
@@ -192,7 +199,10 @@ function idempotencyKeyOf(record: JobRecord): string {
 export interface Tools extends Omit<Functions, keyof HandlerCalls | keyof Calls> {
   readonly calls: Calls;
   logOnce(text: string): void;
-  /** Stores the last steps and reports, and returns the ending as these functions changed it. */
+  /**
+   * Stores the remaining steps, progress and logs. Returns the attempt's final ending, which a
+   * snooze, a wait, `complete` or an unawaited error can change.
+   */
   finish(
     ending: AttemptEnding,
     failureOf: (error: unknown) => AttemptEnding,
@@ -210,7 +220,7 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
-  /** Set if `snooze` was called while the clock was stale. */
+  /** Set if `snooze` read a stale store clock. It computes the due time again after a refresh. */
   let repeatSnooze: (() => void) | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
   let lastSnooze: Unmet | undefined;
@@ -273,10 +283,11 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
         waits: all.flatMap(({ wait }) => wait ?? []),
       };
       const keepsPlace = snooze.reason === NOT_WATCHED;
-      // As a failure, it can never count as a late success.
+      // A snooze has the status `failed`, so that it can never be taken for a late success.
       if (until !== undefined)
         return { status: "failed", snoozeUntil: until, snooze, keepsPlace, completion };
-      // Returning must not complete a Job whose writes were rolled back.
+      // If `complete` was committed, this failure is ignored. If it was rolled back, the handler's
+      // return must not complete the Job.
       return completing ? { status: "failed", message: NOT_COMMITTED, completion } : ending;
     },
   };

@@ -4,21 +4,25 @@ import type { JobDefaults, WorkDefinition } from "../model/handler.ts";
 import type { HandlerRecord, WorkerRecord } from "../stores/flow.ts";
 import { storablePolicy } from "../validation/durations.ts";
 
-// What a worker stores about its handlers and queues, and which of several workers gets its way.
+// The limits and defaults that a worker stores for its handlers and queues, and which worker's
+// version applies if several differ.
 
-/** A heartbeat further in the future is left over from before the clock was set back. */
+/** A heartbeat further in the future than this is ignored: the clock was set back since. */
 const MAX_CLOCK_SKEW_MS = 60_000;
 
 /** The limits of queues, by name. */
 export type QueueLimits = Readonly<Record<string, FlowLimits | undefined>>;
 
-/** Any process can fail a Job at its deadline, so all must know whether `onFailed` follows. */
+/**
+ * A handler's stored defaults. They include whether it has `onFailed`, because any process can fail
+ * a Job at its deadline, and must then enqueue that hook.
+ */
 export type StoredDefaults = JobDefaults & { readonly hasOnFailed?: true };
 
 const json = (value: object): string | undefined =>
   JSON.stringify(value).replace(/^\{\}$/, "") || undefined;
 
-/** The stored form of limits, in which the same limits are the same text. Undefined for none. */
+/** Limits as canonical JSON, so that equal limits are equal strings. Undefined for no limits. */
 export function limitsText({ concurrency, rateLimit, ordered }: FlowLimits): string | undefined {
   return json({ concurrency, rateLimit, ordered: ordered || undefined });
 }
@@ -50,8 +54,8 @@ export function ownRecords(
 }
 
 /**
- * The records as this process would store them. It keeps what only others declare: a handler with
- * the name of one of its queues, and further handlers in the queue of one of its handlers.
+ * Merges this process's records with the stored ones. The result keeps what only other processes
+ * declare: a handler named like one of this process's queues, and handlers that joined its queues.
  */
 export function mergeRecords(
   own: readonly HandlerRecord[],
@@ -63,14 +67,14 @@ export function mergeRecords(
   return own.map((record) => {
     const { work, queue = work } = record;
     const before = byName.get(work);
-    // Workers of earlier releases know no queues, and go on applying these limits.
+    // Keep the handler's stored limits: workers of releases without shared queues still apply them.
     if (queue !== work) return { ...record, limits: before?.limits };
     if (!record.isQueueOnly) return joined.has(work) ? { ...record, queue } : record;
     return before ? { ...before, limits: record.limits, queue } : record;
   });
 }
 
-/** What a record declares, in words. Records that differ have different words. */
+/** Describes a record's queue, limits and defaults. Records are also compared by this text. */
 export function describeRecord(record: HandlerRecord): string {
   const { work, queue = work, limits = "{}", defaults = "{}" } = record;
   if (record.isQueueOnly) return `limits ${limits}`;
@@ -83,18 +87,16 @@ type Contender = Pick<WorkerRecord, "id" | "startedAt" | "works">;
 interface OwnershipFacts {
   readonly self: Contender;
   readonly workers: readonly (Contender & Pick<WorkerRecord, "seenAt" | "expiresAt">)[];
-  /** `self` has yet to claim its first Job. */
+  /** True if `self` has not claimed its first Job yet. */
   readonly isStarting: boolean;
   readonly now: Instant;
 }
 
 /**
- * The handlers and queues of `self` whose records it stores: those for which it is the live worker
- * that started last, with ties going to the greater id. Unless a worker leaves, it gains no others
- * before `until`.
- *
- * A starting worker must not claim before anybody has declared, so it ignores a later one that is
- * still starting too, which shows in the lack of a second heartbeat.
+ * Finds the handlers and queues whose limits and defaults `self` may store: those for which it is
+ * the live worker that started last, with ties going to the greater id. It gains no others before
+ * `until`, unless a worker leaves. A starting worker needs some stored limits before it claims, so
+ * it ignores a later worker that is also still starting (has no second heartbeat).
  */
 export function decideOwnership({ self, workers, isStarting, now }: OwnershipFacts): {
   readonly owned: readonly string[];
@@ -103,7 +105,8 @@ export function decideOwnership({ self, workers, isStarting, now }: OwnershipFac
   const live = workers.filter(
     ({ seenAt, expiresAt }) => expiresAt > now && seenAt <= now + MAX_CLOCK_SKEW_MS,
   );
-  // The others take an unlisted worker for dead, and would revert what it stores.
+  // A worker that is not listed owns nothing: the others take it for dead, and would undo its
+  // writes.
   if (!isStarting && !live.some(({ id }) => id === self.id)) return { owned: [], until: Infinity };
   const own = new Set(self.works);
   const later = live

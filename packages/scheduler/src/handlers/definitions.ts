@@ -31,9 +31,9 @@ import {
 import { composeHandler } from "./execute.ts";
 import { withFailureHooks } from "./failure-hook.ts";
 
-/** How long a process relies on the defaults that workers stored. */
+/** How long a process caches the handler defaults that workers have stored. */
 const CACHE_MS = 1_000;
-/** The same for a handler that no worker has declared yet. */
+/** How long a process caches the fact that no worker has declared a handler yet. */
 const UNKNOWN_CACHE_MS = 100;
 
 /** What a process declares, derived from its options `work` and `queues`. */
@@ -42,7 +42,7 @@ interface Own {
   readonly queues: QueueLimits;
   readonly records: readonly HandlerRecord[];
   readonly hooks: ReadonlySet<string>;
-  /** The definitions and contracts. */
+  /** The definitions and contracts by name. Handlers that are plain functions are left out. */
   readonly described: ReadonlyMap<string, WorkDefinition | WorkContract>;
   readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
 }
@@ -100,7 +100,10 @@ export function definitionsOf(
   };
   const read = async (transaction?: unknown): Promise<void> =>
     keep(await flow.handlers(transaction));
-  /** A worker's own defaults fill in what the contract leaves out. */
+  /**
+   * Adds the defaults of the handler's contract. The defaults that a worker stored fill in the
+   * rest.
+   */
   const withContract = <T extends { readonly work: string }>(job: T): T => {
     const defaults = handlers.has(job.work) ? undefined : own.described.get(job.work)?.defaults;
     return defaults === undefined ? job : mergeDefaults(job, storablePolicy(defaults));
@@ -151,7 +154,8 @@ export function definitionsOf(
     },
     refresh(works, transaction) {
       if (works?.every(isKnown)) return undefined;
-      // A caller's transaction may hold the last connection, so it waits for no other read.
+      // Read within the caller's transaction, not through a shared read: that transaction may hold
+      // the pool's last connection.
       if (transaction !== undefined) {
         const records = flow.handlersSync?.(transaction);
         return records === undefined ? read(transaction) : keep(records);
@@ -208,7 +212,8 @@ export function definitionsOf(
       const queueOf = ({ work, queue }: HandlerRecord): string | undefined =>
         selected.has(work) ? queue : before.get(work)?.queue;
       const used = new Set(own.records.filter((one) => !one.isQueueOnly).map(queueOf));
-      // Workers whose handlers have all left a queue would not see each other as its owners.
+      // Leave a stored queue alone if none of this worker's handlers is stored in it. Such workers
+      // do not see each other as its owners, and would overwrite each other.
       for (const { work, isQueueOnly } of own.records) {
         if (isQueueOnly && before.has(work) && !used.has(work)) selected.delete(work);
       }
@@ -230,7 +235,10 @@ export function definitionsOf(
   return definitions;
 }
 
-/** A copy, as in `{ ...definition, queue }`, is found by its handler, or else by its contract. */
+/**
+ * The name under which a definition or contract is registered in `work`. A copy, as in
+ * `{ ...definition, queue }`, is found by its handler function, or else by its contract.
+ */
 function nameIn(work: WorkByName, given: unknown, field: string): unknown {
   const { handler, "~contract": contract } = Object(given);
   if (typeof handler !== "function" && contract === undefined) return given;
@@ -248,7 +256,7 @@ function nameIn(work: WorkByName, given: unknown, field: string): unknown {
   throw typeError("invalidArgument", `${field}: ${problem}`);
 }
 
-/** The shared queues that are not named after a handler. */
+/** Maps each shared queue that is not named after a handler to the handlers in it. */
 const handlersByQueueName = (
   records: readonly HandlerRecord[],
 ): ReadonlyMap<string, readonly string[]> =>

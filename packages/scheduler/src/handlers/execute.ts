@@ -34,7 +34,8 @@ export function runHandler(
   const run = own ? call : () => enterHandler(context, call);
   const traced =
     around && (() => around(context, record, () => asMeshHandler(run), source.attempt));
-  // This also starts a lazy thenable, such as an ORM query, in the neutral context.
+  // The handler runs outside the worker's async context. So does a lazy thenable that it returns,
+  // such as an ORM query.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
   const report = (ending: AttemptEnding): void => {
     source.watcher?.close();
@@ -45,7 +46,8 @@ export function runHandler(
     source.tools ? source.tools.finish(ending, failureOf).then(report) : report(ending);
   const { remoteClock } = source.runtime.store;
   let hasEnded = false;
-  // A backoff, a snooze and a TTL count from this moment.
+  // Ends the attempt, once. A stale store clock is refreshed first, because a backoff, a snooze and
+  // a TTL count from this moment.
   const end = (ending: AttemptEnding): unknown => {
     if (hasEnded) return undefined;
     hasEnded = true;
@@ -59,7 +61,8 @@ export function runHandler(
   source.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => {
-      // Subscribing would repeat the work of a handler that has subscribed itself.
+      // Do not subscribe to a returned Observable: if the handler did too, its work would run
+      // twice.
       if (isObservable(value)) return end({ ...SUCCESS, result: refuseObservable(source) });
       const checked = isOfDefinition ? encodeResult(source, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
@@ -69,7 +72,10 @@ export function runHandler(
   );
 }
 
-/** The pause does not wait for running steps, and holds even if one of them fails the Job. */
+/**
+ * Ends an attempt that threw `RateLimitError`: pauses the queue and snoozes the Job. The pause is
+ * stored without waiting for running steps, and stays even if one of them fails the Job.
+ */
 async function endRefused(
   source: AttemptSource,
   thrown: AttemptEnding,
@@ -111,7 +117,7 @@ const ofDefinitions = /* @__PURE__ */ new WeakSet<Handler>();
 /** Whether the handler was composed from a definition, whose return value is the Job's result. */
 const isDefinition = (handler: Handler): boolean => ofDefinitions.has(handler);
 
-/** One function that runs the middleware, outermost first, then checks the input and handles it. */
+/** Composes a handler: the middleware, outermost first, then input validation, then the handler. */
 export function composeHandler(given: AnyHandler, shared: readonly Middleware[]): Handler<unknown> {
   const isPlain = typeof given === "function";
   if (isPlain && shared.length === 0) return given as Handler<unknown>;
@@ -144,7 +150,8 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
       inner.then(settle, () => settle());
       return inner;
     });
-    // A middleware that forgets to await or return `next()` loses neither the work nor its result.
+    // If a middleware does not await or return `next()`, still wait for the handler and use its
+    // result.
     if (!isSettled) await inner;
     return own === undefined ? result : own;
   };

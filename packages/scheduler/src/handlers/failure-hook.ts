@@ -7,7 +7,9 @@ import { factsOf } from "../model/job-state.ts";
 import { errorFrom } from "../model/stored-error.ts";
 import { recordOf } from "./context.ts";
 
-/** The handlers by name, without contracts, plus `NAME.onFailed` for each that has that hook. */
+/**
+ * The handlers by name, without contracts. Adds `NAME.onFailed` for each handler with that hook.
+ */
 export function withFailureHooks(work: WorkByName): readonly (readonly [string, AnyHandler])[] {
   const handlers = Object.entries(work).filter(([, given]) => !isContract(given));
   return (handlers as [string, AnyHandler][]).flatMap(([name, given]) =>

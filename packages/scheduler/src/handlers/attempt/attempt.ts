@@ -9,34 +9,40 @@ import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
 import { anyValue, check } from "../../validation/input.ts";
 
-/** The running attempt that steps, progress, logs and `complete` write for. */
+/** A running attempt, as steps, progress, logs and `complete` need it to write to its Job. */
 export interface AttemptHandle {
   readonly runtime: Runtime;
-  /** Its worker keeps `record` current. */
+  /** The worker's attempt. The worker replaces `record` when the Job changes. */
   readonly attempt: { readonly record: JobRecord };
   readonly signal: () => AbortSignal;
   /** Present once the handler has called a function of its context. */
   readonly tools?: { logOnce(text: string): void } | undefined;
   /** Ends the attempt without waiting for its handler. `runHandler` sets it. */
   endAsSnoozed?: () => void;
-  /** Set once this run has stored the outcome of a step or a wait. */
+  /** Set once this execution of the handler has stored the outcome of a step or a wait. */
   hasProgressed?: boolean;
   /** Set once the attempt has ended with success. */
   hasSucceeded?: boolean;
 }
 
-/** What `snooze` returns. A step that returns it is left unfinished, and throws it. */
+/**
+ * The sentinel that `snooze` returns. A step whose function returns it stores no result, and throws
+ * it to the handler.
+ */
 export const SNOOZE: unknown = /* @__PURE__ */ Object.assign(new Error("the Job is snoozed"), {
   code: "snoozed",
 });
 
-/** The error of a write by an attempt that no longer has its Job. */
+/** The error for a write by an attempt that has lost its lease, was cancelled or timed out. */
 export function leaseLost(what: string): Error {
   const message = `${what}: the attempt lost its lease, was cancelled or passed its deadline`;
   return Object.assign(new Error(message), { code: "leaseLost" });
 }
 
-/** Runs the checks of a call. What they refuse would be refused in each retry too. */
+/**
+ * Calls `run`, and turns its validation errors into a `PermanentError`, because a retry would fail
+ * the same way.
+ */
 export async function asPermanent<T>(call: string, run: () => T | Promise<T>): Promise<T> {
   try {
     return await run();

@@ -1,4 +1,5 @@
-// What a worker checks against the schemas `result`, `progress` and `messages` of a definition.
+// Validates values in the worker against a definition's schemas `result`, `progress` and
+// `messages`.
 
 import { quote } from "@mesh/input";
 import { PermanentError, typeError } from "../../model/errors.ts";
@@ -14,8 +15,8 @@ const definitionOf = ({ runtime, attempt }: AttemptHandle): WorkDefinition | und
 const invalid = (message: string): Error => typeError("invalidArgument", message);
 
 /**
- * The JSON of a result's `Outcome`, or undefined without a schema. It never rejects: the work is
- * done, so a result that the schema refuses is one that could not be stored.
+ * Validates and encodes a handler's result. Returns undefined if there is no result schema. It
+ * never rejects: the work is done, so an invalid result is recorded as one that was not stored.
  */
 export function encodeResult(handle: AttemptHandle, value: unknown): Promise<string> | undefined {
   const schema = definitionOf(handle)?.result;
@@ -29,8 +30,8 @@ export function encodeResult(handle: AttemptHandle, value: unknown): Promise<str
 }
 
 /**
- * What to store for `progress` or `complete`. Throws for a value that the schema refuses. Neither
- * call can await anything first, so the schema must be synchronous.
+ * Validates a value for `progress` or `complete`, and returns the schema's output. Throws if it is
+ * invalid. The schema must be synchronous, because neither call can await it.
  */
 export function parseNow(
   handle: AttemptHandle,
@@ -47,10 +48,13 @@ export function parseNow(
   throw new PermanentError(`${call} needs a synchronous schema as the ${field} of ${work}`);
 }
 
-/** Returns what the handler gets, or rejects with a `PermanentError`. */
+/** Validates a message, and returns the value for the handler. Rejects with a `PermanentError`. */
 export type ParseMessage = (value: unknown) => Promise<unknown>;
 
-/** Undefined if the definition lists no messages. Throws if it lists only others. */
+/**
+ * The validator for messages with this name, or undefined if the definition has no `messages`.
+ * Throws if `messages` lacks the name.
+ */
 export function messageParser(handle: AttemptHandle, name: string): ParseMessage | undefined {
   const { work } = handle.attempt.record;
   const refuse = (message: string): Error =>

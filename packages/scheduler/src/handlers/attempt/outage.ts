@@ -1,5 +1,5 @@
-// An outage is not the Job's fault, so the calls of a handler's context wait for its end. If the
-// lease ends first, they reject, and the attempt is released without counting as a failure.
+// A store outage is not the Job's fault, so the functions of a handler's context retry until it is
+// over. If the lease ends first, they reject, and the attempt does not count as a failure.
 
 import type { Instant } from "@mesh/input";
 import { isStoreError, StoreError } from "../../model/errors.ts";
@@ -10,22 +10,25 @@ import type { AttemptHandle } from "./attempt.ts";
 const RETRY_MS = 500;
 
 /**
- * Repeats a call while the store is down and the attempt lasts, so that no step runs twice for
- * that.
+ * Retries a store call while the store is down and the attempt is not aborted, so that an outage
+ * does not make a finished step run again.
  */
 export async function duringOutage<T>(handle: AttemptHandle, call: () => Promise<T>): Promise<T> {
   const isOutage = (error: StoreError): boolean => {
-    // The handler itself may be holding the lock or the last connection.
+    // Do not retry these errors: the handler itself may hold the lock or the last connection.
     if (error.code !== "locked" && error.code !== "poolExhausted") return true;
     throw new StoreError(error.code, error.reason, "call step outside your own transaction", error);
   };
   return repeatWhile(isOutage, handle, () => inNeutralContext(call));
 }
 
-/** The same for a call whose other errors the handler must catch. It keeps the async context. */
+/**
+ * Retries a call while the database is unreachable or read-only. Other errors reach the handler.
+ * Unlike `duringOutage`, it keeps the caller's async context.
+ */
 export function duringFailover<T>(handle: AttemptHandle, call: () => Promise<T>): Promise<T> {
   const isOutage = ({ code, cause }: StoreError): boolean =>
-    // A pool with a timeout of its own reports its exhaustion as `unreachable`.
+    // A pool with its own timeout reports exhaustion as `unreachable`, which is not an outage.
     (code === "unreachable" || code === "notWritable") &&
     !(isStoreError(cause) && cause.code === "poolExhausted");
   return repeatWhile(isOutage, handle, call);
@@ -46,7 +49,7 @@ async function repeatWhile<T>(
   }
 }
 
-/** The store's time, which is read again if it may have drifted. */
+/** The store's current time, after synchronizing with the database's clock if that is stale. */
 export async function currentTime(handle: AttemptHandle): Promise<Instant> {
   const { store } = handle.runtime;
   const { remoteClock } = store;

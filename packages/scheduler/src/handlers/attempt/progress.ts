@@ -13,11 +13,13 @@ const MAX_PROGRESS_BYTES = 4 * 1024;
 const MAX_LINES = 200;
 const MAX_LINE_LENGTH = 1_000;
 
-/** The progress and log of one attempt. The first call is written at once, others in batches. */
+/**
+ * Stores the progress and log of one attempt: the first call at once, and later ones in batches.
+ */
 export interface Reporter extends Pick<JobContext, "progress" | "log"> {
   /** Logs the line unless the Job's log has it already. */
   logOnce(text: string): void;
-  /** Writes what is left, and ignores the handler's later calls. It never rejects. */
+  /** Writes what is still unsaved, and stops the periodic writes. It never rejects. */
   close(): Promise<void>;
 }
 
@@ -36,7 +38,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
 
   const wholeLog = async (): Promise<string> => {
     earlier ??= logOf((await data.read(attempt.record, "log")).filter(({ name }) => name === ""));
-    // Each run after a wait repeats the warnings of the run before.
+    // A handler that resumes after a wait repeats its warnings, so drop those already in the log.
     const isRepeat = ({ text }: StoredLine): boolean | undefined =>
       warnings.has(text) && earlier?.lines.some((line) => line.text === text);
     const lines = [...earlier.lines, ...own.lines.filter((line) => !isRepeat(line))];
@@ -50,7 +52,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
         const value = kind === "log" ? await wholeLog() : progress;
         await data.writeReport(attempt.record, { kind, name: "", value, at: store.now() });
       } catch {
-        // The worker reports the outage, and a report is not worth failing the attempt for.
+        // Try again at the next flush. Progress and logs are not worth failing the attempt for.
         unsaved.add(kind);
       }
     }
@@ -91,7 +93,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
     logOnce(text) {
       if (!warnings.has(text)) this.log(text);
       warnings.add(text);
-      // No later attempt writes the log of a Job that has succeeded.
+      // Write a warning after success at once, because no later attempt will write this log.
       if (isClosed && handle.hasSucceeded) void this.close();
     },
     close() {

@@ -4,9 +4,11 @@ import { anyValue, check, satisfying } from "../../validation/input.ts";
 
 const RATE_LIMIT_ERROR = /* @__PURE__ */ Symbol.for("@mesh/scheduler/RateLimitError");
 
-/** No retry limit ends the refusals, so a pause of 0 would be a hot loop. */
+/** The shortest pause. Rate limit errors use no retries, so a pause of 0 would be a hot loop. */
 const MIN_SECONDS = 1;
-/** More is most likely a timestamp. If it is not, the next refusal pauses again. */
+/**
+ * The longest pause, one day. A larger value is most likely a timestamp that was passed by mistake.
+ */
 const MAX_SECONDS = 86_400;
 
 const optionsShape = /* @__PURE__ */ mapOf(
@@ -44,7 +46,10 @@ export class RateLimitError extends Error {
 /** The pause that a `RateLimitError` asks for. */
 export type RateLimit = Pick<RateLimitError, "seconds" | "scope">;
 
-/** Undefined for any other thrown value. The error may come from another copy of this package. */
+/**
+ * The pause that a thrown `RateLimitError` asks for, or undefined for any other value. The error
+ * may come from another copy of this package.
+ */
 export function rateLimitOf(error: unknown): RateLimit | undefined {
   try {
     if (!hasBrand(error, RATE_LIMIT_ERROR)) return undefined;

@@ -22,7 +22,10 @@ export class RetryAfterError extends Error {
   }
 }
 
-/** The delay that a thrown value asks for, also if another copy of this package made it. */
+/**
+ * The delay that a thrown `RetryAfterError` asks for, or undefined for any other value. The error
+ * may come from another copy of this package.
+ */
 export function retryAfterMsOf(error: unknown): number | undefined {
   try {
     if (!hasBrand(error, RETRY_AFTER_ERROR)) return undefined;
@@ -30,7 +33,7 @@ export function retryAfterMsOf(error: unknown): number | undefined {
     check(seconds, duration, "seconds was overwritten");
     return durationMs(seconds);
   } catch {
-    // The failure must be stored whatever was thrown, so the backoff applies.
+    // An error with invalid `seconds` must still fail the attempt, with the normal backoff.
     return undefined;
   }
 }

@@ -3,13 +3,18 @@ import { describeLoss, type Loss } from "../../model/lost-values.ts";
 import { encodeOutcome, errorOf, MAX_RESULT_BYTES } from "../../model/values.ts";
 import type { AttemptHandle } from "./attempt.ts";
 
-/** Beyond this many warnings, a scheduler forgets what it has reported. */
+/**
+ * The most warnings that a scheduler remembers to avoid repeats. Beyond that it forgets them all.
+ */
 const MAX_REMEMBERED = 10_000;
 
-/** The warnings that a scheduler has emitted, by its `emit`. */
+/** The warnings already emitted, by scheduler (identified by its `emit` function). */
 const reported = /* @__PURE__ */ new WeakMap<object, Set<string>>();
 
-/** Reports a mistake in the Job's log, and in one event for each handler, code and `subject`. */
+/**
+ * Warns of a mistake in a handler. It is written to the Job's log, and emitted as an event only
+ * once per handler, `code` and `subject`.
+ */
 export function warn(handle: AttemptHandle, code: string, text: string, subject = ""): void {
   const { emit, store } = handle.runtime;
   const { record } = handle.attempt;
@@ -29,7 +34,7 @@ export function refuseObservable(handle: AttemptHandle): string {
   return JSON.stringify({ error });
 }
 
-/** The JSON of the value's `Outcome`, with a warning if that lacks a part of the value. */
+/** Encodes a value as the JSON of an `Outcome`, and warns if JSON loses a part of the value. */
 export function encodeOrWarn(
   handle: AttemptHandle,
   what: string,

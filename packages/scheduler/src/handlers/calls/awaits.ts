@@ -1,16 +1,17 @@
-// What a handler awaits, as its promise graph tells.
+// Queries on a handler's promise graph, which tell what the handler is awaiting. The terms are
+// defined in `promise-graph.ts`.
 
 import type { Call } from "./call.ts";
 import type { Graph, Node, Scope } from "./promise-graph.ts";
 
 /**
- * What waits for a promise. `chained`: only callbacks that nothing awaits. `dropped`: a race or
- * `Promise.all` that is over.
+ * How a promise is used. `chained`: only by callbacks that nothing awaits. `dropped`: by a race or
+ * `Promise.all` that has already settled.
  */
 export type Use = (typeof USES)[number];
 const USES = ["unused", "chained", "dropped", "awaited"] as const;
 
-/** A longer chain of `then` counts as awaited. */
+/** The deepest chain of promises that is followed. A longer one counts as awaited. */
 const MAX_DEPTH = 200;
 
 export function useOf(node: Node, depth = 0): Use {
@@ -29,7 +30,10 @@ function useBy(reaction: Node, depth = 0): Use {
 
 export const isRace = ({ kind }: Node): boolean => kind === "race" || kind === "any";
 
-/** The undecided races that await the promise through `then`, or with `isDeep` through anything. */
+/**
+ * The unsettled races that wait for this promise, directly or through `then`. With `isDeep`, also
+ * those that wait through another combinator, such as `Promise.all`.
+ */
 export function racesOf(node: Node, isDeep = false, depth = 0): readonly Node[] {
   return [...node.users].flatMap((user) => {
     const { into } = user;
@@ -43,13 +47,16 @@ export const callsIn = ({ members = [] }: Node): readonly Call[] =>
   members.flatMap(({ call }) => call ?? []);
 
 export interface PlainAwait {
-  /** The last reaction that waits for the plain promise. */
+  /** The last link in the chain of `then`s and `await`s that waits for the plain promise. */
   readonly reaction: Node;
-  /** Whether the promise is in a race with a call or a branch, as a timer is. */
+  /** Whether the promise races against a call or an async function, as a timeout timer does. */
   readonly isRaced: boolean;
 }
 
-/** The pending plain awaits. An incomplete graph leaves uncertain ones to the next run. */
+/**
+ * The pending awaits of plain promises, such as timers and queries outside any step. If the graph
+ * is incomplete, promises of uncertain kind are left out.
+ */
 export const plainAwaitsIn = ({ pending, isComplete }: Graph): readonly PlainAwait[] =>
   [...pending.keys()]
     .filter((node) => node.kind === "plain" && !isWrapping(node) && (isComplete || node.isCertain))
@@ -72,19 +79,22 @@ function plainAwaitsOf(node: Node, depth = 0): readonly PlainAwait[] {
 export function awaitsCall({ graph, blockers }: Scope): "yes" | "no" | "unknown" {
   const origins = [...blockers.keys()].filter((one) => useBy(one) !== "dropped").map(originOf);
   if (origins.some(({ kind }) => kind === "call")) return "yes";
-  // A function of the handler awaits a call, unless it is in a plain await.
+  // The step awaits a promise from outside itself. That promise depends on a call, unless the
+  // handler is waiting for a plain promise, such as a timer.
   if (origins.length === 0 || plainAwaitsIn(graph).length > 0) return "no";
   return graph.isComplete && origins.some(({ isCertain }) => isCertain) ? "yes" : "unknown";
 }
 
-/** The promise at the start of a chain of reactions. */
+/** The promise at the start of a chain of `then`s and `await`s. */
 function originOf(last: Node): Node {
   let node = last;
   while (node.source) node = node.source;
   return node;
 }
 
-/** Whether the promise waits for a *branch*: an async function or a callback that has begun. */
+/**
+ * Whether the promise waits for a *branch*: an async function or callback that is still running.
+ */
 export function isBranch(last: Node): boolean {
   const origin = originOf(last);
   const { members, isSettled, kind } = origin;
@@ -92,14 +102,19 @@ export function isBranch(last: Node): boolean {
   return !isSettled && (kind === "function" || kind === "then" || isWrapping(origin));
 }
 
-/** Whether a branch goes on although its race or `Promise.all` is over. */
+/**
+ * Whether an async function still runs although the race or `Promise.all` around it has settled.
+ */
 export const hasLostBranch = ({ decided }: Graph): boolean => decided.some(isBranch);
 
-/** Whether a branch has lost a race, or may lose one, and nothing else then awaits it. */
+/**
+ * Whether the handler races async functions, so that a loser may run on with nothing awaiting it.
+ */
 export function racesBranches({ pending, decided }: Graph): boolean {
   const isLoser = (member: Node): boolean =>
     member.source !== undefined && isBranch(member) && useOf(member.source) !== "awaited";
-  // A pool also reacts to the end of each member, to remove it.
+  // A concurrency pool also races its tasks, but is no mistake. It is recognized by the callback
+  // that removes each finished task.
   const isPooled = ({ source }: Node): boolean =>
     source?.kind === "then" || [...(source?.users ?? [])].some(({ into }) => into === undefined);
   const races = [...pending.keys()].filter((node) => isRace(node) && isBranch(node));

@@ -26,13 +26,19 @@ import { isCurrentRound, type Journal, type Position } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
 import { MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
-/** How long a plain await can keep the slot of a Job that would otherwise be suspended. */
+/**
+ * How long a pending promise outside any step may delay suspending the Job, and so keep its slot:
+ * `raced` if it races against a call, as a timer does, and otherwise `awaited`.
+ */
 const PLAIN_MS = { raced: 1_000, awaited: 10_000 };
-/** A step that hangs must not keep a handler that has given up on it from going on. */
+/** How long to wait for a step that the handler no longer awaits, in case the step hangs. */
 export const MAX_ABANDONED_MS = 600_000;
-/** How often conditions are checked while another branch works. */
+/** How often the conditions of waiting calls are checked while other code of the handler runs. */
 const POLL_MS = 500;
-/** The reason of the snooze after which any worker watches the handler from its first line. */
+/**
+ * The snooze reason for a handler that reached a wait before its promises were tracked. It tells
+ * the next worker to track them from the first line.
+ */
 export const NOT_WATCHED = "the handler runs again before its first wait";
 
 export const newLoop = (isFirstRun: boolean): Loop => ({
@@ -46,7 +52,9 @@ export const newLoop = (isFirstRun: boolean): Loop => ({
   deferred: [],
 });
 
-/** Call this after each change of a pending call. */
+/**
+ * Wakes the loop that hands outcomes to the handler. Call this after each change of a pending call.
+ */
 export function changed(run: CallState): void {
   const { loop } = run;
   loop.changes += 1;
@@ -63,14 +71,14 @@ export const afterNextPoll = ({ loop }: CallState): Promise<void> =>
 async function pump(run: CallState): Promise<void> {
   const { loop } = run;
   for (;;) {
-    // The handler first runs as far as the last outcome takes it.
+    // Yield first, so that the handler runs as far as it can with the last outcome.
     await nextTurn();
     const { changes } = loop;
     const mustPoll = await advance(run);
     if (loop.changes !== changes) continue;
     if (pendingOf(run, "opening").length === 0) startDeferred(run);
     if (!mustPoll || run.phase === "closed") break;
-    // The end of a plain await is not reported.
+    // Poll, because nothing signals the end of a promise outside any step.
     const delayMs = Math.min(1 + quietMs(run) / 8, POLL_MS / 2);
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
@@ -83,8 +91,8 @@ async function pump(run: CallState): Promise<void> {
 }
 
 /**
- * Hands over one outcome, starts one call or suspends the handler. Returns whether something may
- * change without a call of `changed`.
+ * Takes one action: gives the handler an outcome, starts a call, or suspends the handler. Returns
+ * whether the loop must poll, because something may change without a call of `changed`.
  */
 async function advance(run: CallState): Promise<boolean> {
   const { loop, outcomes } = run;
@@ -109,7 +117,8 @@ async function advance(run: CallState): Promise<boolean> {
   }
   const isCatchingUp = !loop.hasCaughtUp && workingOf(run).length === 0;
   if (isCatchingUp && isInPlainAwait(run)) return true;
-  // An unseen branch may be on its way to the stored outcome that has won against a waiting call.
+  // Untracked code may still be heading for a stored outcome that won against a waiting call. So
+  // suspend, and replay the handler with tracking on.
   if (isCatchingUp && mayLackBranch(run) && hasUnreplayed(run)) return suspend(run, []);
   loop.hasCaughtUp = true;
   const { changes } = loop;
@@ -127,7 +136,10 @@ const mayLackBranch = ({ watcher, loop }: CallState): boolean =>
 const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: CallState): boolean =>
   phase === "running" && lastOrder > 0 && !loop.handed.has(lastOrder);
 
-/** Ends the attempt of a suspended handler that goes on, or awaits what can no longer happen. */
+/**
+ * Ends the attempt if a suspended handler has not ended in time, for example because it caught the
+ * snooze error. Returns true while it still has time.
+ */
 function awaitHandlerEnd(run: CallState): boolean {
   if (quietMs(run) < MAX_UNWINDING_MS) return true;
   const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
@@ -146,12 +158,16 @@ function nextOutcome(run: CallState): PendingCall | undefined {
   return pendingOf(run, "ending").toSorted((a, b) => orderOf(a) - orderOf(b))[0];
 }
 
-/** Whether a stored outcome must wait for a plain await that had ended before it the first time. */
+/**
+ * Whether to hold back a replayed outcome, because a promise outside any step is pending that had
+ * settled before this outcome originally. That keeps the original order.
+ */
 function isEarly(run: CallState, { isReplayed, position }: PendingCall): boolean {
   const { loop, outcomes } = run;
   const { order, timing } = position as Position;
   if (!isReplayed || loop.interrupted || run.phase !== "running") return false;
-  // A retry may take another path, and must be able to beat a timer that has failed it before.
+  // The original timing does not bind a retry, which may take another path, and must be able to
+  // beat a timer that failed the earlier attempt.
   if (timing === undefined || !isCurrentRound(run.handle, timing)) return false;
   const lacksFailure = outcomes.failures?.hasEarlier(order) === true;
   const lacksResult = timing.after > 0 && !loop.handed.has(timing.after);
@@ -175,17 +191,21 @@ function handOver(run: CallState, item: PendingCall): void {
   changed(run);
 }
 
-/** The calls that the handler may still want. */
+/** The pending calls whose outcomes still matter, which excludes the losers of races. */
 function wanted(run: CallState): readonly PendingCall[] {
   const calls = pendingOf(run).filter(({ node }) => useOf(node) !== "dropped");
   if (run.phase !== "returned") return calls;
-  // Delays and children that the handler left behind hold the Job, unless they may be a loser's.
+  // After the handler returns, its pending delays and children still keep the Job from finishing,
+  // unless they may belong to a function that lost a race.
   return hasLostBranch(run.watcher.graph)
     ? []
     : calls.filter(({ call }) => call.kind !== "message");
 }
 
-/** After its time, a plain await is reported and no longer counts in this run. */
+/**
+ * Whether the handler awaits a promise outside any step. After a time limit, such a promise causes
+ * a warning, and is ignored for the rest of this execution.
+ */
 function isInPlainAwait(run: CallState, limitMs?: number): boolean {
   const { loop, watcher, outcomes } = run;
   const plain = plainAwaitsIn(watcher.graph).filter(({ reaction }) => !loop.overdue.has(reaction));
@@ -221,10 +241,11 @@ async function startEarliest(run: CallState): Promise<void> {
   }
   if (loop.changes !== changes) return;
   const working = workingOf(run);
-  // What was due later than a late call must not overtake the steps that follow that call.
+  // If a running call started late, hold back the other calls by the same lag, so that they do not
+  // overtake the steps that follow it.
   const horizon = working.length > 0 ? poll.now - loop.lagMs : Infinity;
-  // A delayed step has won its race by starting. Calls that were overdue when the handler reached
-  // them take turns even through a nested `Promise.all`, as they would have on time.
+  // A delayed step wins its race by starting, so its rivals must not start. For a call that was
+  // already overdue when the handler reached it, this also holds through a nested `Promise.all`.
   const started = working.filter(({ condition }) => condition);
   const won = new Set(started.flatMap(({ node }) => racesOf(node)));
   const entered = new Set(started.flatMap(({ node }) => racesOf(node, true)));
@@ -244,13 +265,14 @@ function startMet(run: CallState, item: PendingCall, met: Met, now: Instant): vo
   const { call, condition, node } = item;
   run.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
   const races = racesOf(node);
-  // A late worker can start the call of a loser without ever suspending the Job.
+  // Warn here too: on a late worker, a loser's call can start without the Job ever being suspended.
   if (run.handle.attempt.record.history === undefined) warnOfRacingBranches(run);
   const start: Met["run"] = async (control) => {
     for (const race of races) await storeWinner(run.outcomes.journal as Journal, race, call);
     return met.run(control);
   };
-  // The outcome of a wait is certain, so no step that ends meanwhile can win its race.
+  // Children and messages get their position at once, so that no step that ends meanwhile wins the
+  // race.
   item.start?.({ run: start }, call.kind !== "step");
   startDeferred(run);
   changed(run);
@@ -277,7 +299,8 @@ async function persistWaits(run: CallState): Promise<void> {
     ends.set(race, at);
     return at;
   };
-  // A run that was not watched may have missed a race, and stored a wrong end.
+  // An earlier execution without promise tracking may have missed a race and stored a wrong end
+  // time, so its stored times are not trusted.
   const wasWatched = readJob(run.handle.attempt.record).job.snooze?.reason !== NOT_WATCHED;
   const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
   for (const item of pendingOf(run, "waiting")) {
@@ -289,7 +312,8 @@ async function persistWaits(run: CallState): Promise<void> {
 }
 
 function suspendIfIdle(run: CallState): void {
-  // A step that has long awaited an unknown promise may await a function that waits.
+  // A running step does not prevent suspension if it was abandoned long ago, or has long awaited an
+  // unknown promise, which may belong to a function that is itself waiting.
   const isLong = (since: number): boolean => realTimers.now() - since > PLAIN_MS.awaited;
   const isStuck = ({ node, scope }: PendingCall): boolean =>
     (quietMs(run) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
@@ -297,7 +321,8 @@ function suspendIfIdle(run: CallState): void {
       awaitsCall(scope) === "unknown" &&
       [...scope.blockers.values()].some(isLong));
   const all = wanted(run);
-  // The outcome of a message that nothing awaits depends on when it is sent, not when it is read.
+  // Do not suspend for a `receive` that nothing awaits yet: its outcome depends on when the message
+  // is sent, not on when it is read.
   const waits = all.filter(
     ({ state, call, node }) =>
       state === "waiting" && (call.kind !== "message" || useOf(node) !== "unused"),
@@ -306,7 +331,7 @@ function suspendIfIdle(run: CallState): void {
   if (run.phase === "returned" && !all.some(({ call }) => call.mayWait)) run.onIdle?.();
   if (waits.length === 0 || unmet.length < waits.length) return;
   if (run.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
-  // After an abort, plain awaits no longer count. The next turn throws its reason from the waits.
+  // Do not suspend an aborted attempt: the next turn throws the abort reason from its waits.
   if (run.outcomes.signal?.aborted) return;
   if (workingOf(run).every(isStuck) && !isInPlainAwait(run)) suspend(run, unmet);
 }
@@ -319,7 +344,7 @@ function suspend(run: CallState, unmet: readonly Unmet[]): false {
   return false;
 }
 
-/** Throws the snooze from each wait, so that `finally` blocks release what they hold. */
+/** Throws the snooze error from each waiting call, so that the handler's `finally` blocks run. */
 export function interruptAll(run: CallState): void {
   run.loop.interrupted ??= new Map(
     pendingOf(run, "running").map((item) => [item, item.scope ? awaitsCall(item.scope) : "no"]),

@@ -1,4 +1,4 @@
-// The state of the calls in one run of a handler. Only the file that owns a part changes it.
+// The state of the calls in one execution of a handler. Each part is changed by only one file.
 
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { awaitsCall } from "./awaits.ts";
@@ -12,7 +12,7 @@ export interface CallHost {
   readonly handle: AttemptHandle;
   /** Whether the attempt has called `complete`. */
   isCompleting(): boolean;
-  /** Withdraws the snooze that a step has returned, and returns it as a condition's result. */
+  /** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
   takeSnooze(): Unmet;
 }
 
@@ -20,12 +20,14 @@ export interface CallHost {
 export interface PendingCall {
   readonly call: Call;
   readonly node: Node;
-  /** Whether the function of a step has made the call. */
+  /** Whether the call was made from inside a step's function. */
   readonly isNested: boolean;
-  /** `ending` from when the outcome is certain. */
+  /** `opening` while the journal is read, and `ending` once the outcome is certain. */
   state: "opening" | "waiting" | "running" | "ending";
   condition?: Condition;
-  /** Ends the state `waiting`. With `isCertain`, the outcome gets its position at once. */
+  /**
+   * Starts a waiting call. With `isCertain`, its outcome gets its position in the order at once.
+   */
   start?: (ready: Ready, isCertain?: boolean) => void;
   /** The scope of a step's function, once that runs. */
   scope?: Scope;
@@ -35,19 +37,28 @@ export interface PendingCall {
   handOver?: () => void;
 }
 
-/** Owned by `perform.ts`. */
+/** The calls and outcomes of one execution of a handler. Owned by `perform.ts`. */
 export interface Outcomes {
   readonly pending: Map<Call, PendingCall>;
   /** The calls that have not failed, by their stored names. */
   readonly made: Map<string, { readonly item: PendingCall; readonly promise: Promise<unknown> }>;
-  /** The errors of calls that nothing awaited when they failed, and without a node Mesh's own. */
+  /**
+   * The errors of calls that nothing awaited when they failed. An entry without `node` is an error
+   * from Mesh itself, such as an invalid call or a failed write.
+   */
   readonly unused: { readonly error: unknown; readonly node?: Node | undefined }[];
   loading?: Promise<Journal>;
   journal?: Journal;
   failures?: Failures;
-  /** Read only by a call that has work to do: a worker treats an unread signal differently. */
+  /**
+   * The attempt's abort signal. Only a call with work to do reads it, because a worker accepts a
+   * late success only from a handler that cannot have seen an abort.
+   */
   signal?: AbortSignal;
-  /** The highest order of any outcome, and that of a result outside any step. */
+  /**
+   * `lastOrder` is the highest sequence number of any outcome, and `lastResult` that of a
+   * successful call outside any step.
+   */
   lastOrder: number;
   lastResult: number;
   hasSnoozed?: boolean;
@@ -57,36 +68,39 @@ export interface Outcomes {
   isStopped?: boolean;
 }
 
-/** Owned by `call-loop.ts`. */
+/** The state of the loop that hands outcomes to the handler. Owned by `call-loop.ts`. */
 export interface Loop {
-  /** The orders of the outcomes that the handler has got, and the last of those calls. */
+  /** The sequence numbers of the outcomes that the handler has received. */
   readonly handed: Set<number>;
   last?: PendingCall;
-  /** Whether the handler has been idle since its last stored outcome. */
+  /** Whether the replay has caught up: the handler has been idle since its last stored outcome. */
   hasCaughtUp: boolean;
   /** The result of the last check of each condition. */
   readonly unmet: Map<PendingCall, Unmet>;
-  /** The plain awaits that have outlasted their time. */
+  /** The awaits outside any step that have exceeded their time limit, and are ignored. */
   readonly overdue: Set<Node>;
-  /** Set once the handler was given ten seconds, in which any unseen branch had its time too. */
+  /** Set after waiting the full ten seconds, which gave untracked code its time to reach a call. */
   hasWaitedInFull?: boolean;
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];
-  /** Present once the waits have thrown the snooze: whether each running step awaited a call. */
+  /**
+   * Set once the waits have thrown the snooze error. Maps each running step to whether it was
+   * awaiting another call at that moment.
+   */
   interrupted?: Map<PendingCall, ReturnType<typeof awaitsCall>>;
-  /** How long ago the condition that was met last had been met. */
+  /** How late the most recent waiting call started, counted from when its condition was met. */
   lagMs: number;
   /** Counts the changes of the pending calls. */
   changes: number;
   changedAt: number;
   lastPoll?: { readonly changes: number; readonly count: number; readonly at: number };
-  /** Resumes the steps that start after the next poll. */
+  /** Callbacks that start the steps which were held back until after the next poll. */
   readonly deferred: (() => void)[];
   isPumping?: boolean;
   wake?: () => void;
 }
 
-/** The fields that can change are owned by `calls.ts`. */
+/** The state of all calls in one execution of a handler. `calls.ts` owns the mutable fields. */
 export interface CallState extends CallHost {
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
@@ -98,12 +112,16 @@ export interface CallState extends CallHost {
 export const pendingOf = (run: CallState, state?: PendingCall["state"]): readonly PendingCall[] =>
   [...run.outcomes.pending.values()].filter((item) => item.state === (state ?? item.state));
 
-/** The calls that are under way, other than steps that await another call. */
+/**
+ * The calls that are doing work: neither waiting for a condition nor, as a step, for another call.
+ */
 export const workingOf = (run: CallState): readonly PendingCall[] =>
   pendingOf(run).filter(({ scope, state }) =>
     state === "running" ? !scope || awaitsCall(scope) !== "yes" : state !== "waiting",
   );
 
-/** Whether this worker gives the Job up, and another one will go on with it. */
+/**
+ * Whether the attempt was aborted by a shutdown or a lost lease, so another worker will resume it.
+ */
 export const isStopping = ({ outcomes }: CallState): boolean =>
   ["stopping", "leaseLost"].includes(outcomes.signal?.reason?.code);

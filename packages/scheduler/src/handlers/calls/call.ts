@@ -1,5 +1,5 @@
-// Steps, delays, children and messages are one kind of call: it has a name, may have a condition,
-// and ends with an outcome that is stored. `perform.ts` runs them.
+// A *call* is a handler's use of `step`, `children` or `receive`. It has a name, may wait for a
+// condition, and ends with an outcome that is stored. `perform.ts` runs calls.
 
 import { type Diagnostic, describeProblems, type Instant, mapOf } from "@mesh/input";
 import type { JobWaitFor } from "@mesh/jobs";
@@ -11,15 +11,18 @@ export interface Call {
   readonly kind: "step" | "children" | "message";
   readonly name: string;
   readonly key: string | undefined;
-  /** The name of its entry. */
+  /** The name under which the call's outcome is stored. */
   readonly stored: string;
-  /** False if it never has a condition. */
+  /** Whether the call can make the Job wait. False for a step without a delay. */
   readonly mayWait: boolean;
-  /** Finds its outcome, or else what is left to do. */
+  /**
+   * Looks the call up in the journal. Returns its stored outcome, the work to run now, or the
+   * condition to wait for.
+   */
   open(journal: Journal): Promise<Replayed | Ready | Condition>;
 }
 
-/** An outcome that an earlier run has seen. */
+/** The stored outcome of a call from an earlier execution of the handler. */
 export interface Replayed {
   readonly position: Position;
   /** Returns the result, or throws the error. */
@@ -31,29 +34,36 @@ export interface Ready {
   run(control: CallControl): Promise<unknown>;
 }
 
-/** What a running call is given. */
+/** The functions that a running call uses to run user code and to fix the order of its outcome. */
 export interface CallControl {
-  /** Call this as soon as the outcome is certain. An error before that is the call's failure. */
+  /**
+   * Assigns the outcome its position among the Job's outcomes. Call it as soon as the outcome is
+   * certain. An error that is thrown earlier counts as the failure of the call.
+   */
   end(): Position;
-  /** Runs the handler's own function. */
+  /** Runs the user's function of a step, and tracks what it awaits. */
   enter(run: () => unknown): Promise<unknown>;
 }
 
 export interface Condition {
   /** When the call was first reached. */
   readonly since: Instant;
-  /** When it is met at the latest, if that is known. */
+  /** The latest time at which the condition is met, such as a timeout, if there is one. */
   readonly until?: Instant;
   /** Conditions that are checked together get the same `poll`, and can share a read. */
   check(poll: Poll): Promise<Met | Unmet>;
   /**
-   * Stores what a later run or a sender must know of a call that has to wait. `endsAt` is when it
-   * stops waiting, or `DROPPED`. `isKnown` is set if an earlier run has been here.
+   * Stores the due time or timeout of a waiting call, for later replays and for senders of
+   * messages. `endsAt` is when the call stops waiting, or `DROPPED`. `isKnown` is true if an
+   * earlier execution of the handler has reached the same point.
    */
   persist?(endsAt: Instant, isKnown: boolean): Promise<void>;
 }
 
-/** The end of a wait that has lost a race: any time is later. */
+/**
+ * The end time of a wait that has lost a race. It is 0, so that the wait counts as over at any
+ * time.
+ */
 export const DROPPED: Instant = 0;
 
 export interface Poll {
@@ -63,23 +73,26 @@ export interface Poll {
 export interface Met extends Ready {
   /** When the condition was met, which may be long before a worker was free. */
   readonly at: Instant;
-  /** Orders those of one instant: a `RANK`, or the position of a message in its mailbox. */
+  /**
+   * Breaks ties between conditions met at the same instant: a `RANK`, or a message's position in
+   * the mailbox.
+   */
   readonly rank: number;
 }
 
 export const RANK = { first: -1, last: Number.MAX_SAFE_INTEGER } as const;
 
 export interface Unmet {
-  /** When to check again at the latest. */
+  /** The latest time at which to check the condition again. */
   readonly until: Instant;
-  /** What else can meet it. */
+  /** The message or children that can meet the condition before `until`. */
   readonly wait?: JobWaitFor;
   readonly reason?: string | undefined;
-  /** Set for the handler's own `snooze`. */
+  /** True for the handler's own call of `snooze`, which counts in `context.snoozes`. */
   readonly isCounted?: boolean;
 }
 
-/** Calls `read` once for each poll. */
+/** Memoizes `read` for each poll, so that conditions that are checked together share one read. */
 export function perPoll<T>(read: () => Promise<T>): (poll: Poll) => Promise<T> {
   let last: { readonly poll: Poll; readonly result: Promise<T> } | undefined;
   return (poll) => {
@@ -94,7 +107,7 @@ const keyShape = /* @__PURE__ */ mapOf(
   { open: true },
 );
 
-/** Checks only what is needed to find a stored call. */
+/** Validates only a call's name and `key`, which is all that is needed to replay a stored call. */
 export function checkCallName(what: string, name: unknown, options: unknown): void {
   const problems: Diagnostic[] = [];
   keyName(name, "/name", problems);

@@ -1,4 +1,4 @@
-// The entry of this folder: the steps, children and messages of one run of a handler.
+// The entry point of this folder: `step`, `children` and `receive` for one execution of a handler.
 
 import { quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -27,14 +27,19 @@ export { BOOKKEEPING } from "./journal.ts";
 export { nextTurn } from "./unwinding.ts";
 export { NOT_WATCHED, type Unmet, type Watcher };
 
-/** A handler that catches this many suspensions and goes on is in an endless loop. */
+/**
+ * A handler that catches the snooze error this many times and calls again is in an endless loop.
+ */
 const MAX_CAUGHT_SNOOZES = 200;
 const AFTER_RETURN = "a step or a wait was called after the handler had returned: await it";
 
-/** The allowance of each handler. Hooks slow the whole process, so only a wait keeps them on. */
+/**
+ * For each handler, how many more promises are tracked with promise hooks. Hooks slow the whole
+ * process, so they stay on only for a handler that has used a wait.
+ */
 const allowances = /* @__PURE__ */ new WeakMap<object, Allowance>();
 
-/** Watches one run of `handler`, which is the user's own function. */
+/** Creates the tracker of promises for one execution of `handler`, the user's own function. */
 export function watcherOf(handler: object, record: JobRecord): Watcher {
   const allowance = allowances.get(handler) ?? { promises: 10_000 };
   allowances.set(handler, allowance);
@@ -42,7 +47,10 @@ export function watcherOf(handler: object, record: JobRecord): Watcher {
   return watchWithHooks(allowance) ?? watchWithoutHooks();
 }
 
-/** The handler's own snooze is counted, and that of a rate limit has a reason. */
+/**
+ * Whether the Job was last snoozed for a wait: children, a message or a delayed step. The handler's
+ * own `snooze` is told apart by its count, and a rate limit by its reason.
+ */
 function hasWaited(record: JobRecord): boolean {
   if (record.history === undefined) return false;
   const state = readJob(record);
@@ -51,22 +59,31 @@ function hasWaited(record: JobRecord): boolean {
   return waits !== undefined || isDelayed || reason === NOT_WATCHED;
 }
 
-/** How the calls of a run have ended. */
+/** The state of a handler's steps and waits when the handler has ended. */
 export interface CallsEnding {
   /** What the Job waits for. */
   readonly unmet?: readonly Unmet[] | undefined;
-  /** Fails the attempt, however the handler has ended. */
+  /** An error that fails the attempt even if the handler has returned normally. */
   readonly lateError?: unknown;
 }
 
 export interface Calls extends Pick<HandlerContext, "step" | "children" | "receive"> {
-  /** Whether all further calls throw the snooze, so that no `catch` around a wait runs one. */
+  /**
+   * Whether the handler is suspended for a wait. Every further call then throws the snooze error,
+   * so that a `catch` block around the wait cannot run a step.
+   */
   isSuspended(): boolean;
-  /** What a call returns while suspended. If the handler keeps catching that, its attempt ends. */
+  /**
+   * The rejected promise that a call returns while the handler is suspended. If the handler keeps
+   * catching the rejection, its attempt is ended.
+   */
   refuse(): Promise<never>;
   /** Whether the handler is suspended, or a step has returned a snooze. */
   hasSnoozed(): boolean;
-  /** Runs what the handler has left behind unless it failed, and stores what a later run needs. */
+  /**
+   * Called when the handler has ended. Runs the waits that it left pending, unless it failed, and
+   * stores the caught errors that a replay needs.
+   */
   close(
     failure: { readonly error?: unknown } | undefined,
     isSnoozed: () => boolean,
@@ -114,7 +131,7 @@ export function callsOf(host: CallHost, watcher: Watcher): Calls {
     refuse,
     hasSnoozed: () => outcomes.hasSnoozed || loop.suspendedFor !== undefined,
     async close(ending, isSnoozed) {
-      // A handler that has caught the stop of a call and returned has not done its work.
+      // If the handler caught a call's shutdown error and returned, its work is not done: fail it.
       const hasCaughtStop = !ending && outcomes.isStopped && !isSnoozed() && !loop.suspendedFor;
       const failure = hasCaughtStop ? { error: outcomes.signal?.reason } : ending;
       const isRefused = rateLimitOf(failure?.error) !== undefined;
@@ -122,12 +139,13 @@ export function callsOf(host: CallHost, watcher: Watcher): Calls {
       const isStopped = isStopping(run);
       if (!failure && !loop.suspendedFor && pendingOf(run).some(({ call }) => call.mayWait))
         await untilIdle("returned");
-      // Another run may follow, and must not repeat a step that is still running.
+      // Wait for running steps, so that a retry or a resumption does not run them a second time.
       if ((failure || isSnoozed() || loop.interrupted) && outcomes.pending.size > 0)
         await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
       run.phase = "closed";
       const { failures, late } = outcomes;
-      // After a rate limit, the next run shows whether the handler catches a late error.
+      // After a rate limit, ignore a late error that the handler may catch: the next execution
+      // decides.
       const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
       const lateError = hasCaughtStop ? failure?.error : uncaught;
       const unmet = loop.suspendedFor;
@@ -154,7 +172,10 @@ function warnOfPlainWinner({ outcomes, loop, handle }: CallState): void {
   warn(handle, "raceOfBranches", `${what}: race only steps, children and receive`, "plain");
 }
 
-/** The Job does not wait for these steps, because an unwatched run cannot tell them from losers. */
+/**
+ * Warns of steps and failures that the handler did not await. The Job does not wait for such steps,
+ * because without promise hooks they look the same as the losers of a race.
+ */
 function warnOfUnawaited(run: CallState): void {
   const report = (what: string): void => warn(run.handle, "stepNotAwaited", what);
   for (const { call, node } of pendingOf(run)) {

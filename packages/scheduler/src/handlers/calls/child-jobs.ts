@@ -23,31 +23,39 @@ import { duringOutage } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
 import { type Journal, saveEntry, type WriteEntry } from "./journal.ts";
 
-/** The result of the step. */
+/** What the step of a `children` call stores about the children that it has created. */
 export interface Created {
   readonly call: string;
   readonly count: number;
-  /** Changes with each `retry` of the parent. */
+  /**
+   * The number of attempts before the parent's last manual `retry`, which identifies that retry.
+   */
   readonly budget: number;
 }
 
-/** A call of `children` in one run. */
+/** A call of `children`, with its list of Jobs, in one execution of the handler. */
 export interface List {
   readonly handle: AttemptHandle;
   readonly journal: Journal;
-  /** What its errors begin with. */
+  /** The prefix of this call's error messages. */
   readonly label: string;
   readonly stored: string;
   readonly jobs: readonly EnqueuedJob[];
-  /** Their fingerprints. */
+  /** The fingerprints of `jobs`, to recognize the list in a replay. */
   readonly items: string;
-  /** For each, its index in the first run. Undefined in that run, and for another list. */
+  /**
+   * For each Job, its index in the list that was first stored. Undefined in the first execution,
+   * and if the two lists have different items.
+   */
   readonly indexes: readonly number[] | undefined;
   readonly budget: number;
   readonly trace: string | undefined;
 }
 
-/** Stores the step and the children. Otherwise returns which key is taken for the moment. */
+/**
+ * Stores the children together with their step. Returns undefined on success, or a description of
+ * the unique key that another Job holds for now.
+ */
 export async function create(list: List): Promise<string | undefined> {
   const { handle, journal, stored, budget, items } = list;
   const { runtime, attempt } = handle;
@@ -66,8 +74,8 @@ export async function create(list: List): Promise<string | undefined> {
 }
 
 /**
- * Reopens the children that did not succeed, with their own steps and children, and creates the
- * deleted ones again. Otherwise returns why that is not possible yet.
+ * After a retry of the parent, reopens the children that did not succeed and recreates deleted
+ * ones. Returns undefined on success, or why that is not possible yet.
  */
 export async function runAgain(list: List, created: Created): Promise<string | undefined> {
   const { handle, budget, indexes } = list;
@@ -77,7 +85,7 @@ export async function runAgain(list: List, created: Created): Promise<string | u
   const keys = children.flatMap((child) =>
     child && hasFailed(child) ? { id: child.id, namespace: parent.namespace } : [],
   );
-  // A Job holds all its attempts, so only a few are in memory at a time.
+  // Load the children in pages, because each record holds all of its attempts.
   for (const page of await duringOutage(handle, () => loadableBatches(store, keys, PAGE))) {
     const at = store.now();
     const failed = await duringOutage(handle, () => store.loadJobs(page));
@@ -99,7 +107,8 @@ export async function runAgain(list: List, created: Created): Promise<string | u
       if (saved.has(keyText(before))) emit(reopenedEvent(before, at));
     if (saved.size < page.length) return STOPPING;
   }
-  // In a list of another length, an index may stand for another Job.
+  // Recreate deleted children only if the list has its original length, or the indexes could
+  // mismatch.
   const isMissing = children.includes(undefined) && list.jobs.length === created.count;
   const jobs = isMissing ? [...list.jobs] : [];
   for (const [i, first] of indexes?.entries() ?? []) jobs[first] = list.jobs[i] as EnqueuedJob;
@@ -114,7 +123,7 @@ export async function runAgain(list: List, created: Created): Promise<string | u
 const PAGE = 100;
 const STOPPING = "a cancelled child must run again, and has not stopped yet";
 
-/** The children in their first order, with `undefined` for one that was deleted. */
+/** The children in their original order, with `undefined` for a child that was deleted. */
 export async function loadChildren(
   { handle }: List,
   { call, count }: Created,
@@ -137,7 +146,10 @@ function recordsOf(list: List, call: string, jobs: List["jobs"]): Promise<readon
   return checked(list, () => childRecords(runtime, attempt.record, { call, trace }, jobs));
 }
 
-/** Lets `save` write an entry together with these children. Returns what `create` returns. */
+/**
+ * Calls `save` with a writer that stores a journal entry and these children atomically. Returns
+ * undefined on success, or a description of the unique key that another Job holds for now.
+ */
 async function withChildren(
   list: List,
   records: readonly JobRecord[],

@@ -1,5 +1,5 @@
-// A call of `children` is one step, which is stored together with its children, and one entry for
-// its outcome. Its condition is that they have ended.
+// Implements `children`. The call stores one step together with the child Jobs, waits until they
+// have ended, and then stores their outcomes in a second entry.
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
@@ -25,7 +25,7 @@ import { type Created, create, type List, loadChildren, runAgain } from "./child
 import { dueTime, type Journal, keyedName, type Position, saveEntry } from "./journal.ts";
 
 const MAX_RESULT_BYTES = 16 * 2 ** 20;
-/** While children cannot be created or reopened, each delay is a part of the time so far. */
+/** The backoff while children cannot be created or reopened: `part` of the time spent so far. */
 const RETRY_MS = { min: 1_000, max: 60_000, part: 0.25 };
 
 interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
@@ -33,7 +33,10 @@ interface StoredChild extends Pick<ChildOutcome, "id" | "status"> {
   readonly error?: string | undefined;
 }
 
-/** A failure holds until the parent is retried, and the list of all outcomes permanently. */
+/**
+ * The stored outcome of a `children` call. `failed` is replayed until the parent is retried
+ * manually, and `all` for good.
+ */
 interface Decided {
   readonly budget: number;
   readonly failed?: StoredChild & { readonly index: number };
@@ -44,7 +47,7 @@ interface Decided {
 /** What the calls of `children` in one run share. */
 export interface ChildCalls {
   readonly handle: AttemptHandle;
-  /** The calls whose children have not ended. */
+  /** The ids of the `children` calls whose Jobs have not ended. */
   readonly open: Set<string>;
   progress(poll: Poll): Promise<ReadonlyMap<string, ChildrenFacts>>;
 }
@@ -96,14 +99,14 @@ interface Given extends List {
   readonly onFailure: "Fail" | "Continue";
 }
 
-/** Warns if the list is another than that of the first run. */
+/** Maps each Job of the list to its index in the first execution, and warns if the lists differ. */
 function indexesOf(list: Omit<List, "indexes">): List["indexes"] {
   const { journal, stored, jobs, items, label, handle } = list;
   const entry = journal.get(stored);
   if (entry === undefined) return undefined;
   const indexes = entry.items === undefined ? undefined : firstIndexesOf(items, entry.items);
   const { call, count } = entry.value as Created;
-  // An earlier release stored only the length.
+  // An entry without fingerprints is from an earlier release, so only the length can be compared.
   if (entry.items === undefined ? jobs?.length !== count : indexes === undefined) {
     const what = `${label} got another list than in the first run, and returns that run's outcomes`;
     const fix = 'build the list from the result of a step, as in await step("list", () => query())';
@@ -130,7 +133,10 @@ async function open(given: Given): Promise<Replayed | Condition> {
   return { position: decided.position ?? position, read: () => resultOf(given, decided) };
 }
 
-/** `prepare` returns why the children cannot be started yet. */
+/**
+ * The condition that a call's children have ended. `prepare` creates or reopens them, and is
+ * repeated as long as it returns a reason why it cannot.
+ */
 async function conditionOf(
   given: Given,
   prepare?: () => Promise<string | undefined>,
@@ -155,7 +161,8 @@ async function conditionOf(
       if (obstacle && obstacle.until <= poll.now) await tryPrepare();
       if (obstacle) return obstacle;
       const { call, count } = created();
-      // A notice reports the children that have ended already.
+      // Skip the read right after creating the children: if they have ended already, the store's
+      // notice wakes the parent.
       const facts = isNew || met ? undefined : (await childCalls.progress(poll)).get(call);
       isNew = false;
       if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {
@@ -175,7 +182,10 @@ async function retryOf(journal: Journal, stored: string, now: Instant, reason: s
   return { until: now + delayMs, reason } satisfies Unmet;
 }
 
-/** Undefined if a child was retried meanwhile, so that the wait goes on. */
+/**
+ * Reads the outcomes of ended children. Undefined if a child was retried meanwhile, so the wait
+ * goes on.
+ */
 async function readOutcomes(
   given: Given,
   created: Created,
@@ -236,13 +246,18 @@ function outcomeOf(child: ChildSummary): StoredChild {
 const currentIndexOf = ({ indexes }: Given, index: number): number =>
   indexes?.indexOf(index) ?? index;
 
-/** Each outcome follows its item. */
+/**
+ * The outcomes in the order of the current list of Jobs. Throws if the call failed with a child.
+ */
 function resultOf(given: Given, { failed, all = [] }: Decided): readonly ChildOutcome[] {
   if (failed) throw failureOf(given, { ...failed, index: currentIndexOf(given, failed.index) });
   return (given.indexes?.map((index) => all[index] as StoredChild) ?? all).map(withError);
 }
 
-/** The message is enumerable, so that it survives when a handler returns the outcomes. */
+/**
+ * Restores a child's error. Its `message` is made enumerable, so that JSON keeps it if the handler
+ * returns the outcomes.
+ */
 function withError({ id, status, result, error }: StoredChild): ChildOutcome {
   const copy = error && Object.defineProperty(errorFrom(error), "message", { enumerable: true });
   return { id, status, result, error: copy } as ChildOutcome;
@@ -251,7 +266,7 @@ function withError({ id, status, result, error }: StoredChild): ChildOutcome {
 function failureOf({ label }: Given, failed: NonNullable<Decided["failed"]>): Error {
   const { id, status, index, error = "" } = failed;
   const ending = status === "cancelled" ? "was cancelled" : "failed";
-  // Of a failure further down the tree, only the first cause is repeated.
+  // For a failure that came up through several generations, quote only the original cause.
   const line = summarizeError(
     error.replace(/^ChildFailedError: .*?\]\) failed: (.*)[\s\S]*/, "$1"),
   );

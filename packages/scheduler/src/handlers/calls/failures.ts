@@ -1,5 +1,6 @@
-// The errors that a handler has got from its calls. They are stored before its next call starts,
-// and hold until the handler itself fails or snoozes, because such a handler wants another try.
+// Stores the errors that a handler's calls have thrown, so that a replay throws them again. They
+// are stored before the next call starts. They are discarded when the handler itself fails or
+// snoozes, because it then wants those calls to run again.
 
 import { quote } from "@mesh/input";
 import { isSameError } from "../../model/error-pattern.ts";
@@ -20,38 +21,50 @@ import type { Call, Replayed } from "./call.ts";
 import type { Journal, Position, Round } from "./journal.ts";
 import { isCurrentRound, roundOf } from "./journal.ts";
 
-/** The failures that one run stores. A handler can repeat a failed step without end. */
+/**
+ * The most failures that one execution stores, since a handler can repeat a failed step forever.
+ */
 const MAX_FAILURES = 1_000;
-/** After this many rate limits at one point, earlier stored errors count as their cause too. */
+/**
+ * After this many `RateLimitError`s at the same point of a handler, earlier stored errors are also
+ * treated as their cause, so those steps run again.
+ */
 const MAX_REFUSALS = 5;
 const ADVICE = "catch an expected failure inside the step, and return it as a result";
 
-/** One stored entry. */
+/** One journal entry, with the failures that were new when it was written. */
 interface Segment extends Round {
   readonly failures: readonly Failure[];
   /** Absent if the entry was written at a suspension. */
   readonly isProvisional?: true;
-  /** The orders of earlier failures that have caused a rate limit, so their steps run again. */
+  /**
+   * The sequence numbers of failures that caused a rate limit. Their steps run again in a replay.
+   */
   readonly forgotten?: readonly number[];
-  /** The order of the last outcome before a rate limit that no step has thrown. */
+  /**
+   * If the handler threw `RateLimitError` outside any step: the sequence number of its last
+   * outcome.
+   */
   readonly refusedAt?: number;
 }
 
 interface Failure extends ErrorCopy {
   readonly stored: string;
   readonly name?: string;
-  /** Counts the calls with that name, because a handler may repeat a failed one. */
+  /** Which call with this name failed, from 0. A handler may repeat a failed call. */
   readonly repeat: number;
   readonly position: Position;
-  /** False if the function of a step has made the call, which a later run then may not make. */
+  /** False for a call from inside a step's function, which a replay may never make again. */
   readonly isOuter?: boolean;
 }
 
 export interface Failures {
   readonly lastOrder: number;
-  /** The error that this call got in an earlier run. Ask once for each call. */
+  /**
+   * The stored error of this call, if it failed in an earlier execution. Ask only once per call.
+   */
   replay(call: Call): Replayed | undefined;
-  /** Whether the handler has yet to make a call that had failed before this order. */
+  /** Whether a stored failure with a lower sequence number than `order` has yet to be replayed. */
   hasEarlier(order: number): boolean;
   add(
     item: { readonly call: Call; readonly isNested: boolean },
@@ -61,7 +74,10 @@ export interface Failures {
   hasUnsaved(): boolean;
   save(): Promise<void>;
   saveAtSuspension(): Promise<void>;
-  /** Forgets the failure behind the `RateLimitError`, whose replay would throw that for ever. */
+  /**
+   * Saves the failures after a `RateLimitError`, except the one that caused it. Replaying that
+   * failure would hit the rate limit path forever.
+   */
   saveAtRateLimit(error: unknown, lastOrder: number): Promise<void>;
 }
 
@@ -69,8 +85,9 @@ const segmentName = (index: number): string => storedName("error", "errors", `${
 const orderOf = ({ position }: Failure): number => position.order;
 
 /**
- * `recent` are the failures since the last suspension. `stale` are those whose steps run again
- * although the handler had gone on: the failures of earlier rounds, and the causes of rate limits.
+ * Reads the stored failures. `all` are replayed, and `recent` are those since the last suspension.
+ * `stale` are not replayed, because the handler has since failed or snoozed, or they caused a rate
+ * limit.
  */
 function readFailures(handle: AttemptHandle, journal: Journal) {
   const segments: Segment[] = [];
@@ -95,7 +112,7 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
   const classes = () => errorClasses({ RetryAfterError }, listed);
   const { segments, stale, all, recent } = readFailures(handle, journal);
   const unasked = new Map(all.map((one) => [`${one.repeat} ${one.stored}`, one]));
-  /** The values that the calls of this run have thrown, by their orders. */
+  /** The values that this execution's calls have thrown, by sequence number. */
   const thrown = new Map<number, unknown>();
   const repeats = new Map<string, number>();
   const unsaved: Failure[] = [];
@@ -107,7 +124,10 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
     const step = quote(failure.name ?? failure.stored);
     warn(handle, code, `the step ${step} has failed, and ${flaw}, or ${ADVICE}`, flaw);
   };
-  /** Appends a segment. Without `fields`, it does so only if a failure is still unsaved by then. */
+  /**
+   * Appends a journal entry with the unsaved failures. Without `fields`, it is skipped if none is
+   * left.
+   */
   const write = (fields?: Partial<Segment>): Promise<void> => {
     const next = async (): Promise<void> => {
       if (fields === undefined && unsaved.length === 0) return;
@@ -121,7 +141,7 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
     return writing;
   };
   const restore = (failure: Failure): void => {
-    // The flaws of older failures were reported at their suspension.
+    // Warn only of recent errors that cannot be replayed exactly. Older ones were reported already.
     if (recent.includes(failure)) warnOf(failure, failure.flaw);
     try {
       thrown.set(
@@ -133,7 +153,7 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
       if (!failure.isMissing) warnOf(failure, `${flaw}: keep the names of classes when minifying`);
     }
   };
-  /** The orders of this failure and of its neighbours, as far as they have the same error. */
+  /** The sequence numbers of this failure and of the adjacent failures with the same error. */
   const seriesOf = (order: number): number[] => {
     const isSame = (at: number) => thrown.has(at) && isSameError(thrown.get(at), thrown.get(order));
     const orders = new Set<number>();
@@ -192,7 +212,8 @@ export function failuresOf(handle: AttemptHandle, journal: Journal): Failures {
         const hasOthers = recent.length > 0 || unsaved.length > forgotten.length;
         return hasOthers ? write({ isProvisional: true, forgotten }) : undefined;
       }
-      // The handler has made the error itself, perhaps of a failure that no call has followed.
+      // The handler threw the `RateLimitError` outside any step, perhaps because of a caught
+      // failure. Infer which failures caused it, so that their steps run again.
       if (recent.length === 0) return;
       const [cause = lastOrder] = ordersOf((value) => value === fieldOf(error, "cause"));
       const forgotten = seriesOf(cause);

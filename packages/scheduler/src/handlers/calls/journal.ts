@@ -1,5 +1,5 @@
-// What a Job's calls have stored: entries of the kind `step`, which one statement reads. Earlier
-// releases read the field `value` of an entry and ignore the others.
+// The journal holds the stored outcomes of a Job's calls, as entries of the kind `step` that one
+// statement reads. Earlier releases read only the field `value` of an entry.
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -17,27 +17,38 @@ import { type AttemptHandle, leaseLost } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 
 const MAX_CALLS = 1_000;
-/** The entries that are no call of the handler. */
+/**
+ * Matches the names of internal journal entries (due times, race winners, errors), which are not
+ * steps.
+ */
 export const BOOKKEEPING = / \((due|race|error) [\w-]{16}\)$/;
 
-/** When the handler saw the outcome of a call, relative to all else. */
+/**
+ * Where the outcome of a call stands among the handler's other outcomes, so a replay keeps the
+ * order.
+ */
 export interface Position {
-  /** Counts the outcomes of the Job. */
+  /** The sequence number of the outcome within its Job. */
   readonly order: number;
   /** Absent in some entries of earlier releases. */
   readonly timing?: Timing | undefined;
 }
 
-/** The time between two failures or snoozes of the handler, within which it takes one path. */
+/**
+ * Identifies the span between two failures or snoozes of a handler. Within one round, every replay
+ * takes the same path.
+ */
 export interface Round {
   readonly restartCount: number;
   readonly snoozes: number;
 }
 
 export interface Timing extends Round {
-  /** The order of the last result outside any step before this outcome, or 0. */
+  /** The sequence number of the last successful call outside any step before this outcome, or 0. */
   readonly after: number;
-  /** Whether no branch was in a plain await. */
+  /**
+   * Whether the handler was awaiting no promise outside its calls, such as a timer, at that moment.
+   */
   readonly isIdle: boolean;
 }
 
@@ -46,7 +57,10 @@ export function roundOf({ attempt }: AttemptHandle): Round {
   return { restartCount: currentTask(state).restartCount, snoozes: state.job.snooze?.count ?? 0 };
 }
 
-/** The loss of a worker does not end a round: it is not the handler's wish to try again. */
+/**
+ * Whether the handler has not failed, snoozed or been retried manually since `round`. An attempt
+ * that was lost with its worker does not count, because the handler did not ask for another try.
+ */
 export function isCurrentRound({ attempt }: AttemptHandle, round: Round): boolean {
   const state = readJob(attempt.record);
   if ((state.job.budget?.earlierTasks ?? 0) > round.restartCount) return false;
@@ -56,29 +70,35 @@ export function isCurrentRound({ attempt }: AttemptHandle, round: Round): boolea
   return (state.job.snooze?.count ?? 0) === round.snoozes;
 }
 
-/** A stored entry. One of an earlier release gets its position from the order of the writes. */
+/**
+ * A journal entry. An entry from an earlier release gets its position from the order of the writes.
+ */
 export interface Entry extends Outcome {
   readonly at: Instant;
   readonly position: Position;
-  /** Identifies each item of a list of children. */
+  /** For a call of `children`: the fingerprints of its Jobs. */
   readonly items?: string;
-  /** What the JSON lacks of a step's result. */
+  /** The parts of a step's result that JSON could not store. */
   readonly losses?: readonly Loss[];
 }
 
-/** Stores an entry, and what must be stored with it. False if the Job has changed. */
+/**
+ * Stores a journal entry, with anything that must be atomic with it. False if the Job has changed.
+ */
 export type WriteEntry = (job: JobRecord, entry: JobDataEntry) => Promise<boolean>;
 
 export interface Journal {
-  /** The entry as it was stored before this run, or by `save`. */
+  /**
+   * The entry from an earlier execution, or one without a position that `save` has stored since.
+   */
   get(name: string): Entry | undefined;
-  /** Counts a call of the handler, and throws beyond the limit. */
+  /** Counts a call towards the Job's limit of steps, and throws if that is exceeded. */
   admit(name: string): void;
-  /** `json` is that of an `Outcome`. */
+  /** Stores an entry under `name`. `json` is an encoded `Outcome`, to which `fields` are added. */
   save(name: string, json: string, fields?: Partial<Entry>, write?: WriteEntry): Promise<void>;
-  /** The highest order among the entries of earlier runs. */
+  /** The highest sequence number among the outcomes that earlier executions have stored. */
   readonly lastOrder: number;
-  /** Whether an earlier run has stored the entry with this order. */
+  /** Whether an earlier execution has stored an outcome with this sequence number. */
   hasOrder(order: number): boolean;
 }
 
@@ -92,7 +112,8 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   for (const { name, value, at } of stored) {
     const entry: Partial<Entry> = JSON.parse(value);
     const isOutcome = !BOOKKEEPING.test(name) && !name.endsWith(" (children)");
-    // Children of an earlier release have no position of their own, and follow the outcome before.
+    // An entry from an earlier release has no position. An outcome gets the next number, and other
+    // entries, such as children, sort right after the previous outcome.
     const position = entry.position ?? { order: lastOrder + (isOutcome ? 1 : 0.5) };
     if (isOutcome) lastOrder = Math.max(lastOrder, position.order);
     if (!BOOKKEEPING.test(name)) calls.add(name);
@@ -111,7 +132,8 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
       const entry = { ...JSON.parse(json), ...fields };
       await saveEntry(handle, { kind: "step", name, value: JSON.stringify(entry) }, write);
       if (fields.position) handle.hasProgressed = true;
-      // An outcome is read once, so only what later calls look up is kept.
+      // Cache only entries without a position, which later calls look up. An outcome is not read
+      // again.
       if (!fields.position)
         entries.set(name, { ...entry, at: store.now(), position: { order: 0 } });
     },
@@ -122,13 +144,13 @@ export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
 export const keyedName = (name: string, key: string | undefined): string =>
   key === undefined ? name : storedName("key", name, key);
 
-/** The time that a call waits for. It holds whatever a later run computes. */
+/** The time that a call waits for. Once stored, it holds even if a replay computes another time. */
 export interface DueTime {
   readonly at: Instant;
   /** When the call was first reached. */
   readonly since: Instant;
   readonly isNew: boolean;
-  /** Stores it, unless it is stored. */
+  /** Stores the due time, unless it is stored already. */
   persist(): Promise<void>;
 }
 
@@ -147,7 +169,10 @@ export function dueTime(
   return { at, since: entry?.at ?? now, isNew: entry === undefined, persist };
 }
 
-/** A deadline or cancellation changes the Job's version, but the attempt keeps its lease. */
+/**
+ * Stores an entry for the running attempt, and throws if the attempt has lost its Job. It retries
+ * after a version conflict, since a deadline or cancellation changes the version but not the lease.
+ */
 export async function saveEntry(
   handle: AttemptHandle,
   given: Omit<JobDataEntry, "at"> & { readonly at?: Instant },

@@ -1,4 +1,4 @@
-// One call, from when the handler makes it until its outcome can be handed over.
+// Runs one call (a step, `children` or `receive`) until its outcome is ready for the handler.
 
 import { quote } from "@mesh/input";
 import { isPermanentError, PermanentError } from "../../model/errors.ts";
@@ -23,7 +23,7 @@ import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./
 
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
-/** Returns the promise that the handler gets for the call. */
+/** Starts a call, and returns the promise that the handler awaits. */
 export function begin(run: CallState, call: Call): Promise<unknown> {
   const { pending, made } = run.outcomes;
   const step = `the step ${quote(call.stored)}`;
@@ -32,7 +32,7 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   }
   const earlier = made.get(call.stored);
   if (earlier) {
-    // The next round of a loop goes on with a wait that has lost a race.
+    // A loop may repeat a wait that has lost a race. It then continues the same wait.
     const hasLost = pending.has(earlier.item.call) && useOf(earlier.item.node) === "dropped";
     if (call.key !== undefined || (call.mayWait && hasLost)) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
@@ -47,7 +47,8 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   const steps = pendingOf(run, "running").flatMap(({ scope }) => scope ?? []);
   const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
   if (call.mayWait && watcher.open()) {
-    // A step that began unwatched may contain this wait, or await a function that does.
+    // Promise tracking starts only now. A step that is already running may contain this wait, or
+    // await a function that does, so mark each as possibly blocked.
     const graceMs = !isNested && isInHandler() ? MAX_ABANDONED_MS : 0;
     const since = isNested && steps.length === 1 ? -Infinity : realTimers.now() + graceMs;
     for (const { blockers } of steps) blockers.set(newNode("await", watcher.graph), since);
@@ -56,7 +57,7 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   const item: PendingCall = { call, node, isNested, state: "opening" };
   pending.set(call, item);
   made.set(call.stored, { item, promise });
-  // The function of a step keeps the caller's `AsyncLocalStorage`.
+  // Clear only the promise-tracking scope, so that a step keeps the caller's `AsyncLocalStorage`.
   void inScope(undefined, () => perform(run, item, settle));
   return promise;
 }
@@ -115,7 +116,7 @@ async function resultOf(run: CallState, item: PendingCall): Promise<unknown> {
   const journal = await outcomes.loading;
   journal.admit(call.stored);
   await saveFailures(run);
-  // `children` reads the signal itself, and refuses to create Jobs after a stop.
+  // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
   if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(run);
   const found = outcomes.failures?.replay(call) ?? (await call.open(journal));
   if ("read" in found) {
@@ -124,14 +125,15 @@ async function resultOf(run: CallState, item: PendingCall): Promise<unknown> {
     return found.read();
   }
   outcomes.signal ??= watchAbort(run);
-  // The time of a wait counts from the run that can really reach it.
+  // Throw before a wait stores its due time, so that the time counts from a live attempt.
   outcomes.signal.throwIfAborted();
   const ready = "check" in found ? await untilMet(run, item, found) : found;
   if (item.condition && !run.loop.interrupted) await saveFailures(run);
   outcomes.signal.throwIfAborted();
   if (item.state === "opening") item.state = "running";
   changed(run);
-  // A message that is already there wins its race against a step, however quick that is.
+  // A step that races against a wait starts after the next poll, so that a message that has already
+  // arrived wins, however quick the step is.
   const isWaiting = (rival: Call): boolean => rival.kind !== "step" && outcomes.pending.has(rival);
   if (!item.condition && racesOf(item.node).flatMap(callsIn).some(isWaiting))
     await afterNextPoll(run);
@@ -145,14 +147,20 @@ async function load({ handle, outcomes }: CallState): Promise<Journal> {
   return outcomes.journal;
 }
 
-/** An error that the handler does not catch has ended it by the next turn, and is not stored. */
+/**
+ * Stores the call errors that the handler has caught. It waits one turn first: an uncaught error
+ * has ended the handler by then, and needs no write.
+ */
 async function saveFailures(run: CallState): Promise<void> {
   if (!run.outcomes.failures?.hasUnsaved()) return;
   await nextTurn();
   if (run.phase === "running" || run.phase === "returned") await run.outcomes.failures.save();
 }
 
-/** The handler may never end after an abort, and must not leave the hooks on. */
+/**
+ * Returns the attempt's signal, and stops promise tracking on abort, since the handler may never
+ * end.
+ */
 function watchAbort({ handle, watcher }: CallState): AbortSignal {
   const signal = handle.signal();
   signal.addEventListener("abort", () => {
@@ -162,7 +170,10 @@ function watchAbort({ handle, watcher }: CallState): AbortSignal {
   return signal;
 }
 
-/** Beside waits, a step that snoozes is one more wait: it stops no other, and can lose a race. */
+/**
+ * Whether a step that returned a snooze is treated as a wait, so that it interrupts no other call.
+ * That is so if it has lost a race, or other waits are pending.
+ */
 function isSnoozeAWait(run: CallState, item: PendingCall): boolean {
   if (run.loop.interrupted) return false;
   const hasOthers = pendingOf(run).some((other) => other !== item && other.call.mayWait);
@@ -192,7 +203,8 @@ function controlOf(run: CallState, item: PendingCall): CallControl {
     async enter(body) {
       item.scope = newScope(run.watcher.graph, true);
       const value = await run.watcher.enter(() => asMeshStep(body), item.scope);
-      // What a step returns after it has caught the suspension is not its result.
+      // If the step caught the snooze error of a wait, its return value must not be stored as a
+      // result.
       return hasGotSuspension(run, item) ? SNOOZE : value;
     },
   };
@@ -207,11 +219,12 @@ function noteResult({ outcomes }: CallState, { isNested, position }: PendingCall
   if (!isNested) outcomes.lastResult = Math.max(outcomes.lastResult, position?.order ?? 0);
 }
 
-/** Gives the outcome of a call its position, which is then certain. */
+/** Assigns the outcome of a call its sequence number and timing, unless it has them already. */
 function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
   item.state = "ending";
   if (item.position !== undefined) return item.position;
-  // An incomplete graph may lack a plain await, so it claims this only where a race depends on it.
+  // An incomplete graph may miss a pending plain promise, so record `isIdle` from it only if such a
+  // promise has decided a race.
   const isIdle = (graph.isComplete || graph.hasPlainWinner) && plainAwaitsIn(graph).length === 0;
   const timing = { ...roundOf(handle), after: outcomes.lastResult, isIdle };
   item.position = { order: ++outcomes.lastOrder, timing };

@@ -7,58 +7,68 @@ import type { Call } from "./call.ts";
 
 export type Combinator = "race" | "any" | "all" | "allSettled";
 
-/** A promise. A node with a `source` is a *reaction*, which waits for that source. */
+/**
+ * A promise in the graph. A node with a `source` is a *reaction*: an `await` or `then` on that
+ * source.
+ */
 export interface Node {
   kind: "call" | "plain" | "function" | "await" | "then" | "member" | Combinator;
   readonly graph: Graph;
   readonly scope: Scope | undefined;
   source?: Node | undefined;
-  /** The reactions to this promise that have not run. */
+  /** The `await`s and `then`s on this promise that have not run yet. */
   readonly users: Set<Node>;
-  /** The combinator to which this reaction passes the outcome of its source. */
+  /** The `race`, `all` or other combinator to which this reaction passes its source's outcome. */
   into?: Node | undefined;
-  /** A combinator's reactions to the promises that were passed to it. */
+  /**
+   * For a combinator such as `race` or `all`: one reaction for each promise that was passed to it.
+   */
   members?: Node[] | undefined;
   /** The call that this promise stands for, or follows through `then`. */
   call?: Call | undefined;
-  /** The promise to which the executor of this `new Promise` has subscribed. */
+  /** For a `new Promise`: the promise on which its executor has called `then`. */
   wraps?: Node | undefined;
   /** Set for a `then` that does the work of an `await`, as in code that is compiled to ES2016. */
   actsAsAwait?: boolean;
   /** False if the kind was inferred without a stack, or the promise may not be the handler's. */
   isCertain: boolean;
   isSettled: boolean;
-  /** Set once the promise has had a reaction. */
+  /** Set once anything has awaited the promise or called its `then`. */
   isUsed?: true;
 }
 
-/** The handler, or the function of one step. */
+/** The code that a promise was created in: the handler itself, or the function of one step. */
 export interface Scope {
   readonly graph: Graph;
   readonly isStep: boolean;
-  /** Whether each of its promises gets a node. In a step, that begins with the first wait. */
+  /**
+   * Whether every promise of this scope gets a node. In a step, that starts with its first wait.
+   */
   isDetailed: boolean;
-  /** A step's pending reactions to promises from outside that step, and when each began. */
+  /** For a step: its pending awaits of promises from outside the step, each with its start time. */
   readonly blockers: Map<Node, number>;
 }
 
 export interface Graph {
-  /** False if a part of the run was not watched, so that the graph may lack a branch. */
+  /** False if promises were not tracked for a part of this execution, so some may be missing. */
   readonly isComplete: boolean;
   readonly pending: Map<Node, Promise<unknown> | undefined>;
   /** The combinators that have settled before all of their members. */
   readonly decided: Node[];
-  /** Whether a plain promise has decided a race that involved calls. */
+  /** Whether a promise outside any step, such as a timer, has won a race that involved calls. */
   hasPlainWinner: boolean;
 }
 
-/** Builds the graph of one run. */
+/** Builds the promise graph of one execution of a handler. */
 export interface Watcher {
   readonly graph: Graph;
   /** Runs the handler, or with `scope` the function of a step. */
   enter<T>(run: () => T, scope?: Scope): T;
   currentScope(): Scope | undefined;
-  /** Watches this run from now on, and later ones throughout. True if it was not being watched. */
+  /**
+   * Tracks promises from now on, and from the start in later executions of this handler. Returns
+   * true if tracking was off until now.
+   */
   open(): boolean;
   /** Adds the promise of a call, which the running code has just made. */
   add(call: Call, promise: Promise<unknown>): Node;

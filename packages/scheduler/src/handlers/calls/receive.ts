@@ -27,14 +27,16 @@ import { dueTime, type Journal, keyedName, saveEntry } from "./journal.ts";
 
 const optionsShape = /* @__PURE__ */ mapOf({ timeoutSeconds: duration }, { key: anyValue });
 
-/** What the calls of `receive` in one run share. */
+/** What the calls of `receive` in one execution of a handler share. */
 export interface Receiver {
   readonly handle: AttemptHandle;
   /** The oldest unread message of each name. */
   oldest(poll: Poll): Promise<ReadonlyMap<string, { sentAt: Instant; rank: number }>>;
-  /** Turns on the Job's notices. */
+  /**
+   * Makes the store request a check of this Job when it begins to wait, so no message is missed.
+   */
   watch(): Promise<void>;
-  /** By name, when each open call stops waiting. */
+  /** When each open `receive` stops waiting, by message name and then by the call's stored name. */
   readonly ends: Map<string, Map<string, Instant>>;
 }
 
@@ -78,7 +80,7 @@ export function receiveCall(
     async open(journal) {
       const entry = journal.get(stored);
       if (entry) {
-        // A timeout has no value.
+        // An entry without `value` records a timeout, which is not validated.
         const read = () => (parse && "value" in entry ? parse(entry.value) : entry.value);
         return { position: entry.position, read };
       }
@@ -112,7 +114,9 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
   let hasWaited = !due.isNew;
   let lastEnd: Instant | undefined;
 
-  /** Tells `send` from when on a message with this name is late. */
+  /**
+   * Stores until when the Job waits for this message name, so that `send` can tell if one is late.
+   */
   const publishDeadline = (): Promise<void> => {
     const at = ends.size === 0 ? NO_TIMEOUT : Math.max(...ends.values());
     return saveEntry(handle, { kind: "outcome", name: deadlineNameOf(name), value: "{}", at });
@@ -126,7 +130,7 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     const position = end();
     const oldest = () => waits.oldestUnread(handle.attempt.record, name);
     const message = await duringOutage(handle, oldest);
-    // If it is gone, another worker has taken over, and the write is refused.
+    // If the message is gone, another worker has taken the Job over, so make the write fail.
     await journal.save(stored, message?.value ?? "{}", { position }, (job, step) =>
       message ? waits.markRead(job, step, message) : Promise.resolve(false),
     );
@@ -146,7 +150,7 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
     until,
     async check(poll) {
       const message = await firstValid(poll);
-      // What is there when the call begins is in time, whatever its sender's clock said.
+      // A message that is already there when the call begins is in time, whatever its timestamp.
       if (message && (message.sentAt < until || !hasWaited)) {
         return { at: Math.min(message.sentAt, until), rank: message.rank, run: read };
       }
@@ -168,8 +172,8 @@ function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Co
 }
 
 /**
- * Discards and reports the oldest messages that the schema refuses, as SQL or a process without the
- * definition can send them. The Job goes on waiting. Returns whether there were any.
+ * Discards and reports the oldest messages that fail the schema, until one is valid. SQL, or a
+ * process without the definition, can send such messages. Returns whether any was discarded.
  */
 async function dropInvalid(
   handle: AttemptHandle,
@@ -185,12 +189,12 @@ async function dropInvalid(
     if (message === undefined) return hasDropped;
     const why = await parse(decodeOutcome(message.value).value).then(
       () => undefined,
-      // A schema that has failed, such as one that queries a service, has not refused the value.
+      // Only a validation error discards the message. An error of the schema itself is rethrown.
       (error: unknown) =>
         isPermanentError(error) ? (error as Error).message : Promise.reject(error),
     );
     if (why === undefined) return hasDropped;
-    // One entry stands for all that were discarded, so that they cannot fill the journal.
+    // All discarded messages of one name share one entry, so that they cannot fill the journal.
     await journal.save(storedName("error", name, "discarded"), "{}", {}, (job, step) =>
       waits.markRead(job, step, message),
     );

@@ -14,7 +14,7 @@ import { dueTime, type Entry, keyedName } from "./journal.ts";
 
 const MAX_STEP_BYTES = 64 * 1024;
 
-/** A call that runs a function, with a time as its condition if it is delayed. */
+/** The call for `step`. It runs `body`, after waiting for the due time if the step is delayed. */
 export function stepCall(
   { handle, isCompleting }: CallHost,
   name: string,
@@ -49,14 +49,16 @@ export function stepCall(
         const losses: Loss[] = [];
         const json = encodeOrWarn(handle, subject, value, MAX_STEP_BYTES, losses);
         const fields = { position: end(), ...(losses.length > 0 && { losses }) };
-        // After `complete`, its transaction decides whether this work counts.
+        // After `complete`, store no step: the handler's transaction decides whether this work
+        // counts.
         if (!isCompleting()) await journal.save(stored, json, fields);
         return resultOf({ ...decodeOutcome(json), losses });
       };
       const now = await currentTime(handle);
       const due = dueTime(journal, stored, now, () => requestedStart(name, options, now));
       const { at, since, persist } = due;
-      // Even an overdue step has a condition, so that it can lose its race.
+      // Only a step without a delay runs at once. An overdue one is still checked, so it can lose a
+      // race.
       if (due.isNew && !mayWait) return { run };
       return {
         since,

@@ -1,5 +1,5 @@
-// A suspension, an abort or a refused call rejects each function that awaits the call. A rejection
-// that nothing awaits would end the process, so the promise of such a function gets a handler here.
+// A suspension, an abort or an invalid call rejects every async function that awaits the call. An
+// unhandled rejection would end the process, so this file marks those promises as handled.
 
 import { running, unseen } from "../../model/neutral-context.ts";
 import { tryHooks } from "../../model/promise-hooks.ts";
@@ -20,20 +20,26 @@ export function markHandled({ pending }: Graph): void {
   }
 }
 
-/** The pending reactions that a thrown suspension has led to, such as an `await` in `finally`. */
+/**
+ * The pending promises that were created while a thrown error unwinds, as by `await` in `finally`.
+ */
 const followed = /* @__PURE__ */ new Set<object>();
 const turns = /* @__PURE__ */ new WeakSet<object>();
-/** The promises without a parent that were made since the last suspension was thrown. */
+/** The promises without a parent that were created since the last `followUnwinding`. */
 let newer = /* @__PURE__ */ new WeakSet<object>();
-/** While the microtasks of a suspension run, the older promises that they have settled. */
+/**
+ * Defined while an error unwinds: the older promises that have settled, to be marked as handled.
+ */
 let older: Promise<unknown>[] | undefined;
 let stopHooks: (() => void) | undefined;
 let timer: ReturnType<typeof setTimeout> | undefined;
 
-/** Whether the running code follows from a throw that `followUnwinding` was told of. */
+/** Whether the running code is part of the unwinding of an error after `followUnwinding`. */
 export const isUnwinding = (): boolean => older !== undefined;
 
-/** Resolves in the next turn of the event loop. What follows it is no part of an unwinding. */
+/**
+ * Resolves in the next turn of the event loop. Code after it does not count as unwinding an error.
+ */
 export function nextTurn(): Promise<void> {
   const turn = unseen(realTurn);
   turns.add(turn);
@@ -41,8 +47,8 @@ export function nextTurn(): Promise<void> {
 }
 
 /**
- * Call this before Mesh throws into functions that `markHandled` has not covered, for example
- * because the graph is incomplete. Hooks find their promises as those settle.
+ * Prevents unhandled rejections in functions that `markHandled` cannot reach, as when the promise
+ * graph is incomplete. Call it before throwing into them: hooks find their promises as they settle.
  */
 export function followUnwinding(): void {
   newer = new WeakSet();
@@ -62,7 +68,10 @@ export function followUnwinding(): void {
   collect();
 }
 
-/** Node.js looks for unhandled rejections only after the microtasks and their ticks. */
+/**
+ * Collects the promises that settle in the current microtasks, and then marks them as handled. That
+ * is in time, because Node.js looks for unhandled rejections only afterwards.
+ */
 function collect(): void {
   if (older) return;
   older = [];

@@ -9,13 +9,18 @@ import type { Graph, Node, Scope, Watcher } from "./promise-graph.ts";
 import { link, newNode, newScope, unlink } from "./promise-graph.ts";
 
 const COMBINATOR = /^(race|any|all|allSettled)$/;
-/** Reading a stack is slow, so that pauses after this many promises while no call is needed. */
+/**
+ * Reading stacks is slow, so it stops after this many promises unless a pending call still matters.
+ */
 const MAX_STRETCH = 2_000;
 const PROMISES_PER_CHARGE = 100;
-/** What a run costs at least, so that the allowance lasts for a limited number of runs. */
+/** The least that one execution takes from its handler's allowance of tracked promises. */
 const LEAST_PER_RUN = 500;
 
-/** For how many more promises of the process a handler is watched. A wait makes it infinite. */
+/**
+ * How many more promises the process may create while a handler is tracked with hooks. It becomes
+ * infinite once the handler uses a wait.
+ */
 export interface Allowance {
   promises: number;
 }
@@ -25,35 +30,40 @@ interface HookedGraph extends Graph {
   readonly allowance: Allowance;
   root?: Scope;
   /**
-   * The scope of the code after a call in a branch that began unwatched. No hook reports where that
-   * code ends, so some promises in this scope may belong to others.
+   * The scope that is assumed for code after a call, in an async function that began before
+   * tracking. No hook reports where that code ends, so some promises in this scope may belong to
+   * other code.
    */
   presumed?: Scope;
-  /** The newest combinators, which their members follow. */
+  /**
+   * The most recently created combinators, newest first, to which the next members are attached.
+   */
   recent: Node[];
   reactions: number;
   endedCalls: number;
   stacksLeft: number;
   /** True from the end of a call until the microtasks that follow from it have run. */
   isHandingOver: boolean;
-  /** Whether a plain promise, rather than a call, has let the running code go on. */
+  /**
+   * Whether the running code was resumed by a plain promise, such as a timer, and not by a call.
+   */
   isAfterPlain: boolean;
 }
 
 interface HookedNode extends Node {
   readonly graph: HookedGraph;
-  /** The graph's counters when the promise was made. */
+  /** `reactions` and `endedCalls` are the graph's counters at the creation of this promise. */
   reactions?: number;
   endedCalls?: number;
   /** Identifies the code that has called `then` or `new Promise`. */
   site?: string;
   /** The `new Promise` for which this `then` waits. */
   wrapper?: Node | undefined;
-  /** Whether the source stands for a promise that the graph did not see being made. */
+  /** Whether `source` is a placeholder for a promise whose creation the graph did not see. */
   hasForeignSource?: boolean;
 }
 
-/** A promise has its node, or only its scope, as a field: a `WeakMap` is several times slower. */
+/** The property that holds a promise's node or scope. A `WeakMap` would be several times slower. */
 const TAG = /* @__PURE__ */ Symbol("mesh");
 type Tagged = Promise<unknown> & { [TAG]?: HookedNode | Scope | undefined };
 const openGraphs = /* @__PURE__ */ new Set<HookedGraph>();
@@ -62,7 +72,10 @@ let stopHooks: (() => void) | undefined;
 /** The reaction whose callback is running. */
 let current: HookedNode | undefined;
 
-/** The hooks are on while the allowance lasts. Undefined if the runtime has no usable hooks. */
+/**
+ * Creates a watcher that uses V8's promise hooks while the handler's allowance lasts. Undefined if
+ * the runtime has no usable hooks.
+ */
 export function watchWithHooks(allowance: Allowance): Watcher | undefined {
   if (!hasUsableHooks()) return undefined;
   const left = allowance.promises - LEAST_PER_RUN;
@@ -102,7 +115,7 @@ export function watchWithHooks(allowance: Allowance): Watcher | undefined {
       graph.stacksLeft = MAX_STRETCH;
       const scope = currentScope();
       if (scope) scope.isDetailed ||= call.mayWait;
-      // The call's own first microtask ends this scope at the latest.
+      // No reset is needed here: the hooks clear this scope by the call's first microtask.
       else if (!graph.isComplete) running.scope = graph.presumed;
       return node;
     },
@@ -130,19 +143,25 @@ function stopWatching(graph: HookedGraph): void {
   after();
 }
 
-/** Concurrent runs of a handler share its allowance, which is charged once. */
+/**
+ * Deducts recent promises from the allowance of each tracked handler, once even if it has several
+ * executions, and stops tracking those whose allowance is used up.
+ */
 function charge(): void {
   for (const one of new Set([...openGraphs].map(({ allowance }) => allowance)))
     one.promises -= PROMISES_PER_CHARGE;
   for (const graph of [...openGraphs].filter(({ allowance }) => allowance.promises <= 0)) {
-    // No hook would report the end of what a step awaits.
+    // Clear what steps are blocked on, because without hooks nothing would report its end.
     for (const { scope } of graph.pending.keys()) scope?.blockers.clear();
     stopWatching(graph);
     Object.assign(graph, { isComplete: false, decided: [], recent: [] });
   }
 }
 
-/** While the hooks are off, a call's promise notes its own use: each one reads `constructor`. */
+/**
+ * The prototype of a call's promise. `await` and `then` read `constructor`, so this getter detects
+ * their use while the hooks are off.
+ */
 const CALL_PROMISE: object = /* @__PURE__ */ Object.create(Promise.prototype, {
   constructor: { get: noteUse },
 });
@@ -166,17 +185,20 @@ const HOOKS = { init, before, after, settled };
 
 function init(promise: Tagged, parent: Tagged | undefined): void {
   if (running.isUnseen) return;
-  // The charge gets its own microtask, because a running scope would outlast stopped hooks.
+  // Charge in a separate microtask: if it stopped the hooks here, the current scope would never be
+  // reset.
   if (++promisesSeen % PROMISES_PER_CHARGE === 0) unseen(() => Promise.resolve().then(charge));
   const scope = running.scope as Scope | undefined;
   const tag = parent?.[TAG];
   const known = nodeIn(tag);
-  // Two Jobs can await one promise, such as that of a shared connection.
+  // Ignore a parent from another Job's graph. Two Jobs can await one promise, such as a
+  // connection's.
   const source = known?.graph.isOpen && known.graph === (scope ?? known).graph ? known : undefined;
   const graph = (source ?? scope)?.graph as HookedGraph | undefined;
   if (!graph?.isOpen) return;
   const isDetailed = scope?.isDetailed !== false || (source && source.scope !== scope);
-  // An incomplete graph cannot tell whether such a promise is that of a function which waits.
+  // With an incomplete graph, a step's await of an unknown promise may depend on a wait, so record
+  // it.
   const mayBlock = !graph.isComplete && scope?.isStep && parent && (!tag || tag === graph.root);
   promise[TAG] = scope;
   if (!isDetailed && !mayBlock) return;
@@ -192,13 +214,14 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   const [maker = "", caller = ""] = builtIns.map((name) => name ?? "");
   const code = frames[builtIns.indexOf("")];
   const file = code?.getFileName() ?? "";
-  // A promise that is returned from an async function gets its `then` from the engine.
+  // The engine itself calls `then` on a promise that an async function returns, with no user frame.
   const hasCaller = code !== undefined && !file.endsWith("/task_queues");
-  // What Node.js does inside is one plain await, however many promises it takes.
+  // A promise that Node.js creates internally counts as plain, however it is chained.
   if (hasCaller && file.startsWith("node:") && !source?.call) node.kind = "plain";
   else if (parent !== undefined) {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
-    // A promise of a step that had no node may be an async function that has since made a call.
+    // A parent from the same step that has no node may be an async function that has made a call
+    // since.
     react(node, source ?? foreignSource(node, scope?.isStep && tag === scope ? "then" : "plain"));
     if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (node.kind === "then" && caller === "") wrap(node, frames.slice(1));
@@ -212,7 +235,10 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
 const pendingCalls = ({ pending }: Graph): readonly Node[] =>
   [...pending.keys()].filter(({ kind }) => kind === "call");
 
-/** Beside a call that is needed, each promise may be another branch's await. */
+/**
+ * Whether to read the stack for a new promise. That continues while a call is still needed, because
+ * any promise may then be an await in concurrent code.
+ */
 function needsStack(graph: HookedGraph): boolean {
   if (--graph.stacksLeft === 0 && pendingCalls(graph).some((call) => useOf(call) !== "dropped"))
     graph.stacksLeft = MAX_STRETCH;
@@ -228,7 +254,8 @@ function foreignSource(reaction: HookedNode, kind: "then" | "plain"): HookedNode
 
 function react(reaction: HookedNode, source: HookedNode): void {
   const { graph } = reaction;
-  // A pending async function has awaited something. Otherwise the promise is, say, an add-on's.
+  // A pending async function would have awaited something since its creation. If nothing was
+  // awaited, the promise is plain, such as one from a native add-on.
   if (source.kind === "function" && source.reactions === graph.reactions) source.kind = "plain";
   graph.reactions += 1;
   link(reaction, source);
@@ -236,21 +263,24 @@ function react(reaction: HookedNode, source: HookedNode): void {
 
 function join(member: HookedNode): void {
   const { graph, source } = member;
-  // A combinator makes a promise of each other value, which looks like a combinator itself.
+  // A combinator wraps each non-promise argument in a promise, which looks like a new combinator.
+  // Undo that misreading.
   if (source?.members?.length === 0 && source === graph.recent[0]) {
     Object.assign(source, { kind: "function", members: undefined });
     graph.recent.shift();
   }
   const [into] = graph.recent;
-  // A scope that is not detailed has no node for its combinator.
+  // In a step whose promises are not all tracked, the combinator has no node, so treat this as an
+  // await.
   const isKnown = into !== undefined && into.scope === member.scope && !into.isSettled;
   Object.assign(member, isKnown ? { kind: "member", into } : { kind: "await" });
   if (isKnown) into.members?.push(member);
 }
 
 /**
- * Compiled to ES2016, an async function is a `new Promise`. Its first `await` is a `then` in the
- * executor, and each later `await` is that same `then`, called from the callback of the last.
+ * Recognizes a `then` that stands for an `await` in code compiled to ES2016. There an async
+ * function is a `new Promise`: its first `await` is a `then` in the executor, and each later one is
+ * the same `then`, called from the previous callback.
  */
 function wrap(then: HookedNode, callers: readonly NodeJS.CallSite[]): void {
   then.site = siteOf(callers[0]);
@@ -263,7 +293,7 @@ function wrap(then: HookedNode, callers: readonly NodeJS.CallSite[]): void {
   if (callers[builtIn]?.getFunctionName() === "Promise") {
     const site = siteOf(callers[builtIn + 1]);
     const made = [...graph.pending.keys()].filter((node) => (node as HookedNode).site === site);
-    // After a microtask, an inner function that has returned a promise no longer looks plain.
+    // Search after a microtask, when the promises of inner async functions no longer look plain.
     const find = (): void =>
       waitFor(made.findLast(({ kind, wraps }) => kind === "plain" && !wraps));
     unseen(() => Promise.resolve().then(find));
@@ -277,11 +307,11 @@ function before(promise: Tagged): void {
   if (current === undefined) return;
   const { source, graph } = current;
   endReaction(current);
-  // Code that the end of a call has resumed is certainly the handler's.
+  // Code that resumes because a call has ended certainly belongs to the handler.
   if (current.scope === graph.presumed)
     running.scope = graph.isHandingOver ? graph.root : undefined;
   if (source?.kind === "plain" && !graph.isHandingOver) graph.isAfterPlain = true;
-  // Without a source, the promise has been resolved with another one, which it now follows.
+  // A callback for a promise without a source means that it was resolved with another promise.
   if (source === undefined && current.kind === "plain") current.kind = "function";
   current.call = undefined;
   if (current.kind === "await") graph.pending.delete(current);
@@ -313,9 +343,11 @@ function settled(promise: Tagged): void {
 
 function endReaction(reaction: HookedNode): void {
   const { source, graph, hasForeignSource } = reaction;
-  // The end of a foreign promise shows only in its reaction.
+  // A promise that the graph did not see being created is known to have settled only from its
+  // reaction.
   if (source && hasForeignSource) graph.pending.delete(source);
-  // An `await` of another value wraps it in a promise, whose parent is the running async function.
+  // The reaction ran although its source is pending. So it awaited a non-promise value, and the
+  // source is the promise of the async function itself.
   else if (source?.kind === "plain" && !source.isSettled) source.kind = "function";
   unlink(reaction);
 }

@@ -1,7 +1,6 @@
 // Builds the promise graph on Bun and Deno, which have no promise hooks. The promise of a call
-// reports its own use, through what the language specifies: `await` reads its `constructor`, and a
-// combinator passes built-in functions to its `then`. Members share such a function if their end is
-// also the combinator's.
+// detects its own use: `await` reads its `constructor`, and a combinator passes built-in functions
+// to its `then`. Which of those functions the members share tells the kind of combinator.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { running, unseen } from "../../model/neutral-context.ts";
@@ -55,7 +54,7 @@ function observed(promise: Promise<unknown>, node: Node): Promise<unknown> {
       then(endsWith("any"), endsWith("all"));
       return then(onValue, onError);
     },
-    // The inherited `finally` would pass built-in functions to `then`.
+    // Override `finally`: the built-in one passes native functions to `then`, like a combinator.
     finally: (onEnd: () => void): Promise<unknown> =>
       observed(then(undefined, undefined).finally(onEnd), react("then")),
     get constructor(): PromiseConstructor {
@@ -71,7 +70,7 @@ function joinByCallbacks(member: Node, resolve: object, reject: object): Node {
   const [byResolve, byReject] = [combinators.get(resolve), combinators.get(reject)];
   const into = byResolve ?? byReject ?? newNode("allSettled", member.graph);
   if (byResolve ?? byReject) into.kind = byResolve && byReject ? "race" : byReject ? "all" : "any";
-  // The promise of a combinator is not observed, so it counts as awaited.
+  // A combinator's own promise cannot be observed, so assume that it is awaited.
   if (into.users.size === 0) link(newNode("await", member.graph), into);
   combinators.set(resolve, into).set(reject, into);
   into.members = [...(into.members ?? []), Object.assign(member, { kind: "member", into })];
