@@ -1,4 +1,5 @@
-// Runs the checks named on the command line: sidebar, markdown, site, examples.
+// Runs the checks named on the command line: sidebar, markdown, site, schedules, examples.
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { linkProblems, siteProblems } from "./checks/links.ts";
 import { exemptionProblems, testedElsewhere } from "./checks/tested-elsewhere.ts";
@@ -15,8 +16,18 @@ const checks: Record<string, () => string[] | Promise<string[]>> = {
     ...findRedirects(readPages("docs/"), readReleased(), moved).problems,
   ],
   site: () => siteProblems(join(root, "docs/.vitepress/dist"), base),
+  schedules: checkSchedules,
   examples: checkExamples,
 };
+
+async function checkSchedules(): Promise<string[]> {
+  const { scheduleProblems } = await import("./checks/schedules.ts");
+  const pages = readPages().filter(({ path }) => /^docs\/|README\.md$/.test(path));
+  const files = repositoryFiles()
+    .filter((path) => /^docs\/examples\/.*\.(yaml|mjs|ts)$/.test(path))
+    .map((path) => ({ path, line: 0, code: readFileSync(join(root, path), "utf8") }));
+  return scheduleProblems([...pages.flatMap((page) => page.codeBlocks), ...files]);
+}
 
 async function checkExamples(): Promise<string[]> {
   const { exampleProblems } = await import("./checks/examples.ts");

@@ -11,7 +11,10 @@ export interface Page {
   readonly title: string;
   readonly anchors: readonly string[];
   readonly links: readonly string[];
+  /** The fenced blocks in TypeScript. */
   readonly examples: readonly Example[];
+  /** The fenced blocks in any language. */
+  readonly codeBlocks: readonly Example[];
 }
 
 export interface Example {
@@ -48,6 +51,10 @@ export function parsePage(path: string, text: string): Page {
     .map(({ children }) => (children ?? []).filter(({ type }) => type !== "html_inline"))
     .map((parts) => parts.map(({ content }) => content).join(""));
   const slugger = new Slugger();
+  const fenced = (language: RegExp): Example[] =>
+    blocks
+      .filter(({ type, info }) => type === "fence" && language.test(info))
+      .map(({ map, content }) => ({ path, line: (map?.[0] ?? 0) + 1, code: content }));
   return {
     path,
     title: headings[0] ?? path,
@@ -56,9 +63,8 @@ export function parsePage(path: string, text: string): Page {
       ...tokens.flatMap((token) => token.attrGet("href") ?? token.attrGet("src") ?? []).map(String),
       ...attributes(html, "href|src"),
     ],
-    examples: blocks
-      .filter(({ type, info }) => type === "fence" && /^(ts|typescript)\b/.test(info))
-      .map(({ map, content }) => ({ path, line: (map?.[0] ?? 0) + 1, code: content })),
+    examples: fenced(/^(ts|typescript)\b/),
+    codeBlocks: fenced(/^/),
   };
 }
 
