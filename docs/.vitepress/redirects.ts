@@ -27,8 +27,12 @@ export function findRedirects(
   moved: Readonly<Record<string, string>>,
 ): { redirects: Redirects; problems: string[] } {
   const current = new Set(pages.flatMap(addressesOf));
-  // A heading that another page already had, such as "Limits", is not the section that moved.
-  const added = [...current].filter((address) => !released.includes(address));
+  // A title or heading that another page already had, such as "Limits", is not the moved section.
+  const added = pages.flatMap((each) => {
+    const [page = "", title = "", ...headings] = addressesOf(each);
+    const addresses = released.includes(page) ? headings : [title, ...headings];
+    return addresses.filter((address) => !released.includes(address));
+  });
   const candidatesFor = (address: string): string[] => {
     if (moved[address] !== undefined) return [moved[address]];
     const [oldPage = "", anchor] = address.split("#");

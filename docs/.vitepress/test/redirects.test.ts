@@ -39,6 +39,14 @@ it("reports a released address that leads nowhere or to several places, and name
   ]);
 });
 
+it("follows a section to the title of a new page, but not to that of a released page", () => {
+  const targets = (...released: string[]) => [
+    ...findRedirects(pages, ["a/guide.md#other", ...released], {}).redirects.values(),
+  ];
+  assert.deepEqual(targets(), ["a/other.md#other"]);
+  assert.deepEqual(targets("a/other.md"), []);
+});
+
 it("redirects a visitor of a moved section, and leaves other visitors on the page", () => {
   const redirects = new Map([["a/guide.md#moves", "a/split.md#moves"]]);
   const script = redirectScript("a/guide.md", redirects) ?? "";
