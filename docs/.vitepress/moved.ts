@@ -11,4 +11,5 @@ export const moved: Readonly<Record<string, string>> = {
   "library/production.md#enqueue-returned-an-old-job": "library/duplicates.md",
   "library/production.md#schedules": "library/schedules.md",
   "library/production.md#troubleshooting": "library/troubleshooting.md",
+  "library/schedules.md#timing": "library/schedule-timing.md",
 };

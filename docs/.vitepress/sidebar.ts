@@ -27,10 +27,11 @@ const sections: readonly Section[] = [
     folders: ["library", "examples/embed", "examples/tasks"],
     order: `quickstart tutorial production jobs retries inputs handlers managing-jobs duplicates
       flow-control queues children child-jobs replay step-mistakes
-      schedules transactions
+      schedules schedule-timing managing-schedules transactions transaction-recipes
       workers worker-failures
-      postgres sqlite sql dashboard nestjs nextjs observability testing troubleshooting
-      migrating bullmq`,
+      postgres postgres-schema postgres-operations sqlite sql
+      dashboard using-the-dashboard nestjs nextjs observability events testing troubleshooting
+      migrating api-equivalents bullmq`,
   },
   {
     text: "Fleet",

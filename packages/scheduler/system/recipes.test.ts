@@ -7,7 +7,9 @@ import { recipesOf, temporaryFolder } from "../test/support/examples.ts";
 import { WAIT } from "../test/support/exchange.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
-const { Transactions: shared = "", ...others } = recipesOf("docs/library/transactions.md");
+const { "Transaction recipes": shared = "", ...others } = recipesOf(
+  "docs/library/transaction-recipes.md",
+);
 // stacks.test.ts runs the recipes of the libraries that the workspace does not install.
 const libraries = Object.entries(others).filter(
   ([name, code]) =>

@@ -114,9 +114,9 @@ describe.runIf(hasPostgres).each(Object.entries(libraries))("a transaction of %s
 it.runIf(hasPostgres).each(["Prisma 7", "postgres.js", "TypeORM", "Sequelize"])(
   "the recipe for %s compiles and runs",
   async (name) => {
-    const recipes = recipesOf("docs/library/transactions.md");
+    const recipes = recipesOf("docs/library/transaction-recipes.md");
     const orders = `await placeOrder("taken").catch(() => {}); await placeOrder("new"); process.exit();`;
-    writeFileSync(at("scheduler.ts"), String(recipes.Transactions));
+    writeFileSync(at("scheduler.ts"), String(recipes["Transaction recipes"]));
     writeFileSync(at("recipe.ts"), `${recipes[name]}\n${orders}`);
     expect(typeErrors([at("recipe.ts")])).toEqual([]);
     await consumer.compile("recipe.ts", "recipe.js");

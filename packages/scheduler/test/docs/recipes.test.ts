@@ -10,15 +10,14 @@ import { waitUntil } from "../support/time.ts";
 
 const externalTasks = "External tasks";
 const recipes: Readonly<Record<string, string>> = {
-  ...recipesOf("docs/library/transactions.md"),
+  ...recipesOf("docs/library/transaction-recipes.md"),
   [externalTasks]: recipesOf("docs/library/handlers.md")[externalTasks] as string,
 };
-const { Transactions: shared = "", ...others } = recipes;
+const { "Transaction recipes": shared = "", ...others } = recipes;
 
 // The system tests install the other libraries and compile their recipes.
-// readme.test.ts covers SQLite.
 const installed = Object.entries(others).filter(
-  ([name]) => !/Prisma|postgres\.js|TypeORM|Sequelize|SQLite/.test(name),
+  ([name]) => !/Prisma|postgres\.js|TypeORM|Sequelize/.test(name),
 );
 
 describe("the recipes", () => {
