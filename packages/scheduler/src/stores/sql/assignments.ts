@@ -20,7 +20,7 @@ function assignmentStatements({ table, rows, forEachRow, skipLocked }: SqlDataba
     order by j.due_at
     limit $3`;
   return {
-    /** Locks up to $3 Jobs of each kind of work that are due at $2. */
+    /** Locks up to $3 Jobs that are due at $2, for each kind of work in $1. */
     lockDue: `select due.* from ${forEachRow(WORK, oldest + skipLocked)} due`,
 
     assigned: `select ${JOB_COLUMNS} from ${ofWorkers} where j.remote_state is not null`,
@@ -47,7 +47,10 @@ export function assignmentMethods(database: SqlDatabase) {
   const ofWorkers = (workers: readonly string[]): readonly Rows[] => [
     { columns: WORKER, items: workers.map((worker) => ({ worker })) },
   ];
-  /** Kinds of work take turns. The share of those with a backlog grows until `limit` is reached. */
+  /**
+   * Locks up to `limit` due Jobs, divided evenly among `works`. What one kind of work leaves unused
+   * goes to the kinds that have a backlog.
+   */
   const lockDue = async (
     send: Run,
     works: readonly string[],

@@ -4,11 +4,11 @@ import type { Columns, Dialect, Row, Rows, Run, Statement } from "../database.ts
 
 // The column lists and fragments of the shared SQL.
 
-/** By which name a statement knows its own table: without the schema. */
+/** The table's name without its schema, by which a statement refers to its target table. */
 export const nameWithin = (table: string): string => table.replace(/^.*\./, "");
 
 export const SCHEDULE_KEY: Columns = [["uid", "uid", "text"]];
-/** What a decision changes of a schedule. */
+/** The columns of a schedule that a scheduling decision updates. */
 export const SCHEDULE_DECIDED: Columns = [
   ["state", "state", "text"],
   ["baseAt", "base_at", "bigint"],
@@ -17,7 +17,7 @@ export const SCHEDULE_DECIDED: Columns = [
   ["runs", "runs", "text"],
   ["problem", "problem", "text"],
 ];
-/** What an edit changes. */
+/** The columns of a schedule that an edit updates. */
 export const SCHEDULE_EDITED: Columns = [
   ...SCHEDULE_DECIDED,
   ["template", "template", "text"],
@@ -67,18 +67,19 @@ export const isRows = (value: unknown): value is Rows =>
   typeof value === "object" && value !== null && "items" in value;
 
 /**
- * The value as both databases keep it. For a NUL or a lone surrogate, PostgreSQL refuses
- * the whole statement, and SQLite leaves out what follows a NUL.
+ * Replaces each NUL and lone surrogate in a string with U+FFFD, so that both databases store the
+ * same value. PostgreSQL would reject the whole statement, and SQLite would cut the string at a
+ * NUL.
  */
 export const storable = (value: unknown): unknown =>
   typeof value === "string" && ODD.test(value)
     ? value.replaceAll(/\0|\p{Surrogate}/gu, "\ufffd")
     : value;
 
-/** A fast test, since most strings contain neither. */
+/** Matches a NUL or any surrogate: a cheap first test, since most strings contain neither. */
 const ODD = /[\0\ud800-\udfff]/;
 
-/** The columns under the names of their fields; `of` is the table's alias, where it has one. */
+/** A select list that aliases each column to its field name. `of` is the table's alias, if any. */
 export function fields(columns: Columns, of?: string): string {
   const prefix = of === undefined ? "" : `${of}.`;
   return columns.map(([field, column]) => `${prefix}${column} as "${field}"`).join(", ");
@@ -90,7 +91,7 @@ const values = (columns: Columns, of: string) =>
 export const changes = (columns: Columns, of: string) =>
   columns.map(([field, column]) => `${column} = ${of}."${field}"`).join(", ");
 
-/** Inserts the rows of the first parameter. */
+/** Builds a statement that inserts the batch of rows in $1 into the table `into`. */
 export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined = "") =>
   `insert into ${into} (${names(columns)})
    select ${values(columns, "i")} from ${rows(columns)} i${joined} where true`;
@@ -99,7 +100,7 @@ export const insert = ({ rows }: Dialect, into: string, columns: Columns, joined
 export const select = <T>(run: Run, ...statement: Statement): Promise<readonly T[]> =>
   run(...statement) as Promise<readonly T[]>;
 
-/** A row as a record: what the database has no value for is absent. */
+/** Converts a row to a record. Null columns are omitted. */
 export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
   const record: Record<string, unknown> = {};
   for (const [field, , type] of columns) {
@@ -111,14 +112,15 @@ export function recordOf<T>(columns: Columns, row: Row, prefix = ""): T {
   return record as T;
 }
 
-/** The only value of a query for an instant. */
+/** The column `at` of the first row, or undefined if there is no row or the value is null. */
 export function firstInstant([row]: readonly Row[]): Instant | undefined {
   return (row?.at as Instant | null | undefined) ?? undefined;
 }
 
 /**
- * Ends a statement that must read rows in index order. A queue's statistics are always stale, and
- * a plan that was chosen for an empty table would sort the whole backlog at each claim.
+ * An SQL comment to append to a statement that must read rows in index order. PostgreSQL sessions
+ * run such a statement with sorts and sequential scans disabled: a queue's statistics are always
+ * stale, and a plan chosen for an empty table would sort the whole backlog at each claim.
  */
 export const INDEX_ORDER = "/* index order */";
 

@@ -13,10 +13,16 @@ import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 
-/** The errors that one statement reads. Each is shortened before the next page is read. */
+/**
+ * How many errors of failed children one statement reads. Each error is truncated before the next
+ * page is read, which bounds memory.
+ */
 const ERRORS_PER_PAGE = 250;
 
-/** Reads the children of a call. Of their `run` and `history`, only single fields leave SQL. */
+/**
+ * Reads a summary of each child Job that one call of a parent has created. The `run` and `history`
+ * columns can be large, so SQL extracts only the fields that are needed.
+ */
 export function sqlChildSummaries(database: SqlDatabase): InternalWaits["children"] {
   const { run } = database;
   const sql = summaryStatements(database);
@@ -47,8 +53,9 @@ export function sqlChildSummaries(database: SqlDatabase): InternalWaits["childre
 }
 
 /**
- * The outcomes of deleted children, with the columns `id`, `status`, `ended_at` and `result`, and
- * two empty ones. $1 and $2 are the key of the parent, and $5 is the start of their names.
+ * A query for the outcomes that a parent keeps of its deleted children: the columns `id`, `status`,
+ * `ended_at` and `result`, and two nulls. $1 and $2 are the parent's key, and $5 is the prefix of
+ * the entries' names.
  */
 export const deletedChildrenIn = (data: string): string =>
   `select name, 'deleted', at, value, null, null from ${data}
@@ -70,7 +77,10 @@ function summaryOf(row: Row): ChildSummary {
   };
 }
 
-/** A child that has changed since the first statement was retried. Its end adds a notice. */
+/**
+ * Adds the error in `row` to a failed child. If the child's status has changed since its summary
+ * was read, it was retried and counts as pending; its next end wakes the parent again.
+ */
 function withError(child: ChildSummary, row: Row): ChildSummary {
   if (row.status !== child.status) return { ...child, status: "pending", endedAt: undefined };
   const [reason, message]: unknown[] = JSON.parse((row.failure as string | null) ?? "[]");
@@ -88,11 +98,17 @@ function numberAtStart(text: unknown): number | undefined {
 
 function summaryStatements({ table, rows, indexedBy, strpos, lastFailure }: SqlDialect) {
   const jobs = table("jobs");
-  /** What follows the first such field in JSON. No string can match: its quotes are escaped. */
+  /**
+   * SQL for the `length` characters after the first key `field` in a JSON column. Text inside a
+   * JSON string cannot match, because its quotes are escaped.
+   */
   const after = (column: string, field: string, length: number): string => `substr(${column},
     nullif(${strpos}(${column}, '"${field}":'), 0) + ${field.length + 3}, ${length})`;
   return {
-    /** $1 and $2 are the namespace and id of the parent, $3 is the call, $4 the most bytes. */
+    /**
+     * Lists the children that the call $3 of the parent ($1, $2) has created, including deleted
+     * ones. Their results are omitted if together they exceed $4 bytes.
+     */
     summaries: `select id, status, ended_at, place, completed, bytes,
         case when bytes <= $4 then result end as result
       from (select *, sum(length(result)) over () as bytes

@@ -70,7 +70,7 @@ export function claimOperations(
   } satisfies Partial<FlowTransaction>;
 }
 
-/** Those of the groups whose first waiting Job in enqueue order is not due. */
+/** Returns the groups that are stalled: the waiting Job that was enqueued first is not due yet. */
 export const selectStalledGroups = (
   send: Run,
   sql: ClaimStatements,

@@ -1,15 +1,15 @@
 import type { Columns } from "../database.ts";
 import type { SqlDialect } from "./dialect.ts";
 
-// What a claim and `whyJob` read about a queue. Every index of Jobs begins with the handler, so a
-// shared queue is read once for each of its handlers.
+// The statements with which a claim and `whyJob` read a queue. Every index that they use begins
+// with the handler, so a queue that several handlers share is read once for each handler.
 
 export const GROUP: Columns = [
   ["groupKey", "group_key", "text"],
   ["count", "count", "int"],
   ["expiresAt", "expires_at", "bigint"],
 ];
-/** A group of the queue `work`. */
+/** The columns that identify a group: its queue (`work`) and its key. */
 export const SCOPE: Columns = [
   ["work", "work", "text"],
   ["groupKey", "group_key", "text"],
@@ -17,7 +17,7 @@ export const SCOPE: Columns = [
 
 export const WAITING = "due_at is not null and worker is null";
 
-/** Leases a Job to the worker $5, from $3 to $4. */
+/** The `set` list that leases a Job to the worker $5, from the time $3 until $4. */
 export const LEASE = `status = 'running',
   worker = $5,
   claimed_at = $3,
@@ -26,11 +26,11 @@ export const LEASE = `status = 'running',
   reserved_until = null,
   unique_key = case when unique_key like 'unique:%' then unique_key end`;
 
-/** The columns for `takenJob`. */
+/** The columns that a claim returns, and `takenJob` converts to a record. */
 export const TAKEN = `namespace, id, version, work, spec, run, history, schedule_uid, created_at,
   wake_at, due_at, was_abandoned`;
 
-/** The first Jobs `c` of a queue in the order of an index. */
+/** Describes a query for the first `limit` Jobs of a queue in index order. Their alias is `c`. */
 export interface Scan {
   readonly queue: string;
   readonly index?: string;
@@ -39,15 +39,15 @@ export interface Scan {
   readonly limit: string;
 }
 
-/** The SQL in which a queue that is one handler differs from a shared one. */
+/** The SQL fragments that differ between a single-handler queue and a queue shared by several. */
 export interface QueueSql {
-  /** A condition: `column` names the queue or one of its handlers. */
+  /** An SQL condition: `column` names the queue or one of its handlers. */
   has(column: string, queue: string): string;
-  /** The queue's handlers as an array, on PostgreSQL. */
+  /** A PostgreSQL array expression with the names of the queue's handlers. */
   array(queue: string): string;
-  /** The least of the values that `query` gives for the handlers. */
+  /** An SQL expression for the minimum of the scalar `query` over the queue's handlers. */
   least(queue: string, query: (work: string) => string): string;
-  /** A query without its select list. */
+  /** The query for `scan`, from its `from` clause on. The caller adds the select list. */
   first(scan: Scan): string;
 }
 
@@ -85,7 +85,10 @@ export function queueSql(dialect: SqlDialect): Readonly<Record<"single" | "share
 
 export type ClaimStatements = ReturnType<typeof statementsOf>;
 
-/** The statements of a `FlowTransaction` for each kind of queue, by the names of its methods. */
+/**
+ * The claim statements for single-handler and for shared queues, each named after the method of
+ * `FlowTransaction` that runs it.
+ */
 export function claimStatements(dialect: SqlDialect): Record<"single" | "shared", ClaimStatements> {
   const { single, shared } = queueSql(dialect);
   return { single: statementsOf(dialect, single), shared: statementsOf(dialect, shared) };
@@ -96,7 +99,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
   const { has, least, first } = queues;
   const [jobs, handlers] = [table("jobs"), table("handlers")];
   const firstOfGroup = firstOfGroupIn(dialect, queues);
-  /** A column of the group's first Job, which can still be a request from SQL. */
+  /**
+   * SQL for a column of the waiting Job that was enqueued first in a group. That Job may still be
+   * an unconverted call of `mesh.enqueue` (a request).
+   */
   const headOfGroup = (column: "id" | "due_at", queue: string, groupKey: string): string => {
     const stored = (name: string): string => `(${firstOfGroup(name, queue, groupKey)})`;
     const request = dialect.requests?.earlierRequest(queues.array(queue), groupKey, stored(seq));
@@ -111,7 +117,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
     );
 
   return {
-    /** $1 is the queue, $2 now. `limits` is null only if the queue has no row. */
+    /**
+     * Reads the limits, pauses and earliest due times of the queue $1 at the time $2. `limits` is
+     * null only if the queue has no row in `handlers`.
+     */
     handler: `select
       (select case when override = '{}' then '' else coalesce(override, limits, '') end
         from ${handlers} where work = $1) as limits,
@@ -125,7 +134,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       ${least("$1", (work) => nextGroup(work, "is not null"))} as first_group,
       ${firstDueAt("delayed")} as delayed_at`,
 
-    /** $1 is the queue, $2 now, $3 the limit. */
+    /**
+     * Moves up to $3 Jobs of the queue $1 that are due at $2 from the lane `delayed` to the lane
+     * `sorted`, where claims find them.
+     */
     promote: `update ${jobs} set lane = 'sorted'
       where ${address} ${among(
         `select ${address} ${first({
@@ -140,7 +152,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where ${has("work", "$1")} and lease_expires_at is not null
       group by group_key`,
 
-    /** $2 is the queue. */
+    /** Counts the leased Jobs of each group in $1, in the queue $2. */
     countLeasesOfGroups: `select j.group_key, count(*) as count
       from ${rows(GROUP)} i
       join ${jobs} j ${indexedBy("jobs_leases_in_group")}
@@ -148,7 +160,10 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where j.lease_expires_at is not null and j.group_key <> ''
       group by j.group_key`,
 
-    /** $2 is the queue, $3 now. The longest pause of a group comes last. */
+    /**
+     * Lists the pauses of the groups $1 in the queue $2 that are active at $3. A group's longest
+     * pause comes last.
+     */
     pauses: `select p.group_key, p.until_at, p.reason
       from ${rows(GROUP)} i
       join ${table("work_pauses")} p on ${has("p.work", "$2")} and p.group_key = i."groupKey"
@@ -156,8 +171,8 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       order by p.until_at`,
 
     /**
-     * $2 is the queue, $3 and $4 bound the expiry. A group's starts are summed, and dated by the
-     * first to expire.
+     * Sums the rate-limited starts of each group in $1, in the queue $2, that expire after $3 and
+     * up to $4. Each sum gets the earliest expiry of its starts.
      */
     starts: `select s.group_key as "groupKey", sum(s.count) as count,
         min(s.expires_at) as "expiresAt"
@@ -166,7 +181,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
       where s.expires_at > $3 and s.expires_at <= $4
       group by s.group_key`,
 
-    /** $1 is the groups with their queues, $2 now. */
+    /** Selects the groups in $1 whose first waiting Job is not due yet at $2. */
     stalledGroups: `select i."work" as work, i."groupKey" as "groupKey" from ${rows(SCOPE)} i
       where ${headOfGroup("due_at", 'i."work"', 'i."groupKey"')} > $2`,
 
@@ -204,7 +219,10 @@ export const nextGroupIn =
     where work = ${work} and lane = 'sorted' and group_key ${condition} and ${WAITING}
     order by group_key limit 1`;
 
-/** Of the Job `c`: one with its debounce key that runs, or is earlier and unfinished. */
+/**
+ * Builds the query for a Job that blocks the Job `c`: one with the same debounce key that is
+ * running, or was enqueued earlier and is unfinished.
+ */
 export function sameKeyAheadOf({ table, seq }: SqlDialect): string {
   return `select o.id from ${table("jobs")} o
     where o.work = c.work and o.debounce_key = c.debounce_key and o.id <> c.id

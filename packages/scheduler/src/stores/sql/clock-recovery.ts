@@ -1,6 +1,7 @@
-// A clock that is set back leaves times in the future that were meant as "now" or "in a minute".
-// A row shows this by having been written in the future. Its wait then starts again from now, which
-// needs no agreement between processes on the size of the step, and is safe to repeat.
+// Recovers from a clock that was set back. Times that were stored as "now" or "in a minute" then
+// lie too far in the future. An affected row is recognized because its time of writing is in the
+// future too, and its wait is restarted from now. So processes need not agree on the size of the
+// clock step, and the recovery is safe to repeat.
 
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
@@ -14,20 +15,25 @@ import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 
-/** The clocks of several machines are never exactly equal. */
+/**
+ * The tolerated clock difference between machines. A smaller one does not count as a clock step.
+ */
 const SKEW_MS = 1_000;
-/** Covers a renewal between reading the clock and shortening the leases. */
+/** Added to a shortened lease, in case it was renewed between the clock reading and the update. */
 const LEASE_MARGIN_MS = 10_000;
 const PAGE = 200;
 const MIN_SEARCH_INTERVAL_MS = 5_000;
-/** The search gets one part in this many of the time. */
+/** The search for future timestamps pauses for this many times its own duration: 1% of the time. */
 const SEARCH_SHARE = 100;
-/** Processes notice one step at different times. */
+/**
+ * The minimum time between two warnings, because processes notice one clock step at different
+ * times.
+ */
 const WARNING_INTERVAL_MS = 60_000;
 
 export type WatchedClock = ReturnType<typeof watchedClock>;
 
-/** A clock that remembers how far it has gone back. */
+/** Wraps a clock, and tracks its highest reading to detect when it is set back. */
 export function watchedClock(read: () => Instant) {
   let latest = -Infinity;
   return {
@@ -36,7 +42,10 @@ export function watchedClock(read: () => Instant) {
       if (at > latest) latest = at;
       return at;
     },
-    /** The step back since the previous call, or 0. */
+    /**
+     * How far the clock is behind its highest reading since the previous call; 0 if within the
+     * skew.
+     */
     takeStepMs(): number {
       const at = read();
       const stepMs = latest - at;
@@ -46,7 +55,10 @@ export function watchedClock(read: () => Instant) {
   };
 }
 
-/** The store's `wakeAhead`, and the warnings that it adds to those of the database. */
+/**
+ * Builds the store's `wakeAhead`, which repairs stored times after the clock was set back, and an
+ * `onWarning` that reports this in addition to the database's warnings.
+ */
 export function clockRecovery(
   database: SqlDatabase,
   clock: WatchedClock,
@@ -57,7 +69,10 @@ export function clockRecovery(
   const hasFutureTimestamps = futureTimestampCheck(database, sql.findAhead);
   const warnings = emitter<[StoreWarning]>();
   let warnedAt = -Infinity;
-  /** A step that is not recovered from yet. It is 0 at first: one may have preceded the start. */
+  /**
+   * The size of a backward clock step that still needs recovery, or undefined if none does. It
+   * starts at 0 to force one recovery, because a step may have preceded this process.
+   */
   let pendingMs: number | undefined = 0;
 
   const rewindDelays = async (work: string, lane: string): Promise<void> => {
@@ -73,12 +88,16 @@ export function clockRecovery(
     }
   };
 
-  /** Reads every waiting Job, so it runs only when a step has left evidence. */
+  /**
+   * Moves delays, reservations, leases and worker heartbeats back. It reads every waiting Job, so
+   * it runs only when there is evidence of a clock step.
+   */
   const rewindWaits = async (): Promise<void> => {
     for (const { work } of await jobs.waitingWorks())
       for (const lane of ["fifo", "delayed"]) await rewindDelays(work, lane);
     await run(sql.rewindReservations, [now()]);
-    // The listings are last, because they are the evidence if this process dies now.
+    // Update the `workers` rows last: if this process dies now, their future heartbeats tell the
+    // next process that recovery is still needed.
     for (const text of [sql.rewindLeases, sql.rewindListings]) {
       const at = now();
       await run(text, [at, at + SKEW_MS]);
@@ -110,7 +129,7 @@ export function clockRecovery(
         await rewindWaits();
       if (stepMs > SKEW_MS) warn(stepMs);
       await database.notify("jobs");
-      // Another step may have been noticed meanwhile.
+      // Keep `pendingMs` if a concurrent call has noticed another clock step meanwhile.
       if (pendingMs === knownMs) pendingMs = undefined;
     },
     onWarning(listener) {
@@ -121,8 +140,9 @@ export function clockRecovery(
 }
 
 /**
- * Tells, every few seconds, whether `wakeAhead` has work. Another process can store a time from
- * before a step after this one has recovered from it.
+ * Returns a check for stored timestamps that lie in the future, throttled to one query every few
+ * seconds. The check must repeat, because another process can still store a time from before a
+ * clock step after this process has recovered.
  */
 function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => Promise<boolean> {
   let notBefore = -Infinity;
@@ -140,20 +160,28 @@ function futureTimestampCheck(database: SqlDatabase, findAhead: string): () => P
   };
 }
 
-/** Unless stated otherwise, $1 is now and $2 is now plus the skew. */
+/**
+ * The statements that find and repair future timestamps after the clock was set back. Unless stated
+ * otherwise, $1 is now and $2 is now plus the tolerated skew.
+ */
 function clockStatements({ table, skipLocked }: SqlDialect) {
   const [jobs, workers] = [table("jobs"), table("workers")];
-  // The listing of a worker that has left expires one lease before its last heartbeat.
+  // A worker's lease length, plus a margin. `abs` is needed because the row of a stopped worker
+  // expires one lease before its last heartbeat.
   const leaseMs = `abs(w.expires_at - w.seen_at) + ${LEASE_MARGIN_MS}`;
   const reservationEnd = `(select $1 + max(${leaseMs}) from ${workers} w)`;
   const isAhead = (limit: string): string =>
     `status = 'pending' and worker is null and due_at > ${limit} and created_at > ${limit}`;
   const hasNoStart = `(run is null or run not like '%"startAt"%')`;
-  // Its new due time is before its creation, which shows that it has been moved.
+  // Matches a debounced Job that is not rewound yet. Rewinding puts its due time before its
+  // creation time, so the Job does not match twice.
   const isDebounced = (limit: string): string => `debounce_key like 'debounce:%'
     and history is null and due_at >= created_at and due_at - created_at < created_at - ${limit}`;
   return {
-    /** Finds a schedule, a heartbeat or a new Job beyond $1, which here is now plus the skew. */
+    /**
+     * Finds a schedule, a heartbeat or a new Job with a timestamp after $1, which here is now plus
+     * the skew.
+     */
     findAhead: `select 1 as found
       where (select true from ${table("schedules")} where base_at > $1 and wake_at + 0 > $1
           order by base_at limit 1)
@@ -163,7 +191,7 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
           order by created_at desc limit 1)
       ${INDEX_ORDER}`,
 
-    /** The same for a new Job in a backoff or snooze. */
+    /** Finds a Job in a backoff or snooze that was created after $1, which is now plus the skew. */
     findDelayedAhead: `select 1 as found from ${jobs}
       where ${isAhead("$1")} and history is not null and due_at >= created_at
       order by created_at desc limit 1
@@ -175,18 +203,27 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
       set wake_at = $1
       where base_at > $2 and wake_at + 0 > $2`,
 
-    /** A start time that the caller chose stays, and a debounced Job keeps its delay. */
+    /**
+     * Makes the new Jobs that were created in the future due now. A Job with an explicit `startAt`
+     * is left alone, and a debounced Job keeps its delay.
+     */
     rewindJobs: `update ${jobs}
       set due_at = $1
         + case when debounce_key like 'debounce:%' then due_at - created_at else 0 end
       where ${isAhead("$2")} and (history is null and ${hasNoStart} or ${isDebounced("$2")})`,
 
-    /** `since = until_at` marks a pause that was ended early. */
+    /**
+     * Moves the end of the global pause to now, if it was ended early (`since = until_at`) at a
+     * time that is now in the future.
+     */
     rewindPause: `update ${table("pauses")}
       set since = $1, until_at = $1
       where since = until_at and until_at > $2`,
 
-    /** Jobs with a computed due time. $1 is the handler, $2 the lane, $3 to $5 the previous Job. */
+    /**
+     * Lists a page of waiting Jobs whose due time comes from a delay, not from `startAt`. $1 is the
+     * handler, $2 the lane, and $3 to $5 the position of the previous page's last Job.
+     */
     listDelayed: `select ${LISTED_COLUMNS}
       from ${jobs} j
       where work = $1 and lane = $2 and due_at >= $3 and worker is null
@@ -195,7 +232,10 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
       order by due_at, namespace, id
       limit ${PAGE}`,
 
-    /** Takes only $1. A reservation names no worker, so the longest lease bounds it. */
+    /**
+     * Shortens reservations that end too far in the future; takes only $1. A reservation names no
+     * worker, so the longest lease of any worker is the bound.
+     */
     rewindReservations: `update ${jobs}
       set reserved_until = ${reservationEnd},
         lease_expires_at = case when lease_expires_at is not null then ${reservationEnd} end
@@ -203,7 +243,10 @@ function clockStatements({ table, skipLocked }: SqlDialect) {
         where due_at is not null and worker is null and reserved_until > ${reservationEnd}
         ${skipLocked})`,
 
-    /** A row that is locked belongs to a live worker. */
+    /**
+     * Shortens the leases of workers whose heartbeat is in the future to one lease from now. Locked
+     * rows are skipped, because they belong to a live worker.
+     */
     rewindLeases: `update ${jobs} as c
       set lease_expires_at = (select $1 + ${leaseMs} from ${workers} w where w.id = c.worker)
       where (namespace, id) in (select namespace, id from ${jobs} j

@@ -1,5 +1,8 @@
-// Everything in which the databases differ. The shared SQL asks these interfaces, and never which
-// database it runs on.
+// The interfaces for everything in which SQLite and PostgreSQL differ. The shared SQL is built from
+// them, and never tests which database it runs on.
+//
+// A request is a call of `mesh.enqueue` or `mesh.send` made in SQL. It is stored as a row of
+// `requests` until a scheduler converts it into a Job or a message.
 
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
@@ -12,56 +15,85 @@ import type { FilterScan } from "../listing.ts";
 import type { RequestScope, RequestStore } from "../requests.ts";
 import type { InsertOptions, Store } from "../store.ts";
 
-/** A connection with the whole dialect. `Database` and `Dialect` are its released parts. */
+/**
+ * A database connection with the full SQL dialect. Only its parts `Database` and `Dialect` are
+ * public API.
+ */
 export interface SqlDatabase extends Database, SqlDialect {
   /**
-   * Waits until what is visible is as durable as a write would be. For a call that is acknowledged
-   * because it finds the rows of an earlier one, whose commit may not have been replicated.
+   * Waits until the synchronous standbys have every commit that is visible now. A repeated call
+   * that only finds the rows of an earlier call needs this before it reports success, because the
+   * earlier commit may not have been replicated yet.
    */
   awaitStandby?(): Promise<void>;
 }
 
 export interface SqlDialect extends Dialect {
-  /** Several transactions write at once, from processes that each have their own clock. */
+  /**
+   * True if several transactions can write at once, from processes that each have their own clock
+   * (PostgreSQL).
+   */
   readonly isShared: boolean;
   /** The column that numbers rows in the order of their insertion. */
   readonly seq: string;
-  /** The column by which a row is found fastest within one statement. */
+  /**
+   * The column with a row's physical address, such as `ctid`: the fastest way to find the row again
+   * within one statement.
+   */
   readonly address: string;
-  /** Follows a string to compare its bytes, whatever the default collation. */
+  /** A `collate` clause that makes a string compare by bytes, whatever the default collation. */
   readonly bytewise: string;
-  /** Follows a `parent_id`, whose own collation would keep the primary key from finding it. */
+  /**
+   * A `collate` clause for comparing a `parent_id` with an `id`. Without it, the collation of
+   * `parent_id` would keep the lookup from using the primary key.
+   */
   readonly asId: string;
-  /** The function that returns where a string has a substring, or 0. */
+  /** The name of the SQL function that returns the position of a substring, or 0. */
   readonly strpos: string;
   /**
-   * A JSON array of two fields in `j.history`: the Job's reason, and the message of its last
-   * attempt. Null if there is no history, or it is truncated.
+   * An SQL expression for the last failure in `j.history`, as a JSON array: the Job's reason, and
+   * the message of its last attempt. Null if the history is missing or truncated.
    */
   readonly lastFailure: string;
-  /** Holds a lock on the name $1 until commit. Absent where only one transaction writes. */
+  /**
+   * A statement that takes an advisory lock on the name $1 until commit. Absent if the database has
+   * only one writer at a time.
+   */
   readonly lockName?: string;
-  /** Absent where nothing can be enqueued from SQL. */
+  /** The SQL for reading requests. Absent if Jobs cannot be enqueued from SQL. */
   readonly requests?: RequestSql;
-  /** The locking clause, or nothing where no row is ever locked. */
+  /** Returns the given row-locking clause, or "" if the database has no row locks. */
   rowLock(clause: string): string;
-  /** A condition: the Job with this key is missing, or an update of it would wait for no lock. */
+  /**
+   * An SQL condition: the Job with this key does not exist, or an update of it would not wait for a
+   * row lock.
+   */
   isUnlocked(namespace: string, id: string): string;
-  /** Whether an open transaction has locked the row `c`. Absent where no row is ever locked. */
+  /**
+   * An SQL condition: an open transaction has locked the Job row `c`. Absent if the database has no
+   * row locks.
+   */
   readonly isRowLocked?: string;
-  /** Absent where an open transaction keeps all others from deleting. */
+  /**
+   * Keeps retention from deleting Jobs that an open transaction may depend on. Absent if an open
+   * transaction blocks all other writers anyway (SQLite).
+   */
   readonly outcomeHold?: OutcomeHold;
-  /** Follows a table to name the index that a planner without statistics must use. */
+  /** An index hint to put after a table name, for a planner without statistics (SQLite). */
   indexedBy(index: string): string;
-  /** Follows a value to test whether `query` returns it. */
+  /** Builds the dialect's form of `in (query)`, to put after a value. */
   among(query: string): string;
-  /** The strings of a JSON array parameter, as rows with the column `value`. */
+  /** A table expression with one row, in the column `value`, for each string of a JSON array. */
   jsonValues(parameter: string): string;
-  /** The rows of `query` for each row `i` of the first parameter. It needs an alias. */
+  /**
+   * A lateral join: runs `query` for each row `i` of the batch in $1. The caller must append an
+   * alias for the result.
+   */
   forEachRow(columns: Columns, query: string): string;
   /**
-   * The addresses of the Jobs that `query` finds for each row of `source`. Absent where a query
-   * with `in`, an order and a limit leaves each value's index range once it has enough rows.
+   * A query that runs `query` for each row of `source`, and returns the row addresses of the Jobs
+   * found. Absent if the database does not need it, because a query with `in`, `order by` and
+   * `limit` already stops early in the index range of each value.
    */
   readonly firstOfEach?: (source: string, query: string) => string;
   readonly insertion: Insertion;
@@ -69,97 +101,138 @@ export interface SqlDialect extends Dialect {
   readonly census: CensusSql;
 }
 
-/** How a statement sees the calls from SQL that are not converted yet. The arguments are SQL. */
+/**
+ * SQL fragments for reading requests: the calls of `mesh.enqueue` and `mesh.send` that are not yet
+ * converted into Jobs or messages. All arguments are SQL expressions.
+ */
 export interface RequestSql {
   readonly table: string;
-  /** A condition: the Job with this key has requests that can be converted now. */
+  /** An SQL condition: a request for the Job with this key can be converted now. */
   hasRequests(namespace: string, id: string): string;
-  /** The same for a unique key. */
+  /** An SQL condition: a request with this handler and unique key can be converted now. */
   hasKeyRequest(work: string, uniqueKey: string): string;
-  /** The `id` and `due_at` of the first request in a group, if it goes before this `seq`. */
+  /**
+   * The `id` and `due_at` of a group's first request, if it was enqueued before the Job with the
+   * sequence number `seq`.
+   */
   earlierRequest(handlers: string, groupKey: string, seq: string): string;
-  /** The Jobs that the requests will become, as the rows of `requested_jobs` at this time. */
+  /**
+   * A table expression that counts the Jobs which the requests will become, as of the time `at`.
+   */
   jobs(at: string): string;
-  /** The database's time. */
+  /** An SQL expression for the database's current time, in epoch milliseconds. */
   readonly now: string;
 }
 
 /**
- * No deletion sees the dependencies that an open transaction has written. So that transaction holds
- * back the retention of all Jobs that end while it is open.
+ * Retention cannot see the dependencies that an open transaction has written, and could delete a
+ * Job that they name. So such a transaction takes a hold: a lock that keeps retention from deleting
+ * any Job that ends while the transaction is open.
  */
 export interface OutcomeHold {
-  /** Takes a hold until commit. It waits for nothing. */
+  /** A statement that takes a hold until commit. It never waits. */
   readonly take: string;
   /** A query for the oldest hold, as the column `hold`. */
   readonly oldest: string;
-  /** Whether no hold keeps the finished Job `j`, nor the one in `earlier`, which may have ended. */
+  /**
+   * An SQL condition: no hold protects the finished Job `j` from deletion. `earlier` is a hold that
+   * was read before, and counts even if its transaction has ended since.
+   */
   allows(earlier?: string): string;
 }
 
 /** The parts of the statement that inserts a batch of Jobs `i`. */
 export interface Insertion {
-  /** Appended to the columns and the values: `, seq` unless the database numbers rows itself. */
+  /**
+   * Appended to the insert's column and value lists: `, seq`, or "" if the database numbers rows
+   * itself.
+   */
   readonly seq: string;
   readonly batch: string;
   readonly order: string;
-  /** A condition that fails the statement if the index of unique keys was dropped. */
+  /** An SQL condition that fails the statement if the index `jobs_unique` was dropped. */
   readonly hasKeyIndex: string;
 }
 
-/** How Jobs are listed and counted. */
+/** The dialect's SQL for listing and counting Jobs. */
 export interface Listing {
-  /** Rows of `namespace`, `work`, `status` and `count`. */
+  /**
+   * A table expression of Job counts, with the columns `namespace`, `work`, `status` and `count`.
+   */
   readonly counts: string;
-  /** Jobs `j` of `source` that meet the `where` clause: at least the first `count`, with ties. */
+  /**
+   * A table expression `j` of the Jobs in `source` that meet `conditions`. It has at least the
+   * first `count` by creation time, and all that tie with the last of them.
+   */
   jobs(source: string, query: FilterScan, conditions: string, count: string): string;
-  /** The predicate of a partial index for this status, which a statement must repeat. */
+  /**
+   * The predicate of the partial index for this status. A statement must repeat the predicate to
+   * use the index.
+   */
   statusPredicate(status: FilterScan["status"]): string;
-  /** Whether a scan is certain to find nothing, where finding that out is cheaper. */
+  /** True if a check that is cheaper than the scan proves that the scan would find no Job. */
   isKnownEmpty?(run: Run, query: FilterScan): Promise<boolean>;
-  /** A cheaper source than the jobs table, if there is one. It may read `query.works` from $1. */
+  /**
+   * A subquery that is cheaper to scan than the jobs table, or undefined. It may read `query.works`
+   * from $1.
+   */
   findSource?(run: Run, query: FilterScan): Promise<string | undefined>;
 }
 
-/** How queued Jobs `c` are counted. Both statements select `columns`, with $2 as now. */
+/**
+ * The dialect's SQL for counting pending Jobs `c` by state. Both queries select `columns`, and take
+ * the current time as $2.
+ */
 export interface CensusSql {
-  /** Conditions on the last attempt in `c.history`. */
+  /** This and `isRetry` are SQL conditions on `c.history`: the Job is snoozed, or is a retry. */
   readonly isSnoozed: string;
   readonly isRetry: string;
-  /** The `notBefore` of that attempt. */
+  /** An SQL expression for the `notBefore` time of the last attempt in `c.history`. */
   readonly notBefore: string;
-  /** Up to $3 Jobs of each handler in $1. */
+  /** Selects up to $3 pending Jobs of each handler in $1. */
   queued(columns: string): string;
-  /** The Jobs in about $1 blocks that are spread over the table. */
+  /** Selects a sample: the pending Jobs in about $1 blocks that are spread over the table. */
   sample(columns: string): string;
 }
 
-/** What a statement has looked up, and how it may convert the requests that it has met. */
+/**
+ * The Job ids or unique keys that a statement has looked up, and how to convert the unconverted SQL
+ * calls (requests) that it found for them.
+ */
 export interface Lookup extends RequestScope {
-  /** Its transaction, which may hold the last connection. The conversion then runs in it too. */
+  /**
+   * The transaction of the lookup. The conversion runs in it too, because it may hold the pool's
+   * last connection.
+   */
   readonly within?: Run | undefined;
-  /** Set for a read that many Jobs share, which must not wait for a caller's transaction. */
+  /**
+   * True to give up on locked rows. A read that serves many Jobs must not wait for a caller's
+   * transaction.
+   */
   readonly skipsLocked?: boolean;
 }
 
-/** What the SQL store needs of the calls from SQL. */
+/** Converts requests, the stored calls of `mesh.enqueue` and `mesh.send`, for the SQL store. */
 export interface RequestDriver extends RequestStore {
-  /** Is told what `wereSeen` is to return. */
+  /** Records whether the latest background query saw a request. `wereSeen` returns that. */
   noteProbe(hasRequests: boolean): void;
-  /** Converts the lookup's requests. False if no scheduler is open, or inside a conversion. */
+  /**
+   * Converts the requests that match the lookup into Jobs and messages. Returns false, and does
+   * nothing, if no scheduler is open or the lookup is itself part of a conversion.
+   */
   convertFor(lookup: Lookup): Promise<boolean>;
-  /** Whether this is the transaction of a conversion. */
+  /** Whether `transaction` is one that the store uses to convert requests. */
   isConversion(transaction: unknown): boolean;
 }
 
 /** The operations that each database implements itself. */
 export interface JobDriver {
-  /** Wraps the methods for steps and reports in what only this database needs. */
+  /** Wraps the methods for steps, progress and logs in behaviour that only this database needs. */
   readonly adaptJobData?: ((data: JobDataStore) => JobDataStore) | undefined;
   readonly requests?: RequestDriver;
   readonly exchange: Exchange;
   readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
-  /** The deprecated methods of a transaction. */
+  /** Implements the deprecated claim methods of `FlowTransaction` on the transaction `run`. */
   readonly groupClaims: (run: Run) => Pick<FlowTransaction, "groups" | "claim" | "saveTurn">;
   /** Builds the claim methods of the public `Store` on an exchange. */
   readonly claimMethods: (exchange: Exchange, options: ClaimOptions) => ClaimMethods;
@@ -175,19 +248,28 @@ export interface JobDriver {
   ): Promise<readonly Row[]>;
   /** Rejects for a connection on which no transaction is open. */
   checkOpen(transaction: unknown): Promise<void>;
-  /** Rejects if a row lock would not outlast its statement. Absent where no row is locked. */
+  /**
+   * Rejects for a connection in autocommit mode, where a row lock ends with its statement. Absent
+   * if the database has no row locks.
+   */
   checkHoldsLocks?(run: Run): Promise<void>;
-  /** Where the driver is synchronous, runs a statement in a caller's transaction at once. */
+  /** Runs a statement in a caller's transaction without an await. Synchronous drivers only. */
   sendWithin?(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
-  /** Where the driver is synchronous, deletes those of the Jobs that have expired at once. */
+  /**
+   * Deletes the expired Jobs among `keys` in a caller's transaction, so that their ids can be
+   * reused. Synchronous drivers only.
+   */
   freeIdsWithin?(transaction: unknown, keys: readonly JobKey[], kept: KeptJobs): void;
-  /** Inserts Jobs and, if all of them are new, their edges, in one statement. */
+  /** Inserts Jobs and, if all of them are new, their dependency edges, in one statement. */
   insertWithEdges?(
     run: Run,
     jobs: readonly JobRecord[],
     edges: readonly NewEdge[],
   ): Promise<readonly Row[]>;
-  /** Excludes other transactions that claim for a handler; absent where only one runs at a time. */
+  /**
+   * Tries to take the claim lock of a handler until commit, and returns false if another
+   * transaction has it. Absent if only one transaction runs at a time.
+   */
   tryLock?(run: Run, work: string): Promise<boolean>;
   /** Waits for the locks of `tryLock`, and holds them until commit. */
   lock?(run: Run, works: readonly string[]): Promise<unknown>;
@@ -204,7 +286,10 @@ export interface JobDriver {
 
 type DeleteExpired = NonNullable<Store["deleteExpired"]>;
 
-/** A database's own `deleteExpired`. Returns undefined if it cannot read the page. */
+/**
+ * A database's own implementation of `deleteExpired`. Returns undefined if it cannot parse a Job of
+ * the page; the generic path then handles that page.
+ */
 export type ExpiryDriver = (
   query: Parameters<DeleteExpired>[0],
   now: Instant,

@@ -11,7 +11,7 @@ const CURSOR: Columns = [
   ["id", "id", "text"],
 ];
 
-/** The reads of the index `jobs_failure_groups`. */
+/** The store's methods that list failed Jobs grouped by schedule or handler. */
 export function failureGroupMethods(
   database: SqlDatabase,
 ): Pick<InternalStore, "failureGroups" | "failuresOfGroups"> {
@@ -27,14 +27,20 @@ export function failureGroupMethods(
 function failureGroupStatements({ table, indexedBy, forEachRow, address, bytewise }: SqlDialect) {
   const jobs = table("jobs");
   const failed = `${jobs} j ${indexedBy("jobs_failure_groups")} where status = 'failed'`;
-  /** Spelled as in the index. The tilde sorts handlers above schedules, which can be very many. */
+  /**
+   * The key of a failure group, spelled exactly as in the index. The tilde sorts handlers after
+   * schedules, so a descending scan reaches them before the possibly very many schedules.
+   */
   const key = `coalesce(schedule_uid, '~' || namespace || ' ' || work) ${bytewise}`;
   const newestOfNextGroup = (condition: string): string => `(select ${address} from ${failed}
         and ${condition}
       order by ${key} desc, created_at desc, id desc
       limit 1)`;
   return {
-    /** Seeks from each group to the next, $2 times at most. $1 is the earliest creation time. */
+    /**
+     * Lists the failure groups whose newest Job was created at $1 or later. It seeks from each
+     * group to the next in the index, and visits at most $2 groups.
+     */
     groups: `with recursive walk(n, index_key, newest_at) as (
         select 1, ${key}, created_at from ${jobs} where ${address} = ${newestOfNextGroup("true")}
         union all
@@ -46,7 +52,10 @@ function failureGroupStatements({ table, indexedBy, forEachRow, address, bytewis
       order by newest_at desc, n
       ${INDEX_ORDER}`,
 
-    /** $2 is the earliest creation time, and $3 the limit of each group. */
+    /**
+     * Lists up to $3 failed Jobs of each group in $1, newest first, from the group's cursor back to
+     * the creation time $2.
+     */
     failures: `select found.* from ${forEachRow(
       CURSOR,
       `select ${COLUMNS_WITHOUT_ATTEMPTS} from ${failed}

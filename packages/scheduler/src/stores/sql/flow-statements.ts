@@ -4,10 +4,16 @@ import { sameKeyAheadOf } from "./claim-statements.ts";
 import type { SqlDialect } from "./dialect.ts";
 import { JOB_COLUMNS, JOB_INSERT, JOB_KEY, WORK } from "./job-rows.ts";
 
-/** A claim that read the clock before a start expired must still find that start. */
+/**
+ * How long the rows of `rate_starts` are kept after they expire. A claim that read the clock before
+ * a row expired must still find that row.
+ */
 const KEEP_STARTS_MS = 60_000;
 
-/** Workers prune about every ten seconds, so this keeps up with 5000 groups a second. */
+/**
+ * The most rows that one prune deletes from a table. Workers prune about every ten seconds, so this
+ * keeps up with 5000 groups a second.
+ */
 const PRUNED_ROWS = 50_000;
 
 export const UNIQUE_KEY: Columns = [
@@ -24,13 +30,16 @@ export const HANDLER: Columns = [
   ["override", "override", "text"],
 ];
 
-/** The statements of `FlowStore` and of an enqueue, by the names of their methods. */
+/** The statements for flow control and enqueueing, named after the methods that run them. */
 export function flowStatements(dialect: SqlDialect) {
   const { table, rows, seq, locked } = dialect;
   const jobs = table("jobs");
   const job = nameWithin(jobs);
   const sameKeyAhead = sameKeyAheadOf(dialect);
-  /** The name itself, and those of its shared queue and of the handlers in that. */
+  /**
+   * A subquery for the given name and, if it belongs to a shared queue, the names of that queue and
+   * all its handlers.
+   */
   const inQueueOf = (name: string): string => `(select ${name} union all
     select h.work from ${table("handlers")} h
     where h.queue = (select o.queue from ${table("handlers")} o where o.work = ${name}))`;
@@ -45,8 +54,9 @@ export function flowStatements(dialect: SqlDialect) {
 
   return {
     /**
-     * Only for a shared database. An uncommitted row makes other inserts of its key wait, even
-     * once it is deleted. Advisory locks would overflow the server's lock table in a large import.
+     * Locks the keys in $1 until commit, on PostgreSQL only, by inserting a row for each and
+     * deleting it again. An uncommitted row makes other inserts of its key wait, even once it is
+     * deleted. Advisory locks would overflow the server's lock table in a large import.
      */
     lockKeys: [
       `insert into ${table("key_locks")} (hash)
@@ -57,8 +67,9 @@ export function flowStatements(dialect: SqlDialect) {
     ],
 
     /**
-     * Puts waiting unique Jobs behind one with their key that has ended but is still stopping.
-     * Claims never start two Jobs with the same `debounce_key`, so both get their unique key there.
+     * Makes each unique Job in $1 wait for an earlier Job with its key that has ended, but whose
+     * handler is still running. Both Jobs get the unique key as their `debounce_key`, because
+     * claims never run two Jobs with the same `debounce_key` at once.
      */
     queueBehindStopping: `update ${jobs} as c
       set debounce_key = c.unique_key,
@@ -70,7 +81,10 @@ export function flowStatements(dialect: SqlDialect) {
             and coalesce(o.due_at, o.lease_expires_at) is not null
           limit 1)`,
 
-    /** For each debounced Job, a later one with its key, unless that was cancelled unstarted. */
+    /**
+     * For each debounced Job in $1, finds the latest later Job with the same key. Jobs that were
+     * cancelled before they started do not count.
+     */
     successors: `select c.namespace, c.id, (select o.id from ${jobs} o
         where o.work = c.work and o.debounce_key = c.debounce_key
           and o.debounce_key like 'debounce:%' and o.${seq} > c.${seq}
@@ -79,7 +93,10 @@ export function flowStatements(dialect: SqlDialect) {
       from ${rows(JOB_KEY)} i
       join ${jobs} c on c.namespace = i."namespace" and c.id = i."id"`,
 
-    /** For `readConverted`. */
+    /**
+     * Finds the unfinished Job that holds each unique key in $1. `is_requested` tells
+     * `readConverted` that an unconverted call of `mesh.enqueue` has the key instead.
+     */
     findByKey: `select ${JOB_COLUMNS},
         case when j.id is null then ${hasKeyRequest} else false end as is_requested
       from ${rows(UNIQUE_KEY)} i
@@ -107,7 +124,10 @@ export function flowStatements(dialect: SqlDialect) {
         and coalesce(${job}.worker, '') = coalesce(i."worker", '')
       returning ${job}.namespace, ${job}.id`,
 
-    /** Only for a shared database. $2 is now. */
+    /**
+     * Frees the unique key of each debounced Job in $1 that could start at the time $2: it is due,
+     * not blocked or paused, and has a live worker. PostgreSQL only.
+     */
     releaseKeys: `update ${jobs} c set unique_key = null
       from ${rows(JOB_KEY)} i
       where c.namespace = i."namespace" and c.id = i."id"
@@ -140,7 +160,7 @@ export function flowStatements(dialect: SqlDialect) {
       do update set until_at = excluded.until_at, reason = excluded.reason
       where p.until_at <= excluded.until_at`,
 
-    /** Returns a row if it has replaced a pause that ends by $5, or there was none. */
+    /** Stores a pause, unless the existing one ends after $5. Returns a row if it was stored. */
     extendPause: `insert into ${table("work_pauses")} as p (work, group_key, until_at, reason)
       values ($1, $2, $3, $4)
       on conflict (work, group_key)
@@ -151,13 +171,16 @@ export function flowStatements(dialect: SqlDialect) {
     resume: `delete from ${table("work_pauses")}
       where work in ${inQueueOf("cast($1 as text)")} and group_key = $2`,
 
-    /** $1 is now. */
+    /** Lists the pauses of queues and groups that are active at the time $1. */
     allPauses: `select work, group_key as "groupKey", until_at as until, reason
       from ${table("work_pauses")}
       where until_at > $1
       order by work, group_key`,
 
-    /** $1 is the queues, $2 now. */
+    /**
+     * Sums, for each group of the queues in $1, the starts that still count against a rate limit at
+     * the time $2.
+     */
     allStarts: `select s.work, s.group_key as "groupKey", sum(s.count) as count,
         min(s.expires_at) as "expiresAt"
       from ${rows(WORK)} i

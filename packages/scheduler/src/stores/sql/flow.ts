@@ -50,7 +50,7 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
     select(run, sql.allStarts, [{ columns: WORK, items: queues.map((work) => ({ work })) }, now()]);
   return {
     async transact(work, transaction, insert) {
-      /** The handlers that have got a waiting Job. */
+      /** The handlers for which this transaction has queued a Job. Their workers are notified. */
       const works = new Set<string>();
       const kept = insert?.kept;
       const on = (send: Run): ReturnType<typeof work> =>
@@ -110,7 +110,8 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
         seenAt,
         expiresAt,
       ]);
-      // Sent before this returns, because the process may exit next.
+      // A stopping worker stores an expired row. Await the notification of that, because the
+      // process may exit next.
       if (expiresAt <= seenAt) await database.sendAll(run, [], ["changes"]);
     },
     prune: () =>
@@ -122,7 +123,10 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   };
 }
 
-/** Each statement compares and writes under the row's lock, so no order shortens a pause. */
+/**
+ * Extends the pause of a queue or group. Each statement compares and writes under the row's lock,
+ * so concurrent calls can never shorten a pause.
+ */
 export function sqlPauses(database: SqlDatabase, flow: FlowStore): InternalPauses {
   const sql = flowStatements(database);
   return {
@@ -150,7 +154,9 @@ interface EnqueueContext {
   readonly kept: KeptJobs | undefined;
 }
 
-/** The operations of a `FlowTransaction` that concern ids and keys. */
+/**
+ * The operations of a `FlowTransaction` that an enqueue uses to store Jobs and check their keys.
+ */
 function enqueueOperations(send: Run, context: EnqueueContext) {
   const { database, driver, sql, ofJobs, works, transaction, kept } = context;
   const { outcomeHold } = database;
@@ -160,7 +166,10 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
     database.grew(keys.length);
     return keys;
   };
-  /** A statement of its own, so that it sees a cancellation for which the write has waited. */
+  /**
+   * Makes newly written unique Jobs wait for a still-running handler with their key. This is a
+   * separate statement, so that it sees a cancellation that committed while the write was waiting.
+   */
   const queueBehindStopping = async (jobs: readonly JobRecord[], written: readonly JobKey[]) => {
     const known = new Set(written.map(keyText));
     const unique = jobs.filter((job) => factsOf(job).unique && known.has(keyText(job)));
@@ -168,9 +177,15 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       await send(sql.queueBehindStopping, [keyRows(unique)]).catch(ignoreEnded);
     return written;
   };
-  /** Edges are stored with their Jobs, because a caller can commit between two statements. */
+  /**
+   * Whether `insert` has already stored the dependency edges. It stores them together with their
+   * Jobs where it can, because a caller can commit between two statements.
+   */
   let hasStoredEdges = false;
-  /** A synchronous transaction would be over after an await. */
+  /**
+   * Inserts without an await, because a caller's synchronous (SQLite) transaction would be over
+   * after one. Returns undefined without such a transaction.
+   */
   const insertNow = (
     jobs: readonly JobRecord[],
     edges: readonly NewEdge[],
@@ -206,7 +221,8 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
     },
     load: (keys) => loadJobs(send, ofJobs, keys, { driver, within: send }),
     async save(all) {
-      // A Job that is held keeps its id.
+      // Do not delete an expired Job whose outcome a parent or dependent still needs. Its id stays
+      // taken.
       const expired = all.flatMap(({ before, next }) => (next ? [] : before));
       const rows = [keyRows(expired)];
       const held = expired.length > 0 ? await select<JobKey>(send, ofJobs.data.held, rows) : [];
@@ -247,14 +263,18 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
 
 const edgeRows = (items: readonly NewEdge[]): readonly Rows[] => [{ columns: NEW_EDGE, items }];
 
-/** No handler has a line break in its name, so this lock is free for writes of their records. */
+/**
+ * The name of the lock that serializes writes to the table `handlers`. It cannot collide with a
+ * handler's claim lock, because no handler name contains a line break.
+ */
 const HANDLERS_LOCK = "\nhandlers";
 
 const START: Columns = [...WORK, ...GROUP];
 
 /**
- * Stores the records of handlers, and converts their counted starts to a changed rate limit in the
- * same transaction. The number of statements does not depend on the number of handlers.
+ * Returns a function that stores handler records. If a rate limit changes, the same transaction
+ * converts the starts already counted to the new window. The number of statements does not depend
+ * on the number of handlers.
  */
 function recordSaver(
   database: SqlDatabase,
@@ -272,14 +292,14 @@ function recordSaver(
   };
   return async (change) => {
     await database.transact(async (send) => {
-      // Two writers that read the same old window would convert its starts twice.
+      // Serialize writers: two that read the same old rate window would convert its starts twice.
       await driver.lock?.(send, [HANDLERS_LOCK]);
       const before = (await send(sql.handlers, [])).map(handlerOf);
       const stored = new Map(before.map((record) => [record.work, record]));
       const items = [...change(stored)].sort((a, b) => (a.work < b.work ? -1 : 1));
       const changes = rateChanges({ before, after: items });
-      // A claim in progress counts its starts under the old window. It also writes the handler's
-      // row, so its lock is taken first.
+      // Wait for claims in progress, which count their starts under the old rate window. A claim
+      // also writes the handler's row, so take the claim lock before writing that row.
       const metered = changes.flatMap(({ work, from }) => (from === undefined ? [] : work));
       if (metered.length > 0) await driver.lock?.(send, metered);
       await send(sql.saveHandlers, [{ columns: HANDLER, items }]);

@@ -16,7 +16,7 @@ export const SPENT_EDGE: Columns = [
 ];
 export const JOB_STATUS: Columns = [...JOB_KEY, ["status", "status", "text"]];
 
-/** An entry for the parent with this key. */
+/** A `job_data` entry to store with a parent Job. `namespace` and `id` are the parent's. */
 export const PARENT_ENTRY: Columns = [
   ...JOB_KEY,
   ["name", "name", "text"],
@@ -36,7 +36,10 @@ export const entryValues = (job: JobRecord, { kind, name, value, at }: JobDataEn
   at,
 ];
 
-/** The condition of `WaitStore.held` for the Job `j`. Scalar subqueries keep it to index seeks. */
+/**
+ * An SQL condition: retention must keep the Job `j`, because its parent or a dependent may still
+ * run. Scalar subqueries force index lookups instead of joins.
+ */
 export function isHeld(jobs: string, data: string, asId = ""): string {
   const holds = "h.status in ('pending', 'running', 'failed')";
   return `((j.parent_id is not null and ${parentMayRunSql("j", jobs, asId)}
@@ -56,7 +59,10 @@ export function jobDataStatements(dialect: SqlDialect) {
   const { table, rows, seq, skipLocked, rowLock, isUnlocked, indexedBy, forEachRow } = dialect;
   const { requests, asId, among, jsonValues } = dialect;
   const [jobs, data, edges] = [table("jobs"), table("job_data"), table("dependencies")];
-  /** $1 to $4 are the Job's namespace, id, creation time and version; $5 to $8 the entry. */
+  /**
+   * Builds the upsert of a `job_data` entry, which applies only if the Job meets `guard`. $1 to $4
+   * are the Job's namespace, id, creation time and version; $5 to $8 are the entry.
+   */
   const write = (guard: string): string => `insert into ${data} (
       namespace, id, created_at, kind, name, value, at)
     select namespace, id, created_at, $5, $6, $7, $8 from ${jobs}
@@ -65,7 +71,7 @@ export function jobDataStatements(dialect: SqlDialect) {
     do update set value = excluded.value, at = excluded.at
     returning id`;
   return {
-    /** $4 is a kind, or '' for all. */
+    /** Reads a Job's entries of the kind $4, or of all kinds if $4 is '', except internal ones. */
     read: `select kind, name, value, at from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and $4 in (kind, '')
         and kind not in ('outcome', 'message', 'dependent')
@@ -76,7 +82,10 @@ export function jobDataStatements(dialect: SqlDialect) {
       join ${data} d on d.namespace = i."namespace" and d.id = i."id"
       where d.kind in ('step', 'progress')`,
 
-    /** $1 has namespaces and $2 ids, as JSON. SQLite would run a batch once for each key. */
+    /**
+     * Reads the progress of many Jobs. $1 has their namespaces and $2 their ids, as JSON arrays,
+     * because SQLite would run a statement with a batch of rows once for each key.
+     */
     progress: `select namespace, id, created_at as "createdAt", value from ${data}
       where namespace ${among(`select value from ${jsonValues("$1")}`)}
         and id ${among(`select value from ${jsonValues("$2")}`)}
@@ -104,7 +113,10 @@ export function jobDataStatements(dialect: SqlDialect) {
     locked: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
       where not ${isUnlocked('i."namespace"', 'i."id"')}`,
 
-    /** A success is recorded at once, because that Job may expire before this commits. */
+    /**
+     * Inserts dependency edges. A dependency that has already succeeded is recorded as such at
+     * once, because retention may delete that Job before this transaction commits.
+     */
     addEdges: `insert into ${edges} (namespace, id, after_id, state)
       select i."namespace", i."id", i."afterId",
         case when i."hasSucceeded" or 'succeeded' = (
@@ -120,7 +132,10 @@ export function jobDataStatements(dialect: SqlDialect) {
       join ${edges} e on e.namespace = i."namespace" and e.id = i."id"
       left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
 
-    /** $2 is the limit. A cancelled Job may keep its edges, so more than that are examined. */
+    /**
+     * Lists up to $2 pending Jobs that wait for each Job in $1. A cancelled Job may keep its edges,
+     * so more than $2 edges are examined.
+     */
     dependents: `select waiting.* from ${forEachRow(
       JOB_KEY,
       `select e.namespace, e.id, e.after_id as "afterId"
@@ -135,7 +150,11 @@ export function jobDataStatements(dialect: SqlDialect) {
 
     anyEdge: `select min(namespace) as namespace from ${edges}`,
 
-    /** An edge that is only watched needs no work, until its dependency has ended. */
+    /**
+     * Checks in one query whether there is background work: a notice (a Job whose wait may be
+     * over), an unconverted SQL call, or a dependency edge to process. An edge in the state
+     * `watched` needs no work until the Job that it waits for has ended.
+     */
     findWork: `select (select min(token) from ${table("notices")}) as notice,
         ${requests ? `(select min(retry_at) from ${requests.table})` : "null"} as request,
         case when (select min(namespace) from ${edges}) is not null then coalesce(
@@ -144,14 +163,20 @@ export function jobDataStatements(dialect: SqlDialect) {
         end as edge
       ${INDEX_ORDER}`,
 
-    /** The Jobs that new edges name, with null for the status of a missing one. $1 is the limit. */
+    /**
+     * Lists the Jobs that up to $1 new dependency edges wait for. The status of a Job that does not
+     * exist is null.
+     */
     newlyAwaited: `select distinct e.namespace, e.after_id as id, j.status
       from (select * from ${edges} d
         where state <> 'watched' and state = 'new' and ${isUnlocked("d.namespace", "d.after_id")}
         limit $1) e
       left join ${jobs} j on j.namespace = e.namespace and j.id = e.after_id`,
 
-    /** From then on, the end of such a Job puts it into the index that `takeEnded` reads. */
+    /**
+     * Flags the Jobs in $1 as having dependents. When such a Job ends, it enters the index
+     * `jobs_awaited`, which `takeEnded` reads.
+     */
     markAwaited: `update ${jobs} set is_awaited = true
       where (namespace, id) in (
         select j.namespace, j.id from ${rows(JOB_KEY)} i
@@ -159,7 +184,7 @@ export function jobDataStatements(dialect: SqlDialect) {
         ${rowLock("for no key update of j skip locked")})
       returning namespace, id`,
 
-    /** $1 is the limit. */
+    /** Takes up to $1 Jobs that have ended and have dependents, and clears their `is_awaited`. */
     takeEnded: `update ${jobs} set is_awaited = false
       where (namespace, id) in (
         select namespace, id from ${jobs} ${indexedBy("jobs_awaited")}
@@ -167,7 +192,10 @@ export function jobDataStatements(dialect: SqlDialect) {
         limit $1${skipLocked})
       returning namespace, id, status`,
 
-    /** Undoes `takeEnded` for the Jobs whose edges were too many for one pass, or were locked. */
+    /**
+     * Sets `is_awaited` again on the ended Jobs in $1 that still have unprocessed edges, because
+     * those were locked or too many for one pass.
+     */
     keepAwaited: `update ${jobs} set is_awaited = true
       where (namespace, id) in (
         select i."namespace", i."id" from ${rows(JOB_KEY)} i
@@ -175,13 +203,16 @@ export function jobDataStatements(dialect: SqlDialect) {
           where namespace = i."namespace" and after_id = i."id" and state = 'watched'
           limit 1))`,
 
-    /** Sets the state of the open edges that lead to these Jobs. */
+    /** Records the status of each Job in $1 on the unresolved dependency edges that wait for it. */
     setState: `update ${edges} as e set state = i."status"
       from ${rows(JOB_STATUS)} i
       where e.namespace = i."namespace" and e.after_id = i."id"
         and e.state in ('new', 'watched')`,
 
-    /** Moves at most $3 such edges from the state $2 to $4: any number of Jobs can wait for one. */
+    /**
+     * Moves the dependency edges that wait for the Jobs in $1 from the state $2 to $4. It changes
+     * at most $3 edges, because any number of Jobs can wait for one Job.
+     */
     advance: `update ${edges} set state = $4
       where (namespace, id, after_id) in (
         select e.namespace, e.id, e.after_id from ${rows(JOB_KEY)} i
@@ -189,7 +220,10 @@ export function jobDataStatements(dialect: SqlDialect) {
         limit $3 ${rowLock("for update of e skip locked")})
       returning 1 as "changed"`,
 
-    /** Deletes at most $1 successes that decide nothing, because their Job waits for more. */
+    /**
+     * Deletes up to $1 succeeded dependency edges that cannot unblock their Job, because it still
+     * waits for another dependency.
+     */
     forgetPartial: `delete from ${edges} where (namespace, id, after_id) in (
       select namespace, id, after_id from ${edges} e
       where state <> 'watched' and state = 'succeeded'
@@ -205,7 +239,10 @@ export function jobDataStatements(dialect: SqlDialect) {
         and ${isUnlocked("e.namespace", "e.id")}
       limit $1`,
 
-    /** A Job that is still blocked may be a later one with the same id, which needs its edges. */
+    /**
+     * Deletes the processed dependency edges in $1. An edge stays if its Job is blocked and is not
+     * the version that was processed: that may be a later Job with the same id, which needs it.
+     */
     forget: `delete from ${edges} where (namespace, id, after_id) in (
       select i."namespace", i."id", i."afterId" from ${rows(SPENT_EDGE)} i
       where (select status = 'pending' and due_at is null
@@ -213,7 +250,10 @@ export function jobDataStatements(dialect: SqlDialect) {
         from ${jobs} j
         where j.namespace = i."namespace" and j.id = i."id") is not true)`,
 
-    /** Stores the outcomes of deleted children with those of their parents that may run again. */
+    /**
+     * Copies the outcome of each deleted child to its parent's `job_data`, if the parent may run
+     * again.
+     */
     keepOutcomes: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
       select namespace, parent_id,
         (select created_at from ${jobs} j where j.namespace = c.namespace and j.id = c.parent_id),

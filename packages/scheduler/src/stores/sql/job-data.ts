@@ -11,9 +11,12 @@ import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
 
-/** No handler has an empty name, so this lock is free for the pass over dependencies. */
+/**
+ * The name of the lock for the background pass over dependencies. It cannot collide with a
+ * handler's claim lock, because no handler has an empty name.
+ */
 const DEPENDENCY_LOCK = "";
-/** The most edges that one statement of that pass changes. */
+/** The most dependency edges that one statement of the background pass changes. */
 const EDGES = 2_000;
 
 /** Steps, reports and dependencies on a SQL database. */
@@ -83,7 +86,8 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
           hasMore ||= changed.length >= EDGES;
         }
         await on(sql.keepAwaited, ended);
-        // Otherwise each success would make the caller read all edges of its Job.
+        // Delete the succeeded edges of Jobs that wait for more. Otherwise each success would make
+        // the caller of `settle` read all edges of the waiting Job.
         await send(sql.forgetPartial, [EDGES]);
         const settled = await select<Edge>(send, sql.settled, [limit]);
         return { settled, hasMore: hasMore || ended.length === limit, hasNotices };

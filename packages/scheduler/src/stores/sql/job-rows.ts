@@ -7,7 +7,8 @@ import type { Columns, Row, Rows } from "../database.ts";
 import type { ReservedJob } from "../exchange.ts";
 import { yieldsToRequests } from "../requests.ts";
 
-// The table has a column for each meaning of `JobRecord.dueAt`. Only this file converts them.
+// `JobRecord.dueAt` encodes a due time, the end of a lease, or a remote state. The jobs table has a
+// column for each of these, and only this file converts between the two forms.
 
 /** The select list that `jobOf` reads, for the table alias `j`. */
 export const JOB_COLUMNS = `
@@ -15,15 +16,18 @@ export const JOB_COLUMNS = `
   j.created_at, j.due_at, j.wake_at, j.worker, j.claimed_at, j.ended_at,
   j.lease_expires_at, j.remote_state, j.reserved_until, j.result`;
 
-/** The condition for a Job on a local or a remote worker. */
+/** An SQL condition: a local or a remote worker holds the Job `j`. */
 export const IS_CLAIMED = "(j.lease_expires_at is not null or j.remote_state is not null)";
 
 export const IS_FINISHED = "status in ('succeeded', 'failed', 'cancelled')";
-/** Spelled as in the index `jobs_deadlines`: SQLite compares the text, and `not in` is slower. */
+/**
+ * An SQL condition, spelled exactly as in the partial index `jobs_deadlines`. SQLite uses the index
+ * only if the text matches, and `not in` would be slower.
+ */
 export const IS_UNFINISHED =
   "status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'";
 
-/** The record of a row of the jobs table. */
+/** Converts a row of the jobs table to a `JobRecord`. */
 export function jobOf(row: Row): JobRecord {
   const remote =
     row.remote_state && remoteMark(row.remote_state === "run" ? "assigned" : "stopping");
@@ -51,7 +55,10 @@ export function jobOf(row: Row): JobRecord {
   } as JobRecord;
 }
 
-/** A row that was just claimed by `worker`, or else reserved. It omits the columns just set. */
+/**
+ * Converts a row that was just leased to `worker`, or reserved if `worker` is undefined. The row
+ * lacks the columns that the claim has set, so their values come from the arguments.
+ */
 export function takenJob(
   row: Row,
   {
@@ -83,7 +90,9 @@ export function takenJob(
   return { record, wasAbandoned: Boolean(row.was_abandoned) };
 }
 
-/** Whether the Job is as `enqueue` creates it. */
+/**
+ * Whether the Job is newly enqueued and plain: it has no worker, history, schedule or flow control.
+ */
 export const isFresh = ({
   version,
   status,
@@ -94,7 +103,7 @@ export const isFresh = ({
 }: JobRecord): boolean =>
   version === 1 && status === "pending" && (worker ?? history ?? scheduleUid ?? flow) === undefined;
 
-/** Whether the Job has succeeded, and its columns tell everything about its only attempt. */
+/** Whether the Job has succeeded at its first attempt, so that it needs no `history`. */
 export const isFirstSuccess = ({ status, history }: JobRecord): boolean =>
   status === "succeeded" && history === undefined;
 
@@ -110,7 +119,7 @@ export const keyRows = (jobs: readonly JobKey[]): Rows => ({
   items: jobs.map(({ namespace, id }) => ({ namespace, id })),
 });
 
-/** The fields of `updateOf`. */
+/** The columns of a batch of Job updates, whose rows `updateOf` builds. */
 export const JOB_UPDATE: Columns = [
   ...JOB_KEY,
   ["createdAt", "created_at", "bigint"],
@@ -127,14 +136,17 @@ export const JOB_UPDATE: Columns = [
   ["result", "result", "text"],
 ];
 
-/** The same, and the worker that the writer believes to hold the Job. */
+/**
+ * The columns of `JOB_UPDATE`, plus the worker that is expected to hold the Job, and whether the
+ * write ends an expired reservation.
+ */
 export const JOB_WRITE: Columns = [
   ...JOB_UPDATE,
   ["holder", "holder", "text"],
   ["isAbandoned", "was_abandoned", "boolean"],
 ];
 
-/** The fields of `insertOf`. */
+/** The columns of a batch of new Jobs, whose rows `insertOf` builds. */
 export const JOB_INSERT: Columns = [
   ...JOB_UPDATE,
   ["work", "work", "text"],
@@ -150,7 +162,7 @@ export const JOB_INSERT: Columns = [
   ["parentCall", "parent_call", "text"],
 ];
 
-/** The identity of a Job, and every column that can change. */
+/** The row for updating a Job: its identity, and every column that can change. */
 export function updateOf(job: JobRecord): Record<string, unknown> {
   const phase = phaseOf(job);
   return {

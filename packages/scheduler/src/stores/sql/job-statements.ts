@@ -15,7 +15,7 @@ import { LISTED_COLUMNS } from "./large-jobs.ts";
 
 export type JobStatements = ReturnType<typeof jobStatements>;
 
-/** Whether the handler of the row `i` may have limits or pauses. Expired ones count too. */
+/** An SQL condition: the handler of the row `i` may have limits or pauses, even expired pauses. */
 const hasControls = (table: Dialect["table"]): string => `(
   (select coalesce(h.limits, h.override, h.queue) from ${table("handlers")} h
     where h.work = i."work") is not null
@@ -24,10 +24,12 @@ const hasControls = (table: Dialect["table"]): string => `(
 const NEXT_SKIPPED = "(select min(s.work) from skipped s where s.work > w.work)";
 
 /**
- * The statements that write and read Jobs by key; `i` is the batch of rows in $1. Versions restart
- * when an id is reused, so a guarded write also compares the creation time. Its `+ 0` keeps the
- * planner on the primary key, because many Jobs can share a creation time. After a failover that
- * lost a claim, two workers can have the same version, so the write also compares the worker.
+ * The statements that write and read Jobs by key; `i` is the batch of rows in $1.
+ *
+ * A write applies only to the expected version of a Job. It also compares the creation time,
+ * because versions restart when an id is reused, and the worker, because two workers can hold the
+ * same version after a failover that lost a claim. `created_at + 0` keeps the planner on the
+ * primary key, since many Jobs can share a creation time.
  */
 export function jobStatements(dialect: SqlDialect) {
   const { table, rows, skipLocked, rowLock, requests } = dialect;
@@ -54,7 +56,8 @@ export function jobStatements(dialect: SqlDialect) {
     ${order}
     on conflict do nothing
     returning namespace, id`;
-  // A handler's transaction may have completed its Job, and be waiting for another handler's.
+  // Lease renewal skips locked rows. A handler's open transaction may have completed its Job and be
+  // waiting for another handler's transaction, so the lock can last long.
   const skipsLocked = rowLock("for no key update skip locked");
   const isUnlocked = `(select true from ${jobs} l
     where l.namespace = i."namespace" and l.id = i."id" ${skipsLocked})`;
@@ -73,8 +76,9 @@ export function jobStatements(dialect: SqlDialect) {
         and ${condition}
       returning ${job}.namespace, ${job}.id`;
   /**
-   * Seeks from one handler to the next, so that it never reads a backlog. No seek enters the
-   * handlers in the JSON array $1, because a busy one can begin with many dead rows.
+   * Lists the handlers that have waiting Jobs, with their earliest due time, except the handlers in
+   * the JSON array $1. It seeks from one handler to the next, so it never reads a backlog. It does
+   * not even seek into the excepted handlers, whose index range can begin with many dead rows.
    */
   const waitingHandlers = `with recursive skipped(work) as (select value from ${handlers}),
     w(work) as (
@@ -95,7 +99,10 @@ export function jobStatements(dialect: SqlDialect) {
 
     insert,
 
-    /** For `readConverted`. A request can stand for a missing Job, or replace an expired one. */
+    /**
+     * Loads the Jobs with the keys in $1. If a Job is missing or finished, `is_requested` tells
+     * `readConverted` whether an unconverted SQL call (a request) has that key.
+     */
     load: `select ${JOB_COLUMNS},
         case when j.status in ('pending', 'running') then false
           else ${requests?.hasRequests('i."namespace"', 'i."id"') ?? "false"} end as is_requested
@@ -103,8 +110,9 @@ export function jobStatements(dialect: SqlDialect) {
       left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
     /**
-     * A unique Job that ends while its handler runs gets a `debounce_key`, so that the next Job of
-     * its key waits for that handler.
+     * Updates the Jobs in $1 that still have the expected version. A unique Job that ends while its
+     * handler still runs gets a `debounce_key`, so that the next Job with its key waits for that
+     * handler.
      */
     update: `update ${jobs}
       set version = i."version",
@@ -142,13 +150,22 @@ export function jobStatements(dialect: SqlDialect) {
         select i."namespace", i."id", i."version", i."createdAt" from ${rows(JOB_UPDATE)} i)
       returning ${job}.namespace, ${job}.id, ${job}.is_awaited`,
 
-    /** $2 is the end of the lease. Also records an attempt that started under a reservation. */
+    /**
+     * Extends the leases of the Jobs in $1 until $2, and skips locked rows. It also turns the
+     * reservation of a Job that has started into a lease.
+     */
     renewLeases: lease(skipsLocked ? isUnlocked : "true"),
 
-    /** The same for successors, which must not be skipped. */
+    /**
+     * Like `renewLeases`, but waits for locked rows. It is for reserved Jobs that have started in
+     * the slot of an ended attempt (successors), which must get their lease.
+     */
     leaseStarted: lease("true"),
 
-    /** $1 is the handlers as a JSON array, $2 is now, $3 the limit. $4 is true for all handlers. */
+    /**
+     * Lists up to $3 Jobs whose lease has expired at the time $2, for the handlers in the JSON
+     * array $1, or for all handlers if $4 is true.
+     */
     expiredLeases: `select ${LISTED_COLUMNS}
       from ${jobs} j
       where lease_expires_at <= $2 and ($4 or work in (select value from ${handlers}))
@@ -156,7 +173,7 @@ export function jobStatements(dialect: SqlDialect) {
       limit $3${skipLocked}
       ${INDEX_ORDER}`,
 
-    /** $1 is the handlers as a JSON array. */
+    /** Finds the earliest end of a lease among the handlers in the JSON array $1. */
     nextLeaseEnd: `select min((
         select min(lease_expires_at) from ${jobs}
         where work = handler.value and lease_expires_at is not null)) as at
@@ -164,7 +181,9 @@ export function jobStatements(dialect: SqlDialect) {
 
     waitingHandlers,
 
-    /** `waitingHandlers` with the Jobs that are still requests from SQL. */
+    /**
+     * Like `waitingHandlers`, but also counts unconverted calls of `mesh.enqueue` as waiting Jobs.
+     */
     waitingOrRequested: requests
       ? `select work, min(since) as since
         from ((${waitingHandlers})
@@ -180,7 +199,10 @@ export function jobStatements(dialect: SqlDialect) {
       from ${rows([...RUN_KEY, ...RUN_RESULT])} i
       where l.schedule_uid = i."scheduleUid" and l.last_at = i."lastAt" and l.origin = i."origin"`,
 
-    /** A row is replaced in two steps, because a control plane is notified of inserted rows. */
+    /**
+     * Deletes the ledger rows that `insertRuns` then replaces. An update would not do, because a
+     * control plane is notified only of inserted rows.
+     */
     removeRuns: `delete from ${table("ledger")} where (schedule_uid, last_at, origin) in (
       select i."scheduleUid", i."lastAt", i."origin" from ${rows(RUN_KEY)} i)`,
 
@@ -191,12 +213,15 @@ export function jobStatements(dialect: SqlDialect) {
       ` join ${table("schedules")} s on s.uid = i."scheduleUid"`,
     ),
 
-    /** Waits for a decision, but not for an edit in a caller's open transaction. */
+    /**
+     * Locks the schedules in $1. `for key share` waits for a scheduling decision in progress, but
+     * not for an edit in a caller's open transaction.
+     */
     lockSchedules: `select uid from ${table("schedules")}
       where uid in (select i."uid" from ${rows(SCHEDULE_KEY)} i)
       order by uid ${rowLock("for key share")}`,
 
-    /** $2 is now. Schedules that wait for the end of a run are decided again. */
+    /** Wakes the schedules in $1 that wait for the end of a run, by making them due at $2 (now). */
     wakeSchedules: `update ${table("schedules")}
       set wake_at = $2, waits_for_run = false
       where uid in (

@@ -27,7 +27,10 @@ import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
 import { readConverted } from "./requested.ts";
 
-/** A completion in another process sends no notification, so a blocked queue is polled. */
+/**
+ * The poll interval for a queue that a limit blocks. A Job that completes in another process frees
+ * room without a notification.
+ */
 const BLOCKED_POLL_MS = 250;
 
 /** The store's methods for Jobs that run in the scheduler's own processes. */
@@ -53,8 +56,9 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     return result;
   };
   /**
-   * Sends large writes in parts. Each part carries `started`, so that successors are leased before
-   * their predecessors' leases end.
+   * Splits a large set of writes over several exchanges, and claims only in the last. Each part
+   * carries `started`, so that a Job which took over a slot is leased before the slot's previous
+   * lease ends.
    */
   const exchange: Exchange = async (request) => {
     const parts = splitWrites(request.writes);
@@ -71,7 +75,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
   const claims = driver.claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
   const replaced = {
     claimJobs: claims.claimJobs,
-    // A caller's `{ ...store, claimJobs }` must see every Job, so it turns prefetch off.
+    // Prefetch nothing if a wrapper such as `{ ...store, claimJobs }` has replaced `claimJobs`,
+    // because that method must see every Job.
     async reserveJobs(this: Store | undefined, request, isShort) {
       return this?.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
     },
@@ -142,7 +147,10 @@ export function insertRows(jobs: readonly JobRecord[]): Rows {
   return { columns: JOB_INSERT, items: jobs.map(insertOf) };
 }
 
-/** Without `lookup`, it finds no Job that is still a request from SQL. */
+/**
+ * Loads Jobs by key. With `lookup`, matching calls of `mesh.enqueue` are converted to Jobs first;
+ * without it, they are not found.
+ */
 export async function loadJobs(
   run: Run,
   sql: JobStatements,
@@ -154,7 +162,10 @@ export async function loadJobs(
   return rows.map(jobOf);
 }
 
-/** Most writes are one statement, and need no transaction of their own. */
+/**
+ * Stores the writes, and returns the keys of those without a conflict. It opens a transaction only
+ * if they need several statements.
+ */
 async function saveJobs(
   database: SqlDatabase,
   sql: JobStatements,
@@ -174,7 +185,10 @@ async function saveJobs(
   return database.transact((own) => writeAndWake(database, own, sql, writes, onAwaited));
 }
 
-/** A schedule may wait for the end of its run, so it is locked before the Job is written. */
+/**
+ * Writes Jobs, and wakes the schedules that wait for the end of these runs. The schedules are
+ * locked first, so that a concurrent decision cannot miss the end of its run.
+ */
 export async function writeAndWake(
   database: SqlDatabase,
   run: Run,
@@ -228,7 +242,10 @@ interface CallerContext {
   readonly transaction: unknown;
 }
 
-/** Removes Jobs and their rows at once, because a caller can commit between two statements. */
+/**
+ * Deletes Jobs and their related rows in a caller's transaction. All deletions are sent together,
+ * because the caller can commit between two statements.
+ */
 export async function removeWithin(
   { database, driver, sql, transaction }: CallerContext,
   removals: readonly JobWrite[],
@@ -272,7 +289,10 @@ function relatedWrites(sql: JobStatements, writes: readonly JobWrite[]): readonl
     .map(([text, rows]) => [text, [rows]]);
 }
 
-/** Sorts `jobs` by key: rows are locked in that order, which prevents deadlocks. */
+/**
+ * Builds the batch parameter of an update. It sorts `jobs` in place by key, because locking rows in
+ * that order prevents deadlocks.
+ */
 export function updateRows(jobs: JobRecord[]): Rows {
   return { columns: JOB_UPDATE, items: jobs.sort(byKey).map(updateOf) };
 }

@@ -1,5 +1,6 @@
-// A page of Jobs could fill the heap. So a statement that lists Jobs leaves out the spec, facts,
-// history and result of each large one, and those are then read by key, up to a bound.
+// A page of large Jobs could exhaust the heap. So a statement that lists Jobs omits the `spec`,
+// `run`, `history` and `result` of each large Job, and `readListed` then reads them by key, up to a
+// total size.
 
 import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
@@ -13,10 +14,10 @@ import { JOB_COLUMNS, JOB_KEY, jobOf, keyRows } from "./job-rows.ts";
 
 /** A Job above this size is large. A thousand smaller ones stay below `MAX_LIST_BYTES`. */
 export const LARGE_BYTES = 16 * 1024;
-/** One statement reads large Jobs until they have this size. */
+/** The total size of large Jobs at which one read by key stops. */
 const READ_BYTES = 8 * 2 ** 20;
 
-/** `bytesOf` the Job `j`. `octet_length` measures a value without reading it. */
+/** The size of the Job `j` in SQL, like `bytesOf`. `octet_length` does not read the values. */
 const BYTES = `(octet_length(j.spec) + coalesce(octet_length(j.run), 0)
   + coalesce(octet_length(j.history), 0) + coalesce(octet_length(j.result), 0))`;
 
@@ -26,10 +27,13 @@ const columnsWithout = (isOmitted: string): string =>
     `case when ${isOmitted} then null else j.$1 end as $1`,
   )}, ${BYTES} as bytes`;
 
-/** The select list that `readListed` reads, for the table alias `j`. */
+/** The select list for `readListed`, which omits the contents of a large Job `j`. */
 export const LISTED_COLUMNS = /* @__PURE__ */ columnsWithout(`${BYTES} > ${LARGE_BYTES}`);
 
-/** The same for a list that is bounded by `oversizeOf`. */
+/**
+ * Like `LISTED_COLUMNS`, but omits the contents only if the Job's spec exceeds the default input
+ * limit. For lists that measure Jobs with `oversizeOf`.
+ */
 export const PAGE_COLUMNS = /* @__PURE__ */ columnsWithout(
   `octet_length(j.spec) > ${DEFAULT_INPUT_BYTES}`,
 );
@@ -49,14 +53,18 @@ export function largeSizesReader(database: SqlDatabase): InternalStore["largeSiz
 }
 
 interface ListOptions {
-  /** Whether a large Job that has changed since it was listed stays, in its new state. */
+  /**
+   * Decides whether a large Job that changed between the list query and its read by key stays in
+   * the list, in its new state.
+   */
   readonly isListed?: (current: JobRecord) => boolean;
   readonly sizeOf?: (record: JobRecord) => number;
 }
 
 /**
- * The Jobs of the rows, up to the one that reaches `MAX_LIST_BYTES`. A large Job is left out if it
- * was deleted meanwhile, and by default also if it has changed.
+ * Converts listed rows to Jobs, and reads the omitted contents of large Jobs by key. It stops after
+ * the Job that reaches `MAX_LIST_BYTES`. A large Job is dropped if it was deleted meanwhile, and by
+ * default also if it has changed.
  */
 export async function readListed(
   database: SqlDatabase,
@@ -80,7 +88,7 @@ export async function readListed(
   return records;
 }
 
-/** The large ones among the rows, up to the row that reaches `maxBytes`. */
+/** The rows of large Jobs, up to the row at which the size of all rows reaches `maxBytes`. */
 function firstLarge(rows: readonly Row[], maxBytes: number): readonly Row[] {
   const found: Row[] = [];
   let bytes = 0;
@@ -103,7 +111,8 @@ async function readLarge(
     const current = found.get(keyText(listed));
     if (current?.createdAt !== listed.createdAt) return undefined;
     if (current.version !== listed.version) return isListed?.(current) ? current : undefined;
-    // A lease changes without the version, and the list has selected the Job by its old one.
+    // Take only the contents from the new read. A lease can be renewed without a new version, and
+    // the list selected the Job by the lease that it had then.
     const { spec, run, history, result } = current;
     return { ...listed, spec, run, history, result };
   };

@@ -1,15 +1,19 @@
-// A schedule's latest runs are those of its newest occurrence that succeeded or failed, and those
-// of its newest one that finished at all: a cancelled run says nothing about the work. The ledger
-// decides this, because it also knows the runs whose Jobs are gone. A removed schedule has none.
+// Retention can keep a schedule's latest runs. These are the runs of its newest occurrence that
+// finished, and also of its newest that succeeded or failed, because a cancelled run says nothing
+// about the work. They are found in the ledger, which also knows the runs whose Jobs are deleted. A
+// removed schedule has no latest runs.
 
 import type { Dialect } from "../database.ts";
 
 const ENDINGS = ["'succeeded', 'failed'", "'succeeded', 'failed', 'cancelled'"];
 
-/** SQL conditions: the row with the given alias belongs to a latest run. */
+/**
+ * Builds SQL conditions that test whether a row, given by its alias, belongs to one of the latest
+ * finished runs of its schedule, which retention keeps.
+ */
 export function latestRunConditions({ table }: Pick<Dialect, "table">) {
   const ledger = table("ledger");
-  // Scalar subqueries keep all of this to index seeks.
+  // These conditions use scalar subqueries, which force index lookups instead of joins.
   const ofSchedule = (row: string, conditions: readonly string[]): string =>
     `((select ${conditions.join(" or ")} from ${table("schedules")} own
       where own.uid = ${row}.schedule_uid and own.deleted_at is null) is true)`;
@@ -29,12 +33,12 @@ export function latestRunConditions({ table }: Pick<Dialect, "table">) {
         where k.schedule_uid = own.uid and k.last_at = ${at} and ${condition} limit 1)`,
     );
   return {
-    /** Also true for a Job with the fact `isKept`, which retention treats like a latest run. */
+    /** The Job `j` is a latest run, or is flagged `isKept`, which retention treats the same way. */
     job: (j: string): string =>
       `((${j}.run like '%"isKept":true%') is true
         or ${j}.schedule_uid is not null and ${ofSchedule(j, hasRow(`k.job_id = ${j}.id`))})`,
 
-    /** Also true for a run that is still active, which may become the latest. */
+    /** The ledger row `l` is of a latest run, or of an active run, which may become the latest. */
     ledgerRow: (l: string): string =>
       ofSchedule(l, [
         `${jobStatus(l)} in ('pending', 'running')`,

@@ -60,7 +60,7 @@ export function listMethods(database: SqlDatabase) {
   } satisfies Partial<Store>;
 }
 
-/** How many due schedules are examined for each that may be returned. */
+/** `dueSchedules` examines this many times its limit, because it filters out some due schedules. */
 const EXAMINED_PER_DUE = 10;
 
 export function dueSchedulesReader(database: SqlDatabase): InternalStore["dueSchedules"] {
@@ -72,7 +72,10 @@ export function dueSchedulesReader(database: SqlDatabase): InternalStore["dueSch
 }
 
 export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
-  /** The ledger has a failure at once, but a success only when its Job is deleted. */
+  /**
+   * An SQL condition: the run in the ledger row `l` has succeeded. It also reads the Job, because
+   * the ledger records a failure at once, but a success only when the Job is deleted.
+   */
   const hasSucceeded = `coalesce(l.final_status, '') <> 'failed' and 'succeeded' = coalesce(
     (select j.status from ${table("jobs")} j where j.namespace = o.namespace and j.id = l.job_id),
     l.final_status)`;
@@ -83,8 +86,8 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       where s.deleted_at is null`,
 
     /**
-     * $1 is the latest wake time, $2 how many schedules are examined, and $3 the limit. A
-     * suspension is found with `like`, because a damaged state cannot be parsed as JSON.
+     * Lists up to $3 schedules that were due by $1, among the first $2 by wake time. Suspended ones
+     * are excluded with `like`, because a damaged state cannot be parsed as JSON.
      */
     dueSchedules: `select uid, namespace, name, declared_name as "declaredName", key, state,
         wake_at as "wakeAt", waits_for_run as "waitsForRun"
@@ -102,8 +105,9 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       ${INDEX_ORDER}`,
 
     /**
-     * $2 is 1 for successes and 0 for others, $3 the limit, and $4 how many are kept. PostgreSQL
-     * would rewrite a comparison with `false` so that it no longer matches `jobs_history`.
+     * Lists up to $3 finished runs of the schedule $1 beyond the newest $4, which are kept. $2 is 1
+     * for successes and 0 for the others. It is not a boolean, because PostgreSQL would rewrite a
+     * comparison with `false` into a form that does not match the index `jobs_history`.
      */
     listOldRuns: `select ${LISTED_COLUMNS}
       from ${table("jobs")} j
@@ -113,7 +117,11 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
       limit $3 offset $4
       ${INDEX_ORDER}`,
 
-    /** SQLite runs it for each row, so a flag lets only one row search a schedule's ledger. */
+    /**
+     * Lists the successful runs of the occurrences in $1, and of each schedule's latest successful
+     * occurrence after them. SQLite runs the statement once for each row of $1, so `isEarliest`
+     * lets only one row per schedule search the ledger for that latest success.
+     */
     listSuccesses: `with given as (
         select i."scheduleUid" as uid, i."namespace" as namespace, i."lastAt" as at,
           i."isEarliest" as is_earliest
@@ -157,8 +165,8 @@ export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
   };
 }
 
-// The next two statements omit the filters that are not given. With `$1 is null or …` instead, a
-// prepared statement could not use the filter's index.
+// `listSchedules` and `listRuns` omit the filters that are not given. With `$1 is null or …`
+// instead, a prepared statement could not use the filter's index.
 
 function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement {
   const state = filter.isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
@@ -180,7 +188,8 @@ function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement
 
 function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {
   const { after } = filter;
-  // An outage makes the statistics wrong, and a plan that trusts them sorts all that was missed.
+  // Force index order for recently missed runs. After an outage the statistics are wrong, and a
+  // plan that trusts them sorts every missed run.
   const isPinned = isRecentlyMissed(filter);
   const conditions = where(isPinned ? MISSED_AMONG_PASSED : partialIndexCondition(filter), [
     ["l.schedule_uid = ?", filter.scheduleUid],
@@ -190,7 +199,7 @@ function listRuns({ table }: SqlDialect, filter: RunFilter): Statement {
     ["l.outcome = ?", filter.outcome],
     ["l.last_at >= ?", filter.since],
     ["l.first_at <= ?", filter.until],
-    // Implied by the next condition, but this one can use an index.
+    // The row comparison below implies this condition, but only this one can use an index.
     ["l.last_at <= ?", after?.lastAt],
     [
       "(l.last_at, l.schedule_uid, l.origin) < (?, ?, ?)",
@@ -218,7 +227,10 @@ const TROUBLE: Readonly<Record<Trouble, string>> = {
   missed: "(l.outcome <> 'create' and l.reason in ('missed', 'deadline'))",
 };
 
-/** It does not match `ledger_trouble`, in which every failed run would have to be passed. */
+/**
+ * The condition for missed runs, spelled to use the index `ledger_passed`. `|| ''` rules out
+ * `ledger_trouble`, where the scan would have to skip every failed run.
+ */
 const MISSED_AMONG_PASSED = "l.outcome <> 'create' and l.reason || '' in ('missed', 'deadline')";
 
 /** Whether the filter asks for the first page of the missed runs of all schedules. */
@@ -227,7 +239,10 @@ const isRecentlyMissed = ({ only, since, after, ...of }: RunFilter): boolean =>
   since !== undefined &&
   (after ?? of.scheduleUid ?? of.namespace ?? of.schedule) === undefined;
 
-/** `ledger_trouble` and `ledger_passed` are used only by a query that repeats their predicate. */
+/**
+ * The condition that lets a filter use the partial index `ledger_trouble` or `ledger_passed`. A
+ * query must repeat an index's predicate to use it.
+ */
 function partialIndexCondition({ only, outcome = "create" }: RunFilter): string {
   if (only === undefined) return outcome === "create" ? "true" : "l.outcome <> 'create'";
   const wanted = only.map((kind) => TROUBLE[kind]).join(" or ");

@@ -38,7 +38,8 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
       if (driver.requests === undefined) return sendBy(sql.send);
       if (driver.requests.isConversion(transaction)) return sendBy(sql.sendAccepted);
       const result = await sendBy(sql.sendBehindRequests);
-      // The obstacle may have been a request, which is converted now.
+      // "full" can also mean that an unconverted SQL call for this Job blocked the insert. That
+      // call has been converted by now, so try again.
       return result.status === "full" ? sendBy(sql.send) : result;
     },
     async unread(job, awaitsRequests) {
@@ -71,18 +72,27 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
   };
 }
 
-/** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
+/**
+ * The statements for the messages that are sent to Jobs. $1 and $2 are the namespace and id of a
+ * Job, unless $1 is the batch of rows `i`.
+ */
 function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) {
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
-  /** 1 if this message was sent at or after the deadline whose entry has the name $4. */
+  /**
+   * SQL that yields 1 if the message was sent at or after the deadline for receiving it. That
+   * deadline is stored in the `job_data` entry named $4.
+   */
   const late = (message: string): string => `(select 1 from ${data} d
     where d.namespace = $1 and d.id = $2 and d.created_at = ${message}.created_at
       and d.kind = 'outcome' and d.name = $4 and d.at <= ${message}.at)`;
   const hasRequests = (namespace: string, id: string): string =>
     requests?.hasRequests(namespace, id) ?? "false";
-  /** $3 is the entry's name, $5 its value and $6 its time. It does not lock the Job. */
+  /**
+   * Builds the insert of a message, which applies only if the Job meets `condition`. $3 is the
+   * entry's name, $5 its value and $6 its time. It does not lock the Job.
+   */
   const sendIf = (condition: string): string => `insert into ${data} (
       namespace, id, created_at, kind, name, value, at)
     select namespace, id, created_at, 'message', $3, $5, $6 from ${jobs} j
@@ -97,7 +107,10 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
 
     sendBehindRequests: sendIf(`${hasRoom} and not ${hasRequests("$1", "$2")}`),
 
-    /** The call in SQL has checked the Job's status and its mailbox. */
+    /**
+     * Inserts the message of a `mesh.send` call in SQL. That call has already checked the Job's
+     * status and the room in its mailbox.
+     */
     sendAccepted: sendIf("true"),
 
     whyNotSent: `select j.id, status, (select 1 from ${messages} and m.name = $3) as earlier,
@@ -105,20 +118,29 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
         ${hasRequests("$1", "$2")} as is_requested
       from (select 1) one left join ${jobs} j on namespace = $1 and id = $2`,
 
-    /** A row without a name stands for the messages that are still requests. */
+    /**
+     * Lists a Job's unread messages. An extra row with a null name signals that unconverted SQL
+     * calls for the Job exist.
+     */
     unread: `select name, at, ${seq}, false as is_requested from ${data}
       where namespace = $1 and id = $2 and created_at = $3 and kind = 'message' and value <> ''
       ${requests ? `union all select null, null, null, true where ${hasRequests("$1", "$2")}` : ""}
       order by ${seq}`,
 
-    /** The order keeps the planner on the primary key. */
+    /**
+     * Loads the Jobs in $1, and whether each has an unread message. `order by m.name` keeps the
+     * planner on the primary key.
+     */
     load: `select ${JOB_COLUMNS}, j.has_waits,
         (select 1 from ${messages} and m.value <> '' order by m.name limit 1) as unread,
         ${hasRequests('i."namespace"', 'i."id"')} as is_requested
       from ${rows(JOB_KEY)} i
       left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
-    /** $1 is the most Jobs. A Job without an unread message has one row, without a name. */
+    /**
+     * Lists the unread messages of up to $1 Jobs that have a notice, a sign that their wait may be
+     * over. A Job without an unread message has one row, with a null name.
+     */
     noticed: `select j.namespace, j.id, m.name, m.at
       from (select distinct namespace, id from ${table("notices")} limit $1) n
       join ${jobs} j on j.namespace = n.namespace and j.id = n.id
@@ -134,7 +156,10 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
         ${rowLock("for no key update of j skip locked")})
       returning namespace, id`,
 
-    /** $3 is the Job's creation time, $4 the name and $5 the time. */
+    /**
+     * Inserts an empty `outcome` entry named $4 at the time $5, as a flag on the Job created at $3.
+     * Returns no row if the entry exists, or the Job does not.
+     */
     addMark: `insert into ${data} (namespace, id, created_at, kind, name, value, at)
       select namespace, id, created_at, 'outcome', $4, '{}', $5 from ${jobs}
       where namespace = $1 and id = $2 and created_at + 0 = $3

@@ -23,7 +23,7 @@ import {
 } from "./large-jobs.ts";
 import { where } from "./lists.ts";
 
-/** No index covers a search, so one scan reads the text of at most this many Jobs. */
+/** The most Jobs that one scan of a text search reads, because no index covers such a search. */
 const SEARCHED_JOBS = 20_000;
 
 export function sqlManage(database: SqlDatabase): ManageStore {
@@ -52,7 +52,8 @@ export function sqlManage(database: SqlDatabase): ManageStore {
       const end = row as JobPosition | undefined;
       let records: readonly JobRecord[] = [];
       let { after } = query;
-      // Repeats only to replace large Jobs that have left the list while it was read.
+      // The loop repeats only to refill the page, when large Jobs were dropped from it because they
+      // changed or were deleted during the read.
       for (;;) {
         const limit = query.limit - records.length;
         const rows = await run(...listJobs(source, { ...query, after, limit }, end));
@@ -68,7 +69,7 @@ export function sqlManage(database: SqlDatabase): ManageStore {
   };
 }
 
-/** The table or subquery that a scan reads, and how. */
+/** The table or subquery that a scan reads, with the dialect in which to query it. */
 interface Source extends SqlDialect {
   readonly jobs: string;
 }
@@ -79,7 +80,10 @@ interface Page {
   readonly end?: JobPosition | undefined;
 }
 
-/** A partial index serves only a statement that repeats its predicate. */
+/**
+ * The predicate of the partial index that fits the scan. A statement must repeat the predicate to
+ * use the index.
+ */
 const indexPredicate = ({ listing }: Source, { groupKey, status }: FilterScan): string =>
   groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
 
@@ -90,7 +94,8 @@ const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undef
 export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   const { namespace, only, since, after, except = [], omitsAttempts, limit } = filter;
   const jobs = dialect.table("jobs");
-  // Each part has an index, and the limit keeps planners from reading by creation time instead.
+  // Each half of the union has its own index. The huge limit keeps planners from flattening the
+  // subquery and scanning by creation time instead.
   const claimed = `(select * from ${jobs} where lease_expires_at is not null
         union all select * from ${jobs} where remote_state is not null limit 1000000000)`;
   const query = where(only === "failed" ? "j.status = 'failed'" : "true", [
@@ -148,7 +153,10 @@ function endOfSearch(source: Source, query: FilterScan): Statement {
   return selectInOrder(source, { ...query, hint: undefined, limit: 1 }, page);
 }
 
-/** Reads an index by creation time, and sorts only the Jobs that it returns, with their ties. */
+/**
+ * Builds the query for a page of Jobs by creation time. It reads an index, and sorts only the page
+ * and the Jobs that tie with it.
+ */
 function selectInOrder(
   source: Source,
   query: FilterScan,
@@ -168,7 +176,10 @@ function selectInOrder(
   return [statement, [...values, query.limit]];
 }
 
-/** Reads all that match. The order and the limit keep planners on the index `jobs_children`. */
+/**
+ * Builds the query for all children of a parent that match. The order and the huge limit only keep
+ * planners on the index `jobs_children`.
+ */
 function selectChildren(
   source: Source,
   query: FilterScan,
@@ -193,7 +204,7 @@ function conditionsOf(source: Source, query: FilterScan, end: JobPosition | unde
     : `octet_length(spec) > ${DEFAULT_INPUT_BYTES}`;
   const isDue = "coalesce(due_at <= ? and worker is null, false)";
   return where(parent ? "true" : indexPredicate(source, query), [
-    // This comes first, because a source may repeat it with $1.
+    // This condition must come first, because the subquery in `source.jobs` may read `works` as $1.
     [
       `work ${source.among(`select value from ${source.jsonValues("?")}`)}`,
       works && JSON.stringify(works),
@@ -206,12 +217,12 @@ function conditionsOf(source: Source, query: FilterScan, end: JobPosition | unde
     ["work = ?", query.work],
     ["status = ?", query.status],
     ["group_key = ?", query.groupKey],
-    // SQLite seeks by only one bound on each side.
+    // Merge the filter and the cursor into one bound per side, because SQLite seeks by only one.
     ["created_at >= ?", tightest(Math.max, query.createdSince, oldest?.createdAt)],
     ["created_at <= ?", tightest(Math.min, query.createdUntil, newest?.createdAt)],
     [`${position} ${later} (?, ?, ?)`, after?.createdAt, after?.id, after?.namespace],
     [`${position} ${earlier}= (?, ?, ?)`, end?.createdAt, end?.id, end?.namespace],
-    // Large Jobs are left to the caller, whose read is bounded in bytes.
+    // Large Jobs pass the text search unread. The caller searches them, in reads of bounded size.
     [
       `case when ${isUnsearched} then true
         else ${source.strpos}(lower(${text}), ?) > 0 end`,

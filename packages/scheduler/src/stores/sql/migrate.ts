@@ -1,5 +1,6 @@
-// The migration runner. It performs no I/O itself: it yields statements to a driver, because a
-// caller's SQLite transaction must be migrated synchronously and PostgreSQL cannot be.
+// The migration runner. It performs no I/O itself, and yields statements to a driver instead,
+// because a caller's SQLite transaction must be migrated synchronously and PostgreSQL
+// asynchronously.
 
 import { StoreError } from "../../model/errors.ts";
 import type { Row } from "../database.ts";
@@ -25,7 +26,7 @@ export type Script<T> = Generator<string, T, readonly Row[]>;
 /** A set of tables and their migrations, in one kind of database. */
 export interface MigrationTarget {
   readonly latestStep: number;
-  /** The error for tables that are beyond `latestStep`. */
+  /** The error text for tables that a newer release has migrated beyond `latestStep`. */
   readonly newer: { readonly reason: string; readonly help: string };
   /** Returns the step up to which all migrations are applied; 0 in an empty database. */
   readStep(): Script<number>;

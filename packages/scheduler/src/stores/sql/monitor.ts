@@ -27,7 +27,7 @@ const ROLLUP: Columns = [
 
 const RETRY_WINDOW: Columns = [...WORK, ["window", "window", "int"]];
 
-/** The sample is this many pages, or runs of ten rows. */
+/** The size of the sample of queued Jobs, in pages on PostgreSQL and runs of ten rows on SQLite. */
 const SAMPLE_BLOCKS = 1_000;
 
 type CountRow = TimedQueuedCount & { readonly failed: number };
@@ -60,7 +60,8 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
       const read = (text: string, names: Iterable<string>) =>
         count(text, [{ columns: WORK, items: Array.from(names, (work) => ({ work })) }, at, limit]);
       const rows = await read(sql.countQueued, works);
-      // The census needs the due Jobs first, and no index has that order across lanes.
+      // The read stops at `limit` Jobs per handler, and no index puts due Jobs first across lanes.
+      // So count the due Jobs again for the handlers where the limit may have cut some off.
       const stored = rows.filter(({ requested }) => requested === undefined);
       const truncated = handlersWithUnreadDue(stored, limit);
       if (truncated.size === 0) return rows;
@@ -88,7 +89,8 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
         : select<Rollup>(run, sql.listOfHandler, [stepMs, since, until, work]),
     addRollups: (added, merge, kept) =>
       database.transact(async (send) => {
-        // Row locks cannot order two writers of a row that does not exist yet.
+        // Serialize writers with an advisory lock, because a row that does not exist yet cannot be
+        // locked.
         const { lockName, table } = database;
         if (lockName) await send(`${lockName} ${INDEX_ORDER}`, [table("rollups")]);
         const rows = await select<Rollup>(send, sql.load, [{ columns: ROLLUP, items: added }]);
@@ -109,7 +111,10 @@ export function refusedJobsReader(database: SqlDatabase): InternalStore["listRef
   return (items) => select<RefusedJob>(run, listRefused, [{ columns: RETRY_WINDOW, items }, now()]);
 }
 
-/** The handlers whose read reached the limit with other Jobs, which may hide due ones. */
+/**
+ * The handlers whose count reached `limit` and includes Jobs that are not due. Some of their due
+ * Jobs may not have been counted.
+ */
 function handlersWithUnreadDue(rows: readonly QueuedCount[], limit: number): ReadonlySet<string> {
   const works = new Set<string>();
   for (const [work, own] of groupBy(rows, ({ work }) => work)) {
@@ -119,7 +124,7 @@ function handlersWithUnreadDue(rows: readonly QueuedCount[], limit: number): Rea
   return works;
 }
 
-/** Up to $3 of each handler's Jobs that are due at $2. */
+/** Builds the query for up to $3 Jobs that are due at $2, for each handler in $1. */
 function dueJobs(dialect: SqlDialect, columns: string): string {
   const { table, forEachRow, indexedBy } = dialect;
   const lanes = ["fifo", "sorted", "delayed"].map(
@@ -156,7 +161,10 @@ function rollupStatements({ table, rows }: SqlDialect) {
   };
 }
 
-/** All read a window of the index `jobs_requeued` on either side of the time $2. */
+/**
+ * The statements on Jobs that are queued again after a failure or snooze. Each reads only a window
+ * of the index `jobs_requeued`: a number of Jobs due just before $2 (now), and just after.
+ */
 function retryStatements({ table, forEachRow, indexedBy, address, seq, census }: SqlDialect) {
   const jobs = table("jobs");
   const near = (window: string, columns: string): string => {
@@ -169,14 +177,17 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
   };
   const isRetrying = `case when ${census.isSnoozed} then false else ${census.isRetry} end`;
   return {
-    /** $3 is the window. */
+    /** Counts the requeued Jobs of each handler in $1, up to $3 on each side of now. */
     countRequeued: `select counted.* from ${forEachRow(
       WORK,
       `select i."work" as work, count(*) as count from ${near("$3", "due_at")}`,
     )} counted
       ${INDEX_ORDER}`,
 
-    /** $3 is the limit of each handler. The inner one keeps planners from dropping the order. */
+    /**
+     * Lists an even sample of up to $3 retrying Jobs for each handler in $1. The inner limit keeps
+     * planners from dropping the shuffled order.
+     */
     listRetries: `select ${LISTED_COLUMNS}
       from ${forEachRow(
         RETRY_WINDOW,
@@ -200,7 +211,10 @@ function retryStatements({ table, forEachRow, indexedBy, address, seq, census }:
   };
 }
 
-/** `queuedStateOf` and `dueSince` in SQL, with the handler and group of the Job `c`. $2 is now. */
+/**
+ * The select list that classifies the pending Job `c` at the time $2: its handler, its group, and
+ * the SQL equivalents of `queuedStateOf` and `dueSince`.
+ */
 function queuedColumns(dialect: SqlDialect): string {
   const { isSnoozed, isRetry, notBefore } = dialect.census;
   return `c.work, c.group_key as "groupKey", case
@@ -226,7 +240,10 @@ function queuedColumns(dialect: SqlDialect): string {
     end as since`;
 }
 
-/** Edges to Jobs that have succeeded are deleted, so a failed one is soon among the first few. */
+/**
+ * Builds the query for a failed dependency of the Job `c`. It reads only three edges: those to
+ * succeeded Jobs are deleted, so a failed dependency is soon among the first.
+ */
 const failedDependencyOf = ({ table }: SqlDialect): string => `select 1
   from (select e.namespace, e.after_id, e.state from ${table("dependencies")} e
     where e.namespace = c.namespace and e.id = c.id
@@ -244,8 +261,9 @@ const counted = (
   ${INDEX_ORDER}`;
 
 /**
- * Adds the requests from SQL for the handlers in $1. One statement counts both, because a worker
- * may be converting them. Their `groupKey` is a JSON array for `requestedGroupKey`.
+ * Extends the query `counts` with the unconverted calls of `mesh.enqueue` (requests) for the
+ * handlers in $1. One statement counts both Jobs and requests, because a worker may be converting
+ * them. The `groupKey` of a request is a JSON array, which `requestedGroupKey` decodes.
  */
 function withRequested({ requests, rows }: SqlDialect, counts: string): string {
   if (requests === undefined) return counts;

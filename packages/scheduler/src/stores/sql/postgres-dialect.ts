@@ -5,15 +5,24 @@ import type { CensusSql, Listing, OutcomeHold, RequestSql, SqlDialect } from "./
 import { JOB_INSERT, WORK } from "./job-rows.ts";
 import { where } from "./lists.ts";
 
-/** Raise this with any change of a routine. A test compares it with a hash of their text. */
+/**
+ * The version of the SQL functions and triggers in `postgres/routines`. Raise it with any change to
+ * them; a test compares it with a hash of their text.
+ */
 export const ROUTINES_VERSION = 11;
 
-/** The installed name of a type, or of a function that is not a trigger's. */
+/**
+ * The name under which a routine's type or function is installed. Trigger functions have no version
+ * in their names.
+ */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
 
-/** Ends a `where` clause. In a caller's transaction, the test for the mark takes its place. */
+/**
+ * A placeholder at the end of a `where` clause. In a caller's transaction, it is replaced by a
+ * condition that holds only while that transaction is still open: see postgres/transaction.ts.
+ */
 export const GUARD = "/* guard */";
-/** Precedes the query of a statement that has a `with` clause. */
+/** Marks where the `with` clause of a statement ends and its main query begins. */
 export const MAIN_QUERY = "/* main query */";
 
 /** Planner settings under which a statement reads the one index that fits it: see `INDEX_ORDER`. */
@@ -28,7 +37,10 @@ export const PINNED_PLAN: Readonly<Record<string, string>> = {
   plan_cache_mode: "force_generic_plan",
 };
 
-/** The fields of a new Job, and whether an earlier request for its id or key goes first. */
+/**
+ * The columns of a new Job. `yields` skips the insert if an unconverted SQL call already has the
+ * Job's id or unique key.
+ */
 const NEW_JOB: Columns = [...JOB_INSERT, ["yields", "yields", "boolean"]];
 
 export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
@@ -62,7 +74,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
     requests,
     rowLock: (clause) => clause,
-    // Trying a lock is a write, which a row that was never locked does not need.
+    // Test `xmax` first: trying the lock writes to the row, and a row with `xmax` 0 is not locked.
     isUnlocked: (namespace, id) => `coalesce((select seen.xmax = '0' or (select true
         from ${jobs} tried where tried.namespace = seen.namespace and tried.id = seen.id
         for share skip locked) is not null
@@ -91,17 +103,19 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
 }
 
 /**
- * `xmax` has the low 32 bits of the transaction that last locked the row, which are completed from
- * a recent id. Trying the lock instead would need write access, and make claims skip the row.
- * `pg_xact_status` fails for a future id, which the `xmax` of several lockers can resemble.
+ * An SQL condition: an open transaction has locked the row `c`. `xmax` has the low 32 bits of the
+ * last locker's transaction id, and a recent id supplies the high bits. The age check is needed
+ * because `pg_xact_status` fails for a future id, which the `xmax` of several lockers can resemble.
+ * Trying the lock instead would need write access, and would make claims skip the row.
  */
 const IS_ROW_LOCKED = `(select case when age(c.xmax) between 1 and least(id, 1 << 30) then
     pg_xact_status((id - (id - c.xmax::text::bigint)::bit(32)::int)::text::xid8) = 'in progress' end
   from (select pg_snapshot_xmax(pg_current_snapshot())::text::bigint as id) recent)`;
 
 /**
- * `jsonb` rejects a document with the escape of a NUL or a lone surrogate. So escaped
- * backslashes become Unicode escapes too, and all of those pass through as plain text.
+ * Extracts the Job's reason and its last attempt's message from `j.history`. `jsonb` rejects the
+ * escapes of NUL and of lone surrogates. So escaped backslashes are respelled as Unicode escapes,
+ * and all Unicode escapes are passed through the parser as plain text.
  */
 const LAST_FAILURE = `(select replace(
     jsonb_build_array(state #> '{job,reason}', state #> '{tasks,-1,message}')::text,
@@ -118,15 +132,18 @@ function rows(columns: Columns): string {
 }
 
 /**
- * A condition that is always true of a string, but that the planner expects few rows to meet. It
- * then looks up each row in an index. Otherwise it might scan a small table, and keep that plan
- * while the table grows.
+ * A condition that is true of every string, but that the planner expects few rows to meet. The
+ * planner then looks up each row of a batch in an index. Otherwise it might scan a small table, and
+ * keep that plan while the table grows.
  */
 const fewRows = (column: string): string => `${column} = ${column} || ''`;
 
-/** Up to this many waiting Jobs are cheap to sort. */
+/** Up to this many unfinished Jobs, a list reads them all and sorts them, which is cheap. */
 const SHORT_QUEUE = 10_000;
-/** Up to this many are sorted for a filter by queue or due time, which may match few of them. */
+/**
+ * The higher bound that replaces `SHORT_QUEUE` for a list filtered by queue or due time. Such a
+ * filter may match few Jobs, so a scan by creation time would be long.
+ */
 const SORTED_QUEUE = 100_000;
 /** A condition for `FilterScan.works`, as a JSON array in $1. */
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
@@ -138,7 +155,10 @@ const QUEUED = "due_at is not null and worker is null";
 const isUnfinished = (status: string | undefined): boolean =>
   status === "pending" || status === "running";
 
-/** The Jobs in these partial indexes. The offset keeps outer conditions from choosing others. */
+/**
+ * A subquery for the Jobs in the partial indexes with these predicates. `offset 0` keeps the
+ * planner from using outer conditions to choose other indexes.
+ */
 function inIndexes(jobs: string, predicates: readonly string[], columns = "*"): string {
   const parts = predicates.map((predicate) => `select ${columns} from ${jobs} where ${predicate}`);
   return `(${parts.join(" union all ")} offset 0)`;
@@ -148,8 +168,10 @@ function inIndexes(jobs: string, predicates: readonly string[], columns = "*"): 
 export const COUNTED_STATUS = "case status when 'running' then 'pending' else status end";
 
 /**
- * Triggers maintain `stored`, where pending and running Jobs share one sum. Few of them run, so the
- * indexes of claimed Jobs count those. Rows of an earlier release can have the status `running`.
+ * A subquery for the Job counts by namespace, handler and status. Triggers maintain the table
+ * `stored`, which counts running Jobs as pending. Running Jobs are few, so they are counted in the
+ * indexes of claimed Jobs and subtracted from the pending ones. Rows that an earlier release wrote
+ * to `stored` can have the status `running`.
  */
 const countsOf = (jobs: string, stored: string): string => `(
     select namespace, work, ${COUNTED_STATUS} as status, count from ${stored}
@@ -161,7 +183,10 @@ const countsOf = (jobs: string, stored: string): string => `(
 
 function listing(jobs: string, stored: string): Listing {
   const counts = countsOf(jobs, stored);
-  /** Only succeeded Jobs have no partial index, so a queue without any is read from the others. */
+  /**
+   * A subquery that reads a queue's Jobs from partial indexes. Undefined if the queue is large, or
+   * has succeeded Jobs, which are in no partial index.
+   */
   const findQueueSource = async (run: Run, works: readonly string[]) => {
     const text = `select ${COUNTED_STATUS} as status, sum(count) as count from ${stored}
       where ${OF_WORKS} group by 1 having sum(count) > 0 ${INDEX_ORDER}`;
@@ -186,7 +211,8 @@ function listing(jobs: string, stored: string): Listing {
     statusPredicate: (status) =>
       status === "failed" || status === "cancelled" ? `status = '${status}'` : "true",
 
-    // A scan would read a whole index to find that a handler or namespace has no such Job.
+    // Check `job_counts` first, because a scan would read a whole index to learn that a handler or
+    // namespace has no matching Job.
     async isKnownEmpty(run, { works, work, namespace, status, after }) {
       if (after !== undefined || (works ?? work ?? namespace) === undefined) return false;
       const { text, values } = where("true", [
@@ -201,8 +227,9 @@ function listing(jobs: string, stored: string): Listing {
       return Number(row?.total) === 0;
     },
 
-    // Until a vacuum, `jobs_newest` has a dead pending entry for each finished Job, and checking
-    // one reads the table. Workers keep their own indexes clean, so a short queue is read there.
+    // Read a short queue from the partial indexes of unfinished Jobs, which workers keep clean.
+    // Until a vacuum, `jobs_newest` has a dead `pending` entry for each finished Job, and checking
+    // each entry reads the table.
     async findSource(run, { status, works, due, groupKey }) {
       if (works && (status ?? groupKey) === undefined) return findQueueSource(run, works);
       if (!isUnfinished(status)) return undefined;
@@ -220,7 +247,10 @@ function listing(jobs: string, stored: string): Listing {
   };
 }
 
-/** No index has the blocked Jobs by handler, so all handlers share one bound. */
+/**
+ * The most blocked Jobs (pending without a due time) that a count reads. No index has them by
+ * handler, so all handlers share this bound.
+ */
 const MAX_BLOCKED = 20_000;
 
 function census(jobs: string): CensusSql {
@@ -250,14 +280,17 @@ function census(jobs: string): CensusSql {
 }
 
 /**
- * A frozen row keeps its transaction id, whose age can wrap around to a negative number. A row of a
- * newer transaction has a negative age too, but far fewer transactions begin during one statement.
+ * A transaction id whose `age` is below this has wrapped around, and belongs to an old, frozen row.
+ * A row written after the statement began also has a negative age, but far fewer transactions than
+ * this begin during one statement.
  */
 const WRAPPED_AGE = -10_000_000;
 
 /**
- * A hold is a shared advisory lock whose second key is the oldest transaction id that its snapshot
- * may not see. A Job that ends unseen by it is written under that id or a later one.
+ * Builds the SQL for holds, with which an open transaction keeps retention from deleting the Jobs
+ * that end meanwhile. A hold is a shared advisory lock whose second key is the `xmin` of the
+ * holder's snapshot. Any Job whose end that snapshot cannot see was written under that transaction
+ * id or a later one.
  */
 export function outcomeHoldOf(jobs: string): OutcomeHold {
   const table = `'${jobs}'::text::regclass::oid`;

@@ -1,13 +1,15 @@
-// A Job from SQL exists from its commit on. So each statement that looks Jobs up by id or unique
-// key also reports whether it has seen a request for them, and runs through `readConverted`.
+// A call of `mesh.enqueue` in SQL stores only a request, but its Job must appear to exist from the
+// commit on. So each statement that looks up Jobs by id or unique key also reports matching
+// requests, and runs through `readConverted`, which converts them to Jobs.
 
 import { isStoreError } from "../../model/errors.ts";
 import type { Row } from "../database.ts";
 import type { JobDriver, Lookup } from "./dialect.ts";
 
 /**
- * Returns the rows of `read`. If one has `is_requested`, it converts the requests and reads again.
- * A row with a null `id` only carries that flag, and is left out.
+ * Returns the rows of `read`. If a row has `is_requested`, an unconverted SQL call matches the
+ * lookup, so this converts it and reads again. A row with a null `id` only carries that flag, and
+ * is omitted.
  */
 export async function readConverted(
   { requests }: Pick<JobDriver, "requests">,
@@ -20,7 +22,8 @@ export async function readConverted(
     try {
       if (await requests.convertFor(lookup)) rows = await read();
     } catch (error) {
-      // A connection that cannot write still reads a stored Job, without its newest messages.
+      // A read-only connection cannot convert requests. It can still return the stored Jobs,
+      // without their newest messages.
       const isReadOnly =
         isStoreError(error) && ["permissionDenied", "notWritable"].includes(error.code);
       if (!isReadOnly || requested.some(({ id }) => id === null)) throw error;

@@ -7,7 +7,10 @@ import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
 import { latestRunConditions } from "./latest-runs.ts";
 
-/** The size of a page that is left to the caller as a whole. */
+/**
+ * The most expired Jobs that `deleteExpired` returns for its caller to delete, when the database's
+ * own bulk deletion cannot be used.
+ */
 const UNDECIDED = 200;
 
 /** The store calls that find deadlines and expiries, and apply retention settings. */
@@ -25,7 +28,8 @@ export function retentionMethods(
     nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
     async deleteExpired(this: Store | undefined, query) {
       const at = now() - (query.lagMs ?? 0);
-      // A wrapper with its own `saveJobs` must see every deletion, and may pass no `this`.
+      // Delete in bulk only if `saveJobs` is this store's own. A wrapper that replaces it must see
+      // every deletion, and a wrapper may also call this method without `this`.
       const page = this?.saveJobs === saveJobs ? await deletePage(query, at) : undefined;
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
@@ -54,7 +58,7 @@ function retentionStatements({
   const schedules = table("schedules");
   const isFree = isUnlocked("j.namespace", "j.id");
   return {
-    /** $1 is now, $2 the limit. */
+    /** Each lists up to $2 Jobs whose deadline or expiry (`wake_at`) has come by the time $1. */
     waking: {
       all: `select ${LISTED_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
 
@@ -84,7 +88,10 @@ function retentionStatements({
         limit 1 ${INDEX_ORDER}`,
     },
 
-    /** $1 is the retention, $2 the limit. A removed schedule is deleted when it next wakes. */
+    /**
+     * Brings the wake time of up to $2 removed schedules down to the end of the retention $1. A
+     * removed schedule is deleted when it next wakes.
+     */
     expireRemovedSchedules: `update ${schedules}
       set wake_at = deleted_at + $1
       where uid in (select uid from ${schedules}
@@ -94,7 +101,7 @@ function retentionStatements({
   };
 }
 
-/** $1 is the cutoff, $2 the limit. */
+/** The statements that delete up to $2 rows of schedule history that are older than $1. */
 function pruneStatements(dialect: SqlDialect, keepsLatest: boolean) {
   const { table, skipLocked } = dialect;
   const [ledger, decisions] = [table("ledger"), table("decisions")];
@@ -110,7 +117,10 @@ function pruneStatements(dialect: SqlDialect, keepsLatest: boolean) {
         limit $2${skipLocked})
       returning 1`,
 
-    /** Evidence has no index by time: the subquery finds the schedules that have old rows. */
+    /**
+     * Deletes old evidence of decisions. That table has no index by time alone, so the subquery
+     * first finds the schedules that have old rows.
+     */
     evidence: `delete from ${decisions}
       where (schedule_uid, at) in (
         select d.schedule_uid, d.at

@@ -50,7 +50,10 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
   const schedules = table("schedules");
   const ledger = table("ledger");
   const pauses = table("pauses");
-  /** $1 is now. `isAhead` says that the ledger has rows after the checkpoint, or after now. */
+  /**
+   * Selects schedules. `isAhead` is true if a schedule has ledger rows later than its checkpoint,
+   * or later than now ($1).
+   */
   const selectSchedules = `select ${SCHEDULE_FIELDS},
       (select max(l.last_at) from ${ledger} l where l.schedule_uid = s.uid)
         > case when s.base_at < $1 then s.base_at else $1 end as "isAhead"
@@ -62,16 +65,21 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
 
     lockSchedule: `${getSchedule}${locked}`,
 
-    /** Excludes decisions and other edits, but not `for key share`: a caller may hold it long. */
+    /**
+     * Locks a schedule in a caller's transaction, which may stay open for long. The lock blocks
+     * decisions and other edits, but not the `for key share` that the end of a run takes.
+     */
     lockScheduleForCaller: `${getSchedule} ${rowLock("for no key update")}`,
 
-    /** $1 is now. */
+    /** Locks up to $2 schedules that are due at $1, or none while all schedules are paused. */
     lockDueSchedules: `${selectSchedules}
       where wake_at <= $1 and not exists (select 1 from ${pauses} where until_at > $1)
       order by wake_at
       limit $2${skipLocked}`,
 
-    /** No schedule wakes before the end of a pause. */
+    /**
+     * Finds the next wake time of any schedule, but no earlier than the end of the global pause.
+     */
     getNextWake: `select case when w.at < p.at then p.at else w.at end as at
       from (select min(wake_at) as at from ${schedules} where wake_at is not null) w,
         (select coalesce(max(until_at), 0) as at from ${pauses}) p`,
@@ -92,8 +100,8 @@ function writeStatements({ table, rows }: SqlDialect) {
   const schedules = table("schedules");
   return {
     /**
-     * A unique violation would abort the transaction, which may be the caller's.
-     * SQLite cannot parse `on conflict` after a select that has no `where`.
+     * Inserts schedules, and skips duplicates, because a unique violation would abort the
+     * transaction, which may be the caller's. SQLite needs `where true` to parse `on conflict`.
      */
     insertSchedule: `insert into ${schedules} (uid, namespace, name, state, template, base_at,
         wake_at, waits_for_run, runs, problem, deleted_at, declared_name, key, owner)
@@ -119,7 +127,7 @@ function writeStatements({ table, rows }: SqlDialect) {
       from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i
       where s.uid = i."uid"`,
 
-    /** A decision never changes the template, which may be large. */
+    /** Stores what a decision has changed. It omits the template, which may be large. */
     updateDecidedSchedules: `update ${schedules} as s
       set state = i."state",
         base_at = i."baseAt",
@@ -135,7 +143,7 @@ function writeStatements({ table, rows }: SqlDialect) {
   };
 }
 
-/** The ledger of runs, and the evidence of decisions. */
+/** The statements on the ledger of runs and on the evidence of decisions. */
 function historyStatements({ table, rows }: SqlDialect) {
   const ledger = table("ledger");
   const decisions = table("decisions");
@@ -162,7 +170,7 @@ function historyStatements({ table, rows }: SqlDialect) {
         final_status = excluded.final_status,
         final_exit_code = excluded.final_exit_code`,
 
-    /** Decisions of the same millisecond share a row, one per line. */
+    /** Stores the evidence of decisions. Those of one millisecond share a row, one on each line. */
     appendEvidence: `insert into ${decisions} as d (schedule_uid, at, evidence)
       select i."scheduleUid", i."at", i."text"
       from ${rows(EVIDENCE)} i where true

@@ -48,14 +48,16 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         if (due.length === 0) return 0;
         const all = await loadFacts(database, send, sql, due);
         const ofAll = decide(all);
-        // A schedule that must change a locked run stays due, and the others are decided.
+        // Skip each schedule whose decision would write a run that another transaction has locked.
+        // It stays due, and the other schedules are decided without waiting.
         const blocked = await withLockedRuns(send, sql, ofAll);
         const facts = all.filter(({ record }) => !blocked.has(record.uid));
         if (facts.length === 0) return 0;
         const first = blocked.size === 0 ? ofAll : decide(facts);
         const withConflicts = withNames(facts, await conflictingKeys(send, sql, first));
         const changes = withConflicts === undefined ? first : decide(withConflicts);
-        // Finding the latest runs would slow every decision, so `pruneHistory` does that alone.
+        // If the latest runs must be kept, leave the cleanup to `pruneHistory`, because finding
+        // them would slow every decision.
         const cleanup = keepsLatestRuns(keep)
           ? []
           : deleteExpiredHistory(sql, changes, now(), keep);
@@ -76,7 +78,8 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         );
       }
       const send = database.within(transaction);
-      // A lock lasts until the caller commits, so an edit that changes nothing takes none.
+      // Try the edit without a lock first. A lock lasts until the caller commits, so an edit that
+      // changes nothing should take none.
       const preview = edit(
         await loadSchedule(database, send, sql, { key, query: sql.getSchedule }),
       );
@@ -93,7 +96,10 @@ interface Lookup {
   readonly query: string;
 }
 
-/** A third attempt is needed only if others create and remove the schedule in between. */
+/**
+ * How often an edit is tried while it races with the creation of its schedule. More than two
+ * attempts are needed only if others create and remove the schedule in between.
+ */
 const EDIT_ATTEMPTS = 5;
 
 /** The store call that edits many schedules in one transaction. */
@@ -102,14 +108,16 @@ export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSched
   return {
     async editSchedules({ namespace, owner, names }, edit) {
       const values = [JSON.stringify(names), namespace, owner];
-      // Even a row lock is a write, so an edit that changes nothing takes none.
+      // Try the edit without locks first. A row lock is a write, so an edit that changes nothing
+      // should take none.
       const unlocked = await database.run(sql.listNamedOrOwned, values);
       const records = unlocked.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
       const preview = edit(records.map((record) => ({ record, runs: [], ahead: [] })));
       if (preview.changes.length === 0) return preview.answer;
 
       return database.transact(async (run) => {
-        // Row locks cannot order two edits that only insert, which would leave both lists.
+        // Serialize the edits of a namespace. Two edits that only insert share no row lock, so the
+        // schedules of both would remain.
         const { lockName, table } = database;
         if (lockName) await run(lockName, [`${table("schedules")}/${namespace}`]);
         const rows: Row[] = [];
@@ -157,7 +165,10 @@ export function pauseMethods(database: SqlDatabase) {
   } satisfies Partial<Store>;
 }
 
-/** Stores an edit. If another transaction creates the schedule first, edits that one instead. */
+/**
+ * Locks a schedule and stores an edit of it. If another transaction creates the schedule first, the
+ * edit is applied to that schedule instead.
+ */
 async function editLocked<T>(
   database: SqlDatabase,
   run: Run,
@@ -174,7 +185,7 @@ async function editLocked<T>(
       ]);
       if (inserted.length === 0) continue;
     }
-    // Other processes may be sleeping past its new wake time.
+    // Notify other processes, which may be sleeping past the schedule's new wake time.
     const notifications = change.record.wakeAt === undefined ? [] : (["schedules"] as const);
     const writing = writeChanges(database, run, sql, {
       changes: [change],
@@ -182,7 +193,8 @@ async function editLocked<T>(
       cleanup: [],
       notifications,
     });
-    // The insert has stored all of a new schedule.
+    // The insert has already stored all of a new schedule, so it is no error if the caller's
+    // transaction has ended since.
     await (facts === undefined ? writing.catch(ignoreEnded) : writing);
     return result;
   }
@@ -201,7 +213,10 @@ async function loadSchedule(
   return facts;
 }
 
-/** A full list of runs may have dropped its oldest: puts the unfinished ones back in front. */
+/**
+ * Completes a schedule's list of run ids. A list that has reached `KEPT_RUNS` may have dropped runs
+ * that are still unfinished, so these are read and put in front.
+ */
 async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise<Row> {
   const listed = new Set(JSON.parse(row.runs as string) as readonly unknown[]);
   if (listed.size < KEPT_RUNS) return row;
@@ -210,7 +225,7 @@ async function withAllRuns(run: Run, sql: ScheduleStatements, row: Row): Promise
   return { ...row, runs: JSON.stringify([...dropped, ...listed]) };
 }
 
-/** The uids of the schedules whose changes would wait for the lock of a run. */
+/** The uids of the schedules whose changes write a run that another transaction has locked. */
 async function withLockedRuns(
   run: Run,
   sql: ScheduleStatements,
@@ -309,7 +324,10 @@ async function writeChanges(
   database.grew(jobs.length + ledger.length);
 }
 
-/** Expired history is deleted with each decision of its schedule, which avoids a table scan. */
+/**
+ * The statements that delete the expired ledger rows and evidence of the decided schedules.
+ * Deleting them with each decision avoids a table scan.
+ */
 function deleteExpiredHistory(
   sql: ScheduleStatements,
   changes: readonly ScheduleChange[],
@@ -326,7 +344,7 @@ function deleteExpiredHistory(
 }
 
 function syncStatements({ table, locked, jsonValues }: SqlDialect) {
-  /** $1 is a JSON list of names, $2 is the namespace, $3 the owner. */
+  /** Lists the schedules in the namespace $2 that the JSON array $1 names, or that $3 owns. */
   const listNamedOrOwned = `select ${SCHEDULE_FIELDS}
     from ${table("schedules")} s
     where s.namespace = $2
@@ -339,7 +357,7 @@ function syncStatements({ table, locked, jsonValues }: SqlDialect) {
   };
 }
 
-/** $1 is now. */
+/** The statements for the pause of all schedules. $1 is now. */
 function pauseStatements({ table }: SqlDialect) {
   const pauses = table("pauses");
   return {
@@ -352,7 +370,10 @@ function pauseStatements({ table }: SqlDialect) {
         because = excluded.because,
         began_at = coalesce(case when p.until_at > $1 then p.began_at end, excluded.since)`,
 
-    /** The row stays: an occurrence that the pause delayed is late only from its end on. */
+    /**
+     * Ends the pause now. The row is kept, because an occurrence that the pause delayed counts as
+     * late only from the end of the pause.
+     */
     endPause: `update ${pauses} set since = $1, until_at = $1 where until_at > $1`,
 
     getActivePause: `select since, until_at as "until", because

@@ -20,7 +20,7 @@ import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts
 import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
 
-/** The store over a database that speaks SQL. Several schedulers of one process can share it. */
+/** Builds a `Store` on a SQL database. Several schedulers of one process can share it. */
 export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
   const clock = watchedClock(given.now);
   const { now } = clock;
@@ -62,7 +62,8 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     database,
     async open() {
       users += 1;
-      // Until it is open, a database may report the time of this machine instead of its own.
+      // Discard any clock step seen so far: until it is open, a database may report this machine's
+      // time instead of its own.
       opened ??= closed.then(database.open).then(() => void clock.takeStepMs());
       await opened.catch(async (error: unknown) => {
         await close();

@@ -4,7 +4,10 @@ import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED } from "./job-rows.ts";
 
-/** The retention sweep on a SQL database. */
+/**
+ * The store's part of the retention sweep, which finds finished Jobs whose stored expiry is later
+ * than the current settings allow.
+ */
 export function sqlSweeps(database: SqlDatabase): SweepStore {
   const { run, now } = database;
   const sweeps = database.table("sweeps");
@@ -40,20 +43,24 @@ export function sqlSweeps(database: SqlDatabase): SweepStore {
   };
 }
 
-/** A page is the Jobs that were created after $1 and up to $2. */
+/** The statements on one page of a sweep: the Jobs that were created after $1 and up to $2. */
 function pageStatements({ table, indexedBy }: SqlDialect, status: SweepQuery["status"]) {
-  // Successes have no index of their own, so the other Jobs count towards their pages.
+  // Succeeded Jobs have no partial index, so their pages are read from the index of all Jobs, and
+  // Jobs of any status count towards the page size.
   const [index, predicate] =
     status === "succeeded" ? ["jobs_newest", "true"] : [`jobs_${status}`, `status = '${status}'`];
   const page = `${table("jobs")} j ${indexedBy(index)}
     where ${predicate} and created_at > $1 and created_at <= $2`;
   return {
-    /** $3 is the limit. */
+    /** Finds where a page of at most $3 Jobs ends: its last creation time, and its size. */
     findEnd: `select max(created_at) as at, count(*) as count
       from (select created_at from ${page} order by created_at limit $3) page
       ${INDEX_ORDER}`,
 
-    /** $3 is the retention. Only a plain success has its end in a column. */
+    /**
+     * Lists the Jobs of the page that would be kept longer than the retention $3. Only a
+     * first-attempt success has `ended_at`, so other Jobs are measured from their creation.
+     */
     longKept: `select namespace, id, work from ${page}
         and status = '${status}' and not ${IS_CLAIMED}
         and wake_at > coalesce(ended_at, created_at) + $3

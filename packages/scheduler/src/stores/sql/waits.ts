@@ -21,7 +21,10 @@ import { sqlMailbox } from "./mailbox.ts";
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
 
-/** Children, messages and notices on a SQL database. Triggers add the notices. */
+/**
+ * Children, messages and notices on a SQL database. A notice is a row that a trigger adds when a
+ * Job's wait may be over.
+ */
 export function sqlWaits(
   database: SqlDatabase,
   driver: JobDriver,
@@ -45,7 +48,8 @@ export function sqlWaits(
     async addChildren(parent, step, children) {
       let taken: JobRecord | undefined;
       const add = async (send: Run): Promise<boolean> => {
-        // This locks the parent, so a repeated call sees whether the first one has committed.
+        // This update locks the parent, so a repeated call waits for the first call, and then sees
+        // whether it has committed.
         await send(sql.watch, identity(parent));
         const [stored] = await send(sql.entry, [...identity(parent), step.kind, step.name]);
         if (stored?.value === step.value) return true;
@@ -91,7 +95,8 @@ export function sqlWaits(
     },
     async unfinished({ namespace, id }, exceptPrefix, limit) {
       const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit]);
-      // An empty list would say that no child is left, also beyond the limit.
+      // Keep large children that changed during the read. If all were dropped, the empty list would
+      // wrongly mean that no unfinished child is left.
       return readListed(database, rows, { isListed: () => true });
     },
     async outcome(parent, call) {
@@ -123,7 +128,10 @@ export function sqlWaits(
   return { waits, internal: { mailbox, children, withChildren, replaces } };
 }
 
-/** $1 and $2 are the namespace and id of a Job, unless $1 is the batch of rows `i`. */
+/**
+ * The statements for a Job's children, messages and notices. $1 and $2 are the namespace and id of
+ * the Job, unless $1 is the batch of rows `i`.
+ */
 function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlDialect) {
   const [jobs, data, notices] = [table("jobs"), table("job_data"), table("notices")];
   const children = `${jobs} j ${indexedBy("jobs_children")}`;
@@ -144,7 +152,10 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       from ${rows(CALL)} i
       ${INDEX_ORDER}`,
 
-    /** $3 is the call, $4 the most bytes. */
+    /**
+     * Lists the children that the parent's call $3 has created, including deleted ones. Their
+     * results are omitted if together they exceed $4 bytes.
+     */
     children: `select id, status, ended_at, run, bytes,
         case when bytes <= $4 then result end as result,
         case when status <> 'succeeded' then history end as history
@@ -157,7 +168,10 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
           ${deletedChildrenIn(data)}) found) sized
       ${INDEX_ORDER}`,
 
-    /** $2 is the start of the names of deleted children. */
+    /**
+     * Selects the Jobs in $1 that have a child, or the stored outcome of a deleted child. $2 is the
+     * name prefix of such outcomes.
+     */
     withChildren: `select i."namespace" as namespace, i."id" as id from ${rows(JOB_KEY)} i
       where coalesce(
         (select 1 from ${children} where parent_id = i."id" and namespace = i."namespace"
@@ -166,7 +180,7 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
           and kind = 'outcome' and substr(name, 1, length($2)) = $2 limit 1)) is not null
       ${INDEX_ORDER}`,
 
-    /** $3 is the prefix, $4 the limit. */
+    /** Lists up to $4 unfinished children, except those of calls that begin with $3. */
     unfinished: `select ${LISTED_COLUMNS} from ${children}
       where parent_id = $2 and namespace = $1 and status between 'pending' and 'running'
         and substr(parent_call, 1, length($3)) <> $3
@@ -174,14 +188,17 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       limit $4
       ${INDEX_ORDER}`,
 
-    /** $4 is the start of the entry's name. */
+    /** Finds the oldest unread message whose entry name begins with $4. Reading empties `value`. */
     oldestUnread: `select name, value from ${data}
       where ${entries} and kind = 'message' and substr(name, 1, length($4)) = $4 and value <> ''
       order by ${seq} limit 1`,
 
     markRead: `update ${data} set value = '' where ${entries} and kind = 'message' and name = $4`,
 
-    /** $1 is the limit. The notices of a locked Job stay for a later pass. */
+    /**
+     * Lists up to $1 notices, which name the Jobs whose wait may be over. Those of a locked Job are
+     * left for a later pass.
+     */
     notices: `select namespace, id, cause, token from ${notices} n
       where ${isUnlocked("n.namespace", "n.id")}
       limit $1`,
