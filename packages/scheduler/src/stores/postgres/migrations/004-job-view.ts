@@ -40,9 +40,9 @@ export const createJobView = (schema: string): string => `create view ${schema}.
 const timestamp = (epochMs: string): string => `to_timestamp(${epochMs} / 1000.0)::timestamptz(3)`;
 
 /**
- * `jsonb` rejects the escapes of NUL and of lone surrogates, the only surrogates that
- * `JSON.stringify` escapes, so they become literal text. Escaped backslashes are respelled first:
- * every remaining backslash then starts an escape.
+ * Casts a text column to `jsonb`. That type rejects the escapes of NUL and of lone surrogates (the
+ * only surrogates that `JSON.stringify` escapes), so these become literal text. Escaped backslashes
+ * are respelled first, so that every remaining backslash starts an escape.
  */
 const jsonb = (column: string): string =>
   String.raw`replace(replace(replace(${column},

@@ -1,6 +1,9 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Adds the keys, indexes and tables of flow control. A Job that uses none is in no new index. */
+/**
+ * Adds the keys, indexes and tables of flow control. The indexes are partial, so a Job without flow
+ * control is in none of them.
+ */
 export const flowControl = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "jobs_sorted",

@@ -7,7 +7,8 @@ export const jobCounts = (schema: string): PostgresMigration => ({
   locks: ["jobs"],
   tables: ["job_counts"],
   statements: [
-    // A count is the sum of its rows. Writers only append, so they never wait for each other.
+    // A count is the sum of all rows with its key. Writers only append rows, so they never wait for
+    // each other.
     `create table ${schema}.job_counts (
       namespace text not null,
       work text not null,
@@ -24,7 +25,8 @@ export const jobCounts = (schema: string): PostgresMigration => ({
         after ${operation} on ${schema}.jobs ${tables}
         for each statement execute function ${schema}.count_jobs()`,
     ),
-    // Wider entries let a filter skip Jobs without reading them, and cost less than another index.
+    // Recreate two indexes with more columns. A filter can then skip Jobs without reading the
+    // table, which costs less than another index.
     `drop index ${schema}.jobs_newest, ${schema}.jobs_failed`,
     `create index jobs_newest on ${schema}.jobs (created_at, seq, status, work, namespace)
       with (fillfactor = 48, deduplicate_items = off)`,
@@ -45,8 +47,9 @@ const TRANSITION_TABLES = {
 };
 
 /**
- * One statement in a thousand also merges the rows, so the table stays small without a worker.
- * Under a stricter isolation level, that could fail a caller's transaction.
+ * The trigger function that appends each statement's changes to `job_counts`. One call in a
+ * thousand also merges the rows, so the table stays small without a worker. It merges only under
+ * `read committed`, because a stricter level could fail a caller's transaction.
  */
 const countFunction = (schema: string): string =>
   `create function ${schema}.count_jobs() returns trigger language plpgsql as $$
@@ -82,7 +85,10 @@ const countFunction = (schema: string): string =>
       return null;
     end $$`;
 
-/** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
+/**
+ * Grants access to `job_counts` to every role that may write Jobs. The triggers run as that role,
+ * also in a running process of an earlier release.
+ */
 const grantToWriters = (schema: string): string => `declare
       writer text;
     begin

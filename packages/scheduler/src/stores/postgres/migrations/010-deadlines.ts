@@ -6,7 +6,7 @@ export const deadlines = (schema: string): PostgresMigration => ({
   marker: "jobs_deadlines",
   locks: ["jobs"],
   statements: [
-    // With the second column, a query can ask for an order that `jobs_wake` does not have.
+    // `created_at` gives this index an order that `jobs_wake` lacks, so a query can force its use.
     `create index jobs_deadlines on ${schema}.jobs (wake_at, created_at)
       where wake_at is not null
         and status <> 'succeeded' and status <> 'failed' and status <> 'cancelled'`,

@@ -3,17 +3,18 @@ import type { PostgresMigration } from "./script.ts";
 
 const WAITING = "due_at is not null and worker is null";
 
-/** Adds the turns of groups. */
+/** Adds the table `turns`, from which claims serve the groups of a queue in round-robin order. */
 export const turns = (schema: string): PostgresMigration => ({
   isCompatible: true,
-  // A type, because an operator may drop an index.
+  // The existence of the type `claim_state` shows that the migration was applied. An index would
+  // not do, because an operator may drop it.
   marker: "claim_state",
   locks: ["jobs", "handlers", "work_pauses", "workers", "job_counts"],
   tables: ["turns", "key_locks"],
   sequences: ["turns_seq_seq", "job_data_seq_seq"],
   statements: [
-    // Rows are ordered by transaction, because a snapshot tells which ids can still commit one.
-    // That gives claims a cursor that never skips a row.
+    // Rows are ordered by transaction id (`xid`), because a snapshot tells which transactions can
+    // still commit a row. That gives claims a cursor that never skips a row.
     `create table ${schema}.turns (
       work text not null,
       group_key text collate "C" not null,
@@ -41,7 +42,8 @@ export const turns = (schema: string): PostgresMigration => ({
       where lease_expires_at is not null and group_key <> ''`,
     `create index jobs_of_debounce_key on ${schema}.jobs (work, debounce_key, seq)
       where debounce_key like 'debounce:%'`,
-    // Always empty outside a transaction: see the statement `lockKeys`.
+    // An enqueue locks a key by inserting and deleting a row here (see `lockKeys`), so the table is
+    // always empty outside a transaction.
     `create table ${schema}.key_locks (hash bigint primary key)`,
     replaceJobView(schema),
     `alter table ${schema}.workers add column skips_reserved boolean not null default false`,
@@ -49,7 +51,10 @@ export const turns = (schema: string): PostgresMigration => ({
   ],
 });
 
-/** The view of migration 4, which also counts the attempts that were moved out of the history. */
+/**
+ * Replaces `job_view` of migration 4 with a version that also counts the attempts which were
+ * archived out of a Job's history.
+ */
 function replaceJobView(schema: string): string {
   const archived = (field: string): string => `(parsed.history #>> '{job,archived,${field}}')`;
   const firstStart = "jsonb_path_query_first(";
@@ -59,7 +64,7 @@ function replaceJobView(schema: string): string {
     .replace(firstStart, `${archived("firstStartedAt")}::numeric, ${firstStart}`);
 }
 
-/** The types that the claim of release 2726143 expects to find. */
+/** The types that the claim function of release 2726143 (preview 4) needs. */
 const claimTypes = (schema: string): readonly string[] => [
   `create type ${schema}.claim_request as (
     worker text,

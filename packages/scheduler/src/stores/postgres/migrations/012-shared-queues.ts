@@ -16,10 +16,11 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
       add attribute works text[],
       add attribute members text[],
       add attribute has_passed_others boolean`,
-    // Only the marker: a type, because an operator may drop an index.
+    // An empty type whose existence shows that this migration was applied. An index would not do,
+    // because an operator may drop it.
     `create type ${schema}.claim_handlers as ()`,
   ],
-  // What the triggers would have written for the Jobs that are older than they are.
+  // Write the rows that the triggers would have written for Jobs that predate the triggers.
   backfills: [
     `insert into ${schema}.turns (work, group_key, first_rank, first_due_at, first_seq)
       select coalesce((select queue from ${schema}.handlers where work = j.work), j.work),
@@ -28,7 +29,8 @@ export const sharedQueues = (schema: string): PostgresMigration => ({
       where group_key <> '' and lane = 'sorted' and due_at is not null and worker is null
       group by j.work, group_key
       order by min(seq)`,
-    // Earlier releases also kept the counts of a renamed schema in the original one.
+    // Recount the Jobs: after a schema was renamed, earlier releases kept writing its counts under
+    // the original name.
     recount(schema),
   ],
 });

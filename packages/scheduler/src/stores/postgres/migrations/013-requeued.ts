@@ -1,6 +1,9 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Indexes the Jobs that are queued again. One that succeeds at its first attempt has no entry. */
+/**
+ * Indexes the Jobs that are queued again after an attempt. A Job that succeeds at its first attempt
+ * never enters the index.
+ */
 export const requeued = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "has_jobs_requeued",
@@ -8,7 +11,8 @@ export const requeued = (schema: string): PostgresMigration => ({
   statements: [
     `create index jobs_requeued on ${schema}.jobs (work, due_at)
       where history is not null and due_at is not null and worker is null`,
-    // Only the marker: a type, because an operator may drop an index.
+    // An empty type whose existence shows that this migration was applied. An index would not do,
+    // because an operator may drop it.
     `create type ${schema}.has_jobs_requeued as ()`,
   ],
 });

@@ -1,6 +1,9 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Adds children, and the notices that wake a waiting Job. It rewrites no row of a Job. */
+/**
+ * Adds child Jobs, and the table `notices`, whose rows name the Jobs whose wait may be over. It
+ * rewrites no row of `jobs`.
+ */
 export const waits = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "notices",

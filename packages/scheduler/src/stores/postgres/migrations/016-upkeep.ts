@@ -1,12 +1,15 @@
 import type { PostgresMigration } from "./script.ts";
 
 /**
- * A number for the list of handlers in `turns.only_for`: 0 without one, and otherwise a positive
- * hash. The list itself can be too long for an index.
+ * An SQL expression that indexes the list of handlers in `turns.only_for`: 0 without a list, and
+ * otherwise a positive hash. The list itself can be too long for an index entry.
  */
 export const TURN_LIST = "coalesce(hash_array_extended(only_for, 0) & 9223372036854775807 | 1, 0)";
 
-/** Adds what lets background work read only what has changed. Indexes of Jobs are deferred. */
+/**
+ * Adds the table and indexes with which background work reads only what has changed. The indexes on
+ * `jobs` are built after the last step.
+ */
 export const upkeep = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "sweeps",
@@ -23,15 +26,18 @@ export const upkeep = (schema: string): PostgresMigration => ({
     `create index work_pauses_expiry on ${schema}.work_pauses (until_at)`,
     `create index job_counts_merged on ${schema}.job_counts (namespace, work, status)
       where written_at = '-infinity'`,
-    // `jobs_failed` has no id, so a page of it sorts all Jobs that were enqueued together.
+    // `jobs_failed` lacks `id`, so reading a page from it sorts all Jobs with the same creation
+    // time.
     `create index jobs_failed_newest on ${schema}.jobs (created_at, id, work, namespace)
       where status = 'failed'`,
     `create index jobs_failure_groups on ${schema}.jobs
       ((coalesce(schedule_uid, '~' || namespace || ' ' || work)) collate "C", created_at, id)
       where status = 'failed'`,
-    // False keeps the turns of other queues out of the index. The previous release leaves it true.
+    // False keeps the turns of a queue that is not shared out of the next index. The previous
+    // release does not know the column, and leaves it true.
     `alter table ${schema}.turns add column may_be_shared boolean not null default true`,
-    // With `seq + 0`, no statement fits both this index and `turns_in_order`.
+    // `seq + 0` makes this index differ from `turns_in_order`, so that each statement fits only
+    // one.
     `create index turns_by_handlers on ${schema}.turns (work, (${TURN_LIST}), (seq + 0))
       where ready_at = 0 and may_be_shared`,
   ],

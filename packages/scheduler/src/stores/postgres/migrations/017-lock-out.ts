@@ -1,7 +1,7 @@
 import { isCurrent, OLDER_WORKER, STOP_OLDER_WORKERS } from "./014-keys.ts";
 import type { PostgresMigration } from "./script.ts";
 
-/** The indexes of migration 11 that only release 2726143 reads. */
+/** The indexes of migration 11 that only release 2726143 (preview 4) reads. */
 export const UNUSED_INDEXES: readonly string[] = [
   "jobs_ranked",
   "jobs_delayed_in_group",
@@ -11,7 +11,10 @@ export const UNUSED_INDEXES: readonly string[] = [
   "turns_bookmarks",
 ];
 
-/** With their arguments, because the schema may also hold functions of the application. */
+/**
+ * The functions that only release 2726143 (preview 4) uses. They are named with their argument
+ * types, because the schema may also hold functions of the application.
+ */
 const UNUSED_FUNCTIONS: readonly string[] = [
   "claim(jsonb)",
   "await_queue(bigint)",
@@ -25,12 +28,16 @@ const UNUSED_FUNCTIONS: readonly string[] = [
   "restore_key()",
 ];
 
-/** Dropping them also drops the functions that take them. */
+/**
+ * The types that only release 2726143 (preview 4) uses. Dropping them with `cascade` also drops the
+ * functions that take them.
+ */
 const UNUSED_TYPES: readonly string[] = ["claim_request", "claim_state", "claim_turn"];
 
 /**
- * Locks out release 2726143, and drops what only it used. Its columns of `turns` and `workers`
- * stay, because release c91b7496 writes them. It scans no Jobs.
+ * Keeps release 2726143 (preview 4) from starting, and drops the objects that only it used. Its
+ * columns of `turns` and `workers` stay, because release c91b7496 (preview 5) writes them. It scans
+ * no Jobs.
  */
 export const lockOut = (schema: string): PostgresMigration => ({
   isCompatible: true,
@@ -38,15 +45,18 @@ export const lockOut = (schema: string): PostgresMigration => ({
   locks: ["jobs", "workers", "turns"],
   statements: [
     refuseOlderWorkers(schema),
-    // Release c91b7496 knows this step, and earlier releases refuse to start on it.
+    // Record the steps up to 15. Release c91b7496 (preview 5) knows them, and earlier releases
+    // refuse to start on a step that they do not know.
     `insert into ${schema}.steps
       select generate_series(1, 15) except select step from ${schema}.steps`,
-    // New workers do not set these flags, and must not be taken for older ones, as on a replica.
+    // Default both flags to true. New workers do not set them, and with false they would be taken
+    // for workers of an older release, for example on a replica.
     `alter table ${schema}.workers
       alter column skips_reserved set default true,
       alter column has_own_routines set default true`,
     dropUnused(schema),
-    // Only the marker: a type, because an operator may drop an index.
+    // An empty type whose existence shows that this migration was applied. An index would not do,
+    // because an operator may drop it.
     `create type ${schema}.has_lock_out as ()`,
   ],
 });
@@ -64,7 +74,11 @@ const refuseOlderWorkers = (schema: string): string => `declare
       end if;
     end`;
 
-/** If that release never installed its claim, the other names may be the application's. */
+/**
+ * PL/pgSQL that drops the functions, indexes and types of release 2726143 (preview 4).
+ * `UNUSED_FUNCTIONS` are dropped only if that release installed its claim function; otherwise
+ * functions with those names may be the application's.
+ */
 function dropUnused(schema: string): string {
   const qualified = (names: readonly string[]): string =>
     names.map((name) => `${schema}.${name}`).join(", ");

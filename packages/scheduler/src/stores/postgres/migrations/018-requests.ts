@@ -1,6 +1,9 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Adds the table in which calls from SQL wait for a worker. It alters no other table. */
+/**
+ * Adds the table `requests`, which holds calls of `mesh.enqueue` and `mesh.send` until a worker
+ * converts them. It alters no other table.
+ */
 export const requests = (schema: string): PostgresMigration => ({
   isCompatible: true,
   marker: "requests",

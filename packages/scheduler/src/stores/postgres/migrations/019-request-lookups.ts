@@ -1,19 +1,25 @@
 import type { PostgresMigration } from "./script.ts";
 
-/** Expressions on a row of `requests`. A statement must repeat one to use its index. */
+/**
+ * SQL expressions on a row of `requests`. A statement must repeat an expression exactly to use the
+ * index on it.
+ */
 export const REQUEST = {
-  /** When its Job is due. */
+  /** The due time of the Job that the request will become. */
   dueAt: `greatest(called_at, (options::jsonb ->> 'startAt')::numeric,
     called_at + (options::jsonb ->> 'delaySeconds')::numeric * 1000)`,
   group: "(options::jsonb ->> 'group')",
-  /** The `unique_key` of its Job. The call adds the digest of a long key. */
+  /**
+   * The `unique_key` of the Job that the request will become. For a long key, the SQL call has
+   * stored a digest, which is used instead.
+   */
   key: `('unique:' || namespace
     || coalesce('#' || (options::jsonb ->> 'digest'), '/' || (options::jsonb ->> 'unique')))`,
 } as const;
 
 /**
- * Lets counts, claims and enqueues find the requests that concern them. A request also draws its
- * `place` among the Jobs, which keeps the order of a group.
+ * Indexes the unconverted SQL calls in `requests` for counts, claims and enqueues. Each request
+ * also gets a `place` from the sequence of `jobs`, which preserves the enqueue order of a group.
  */
 export const requestLookups = (schema: string): PostgresMigration => ({
   isCompatible: true,
@@ -21,14 +27,15 @@ export const requestLookups = (schema: string): PostgresMigration => ({
   locks: ["requests"],
   statements: [
     `alter table ${schema}.requests add column place bigint`,
-    // The sequence only marks the column. An index cannot, because an operator may drop it.
+    // This sequence is never used: its existence shows that the migration added `place`. An index
+    // would not do, because an operator may drop it.
     `create sequence ${schema}.requests_have_places owned by ${schema}.requests.place`,
     `update ${schema}.requests r set place = numbered.place
       from (select address, nextval('${schema}.jobs_seq_seq') as place
         from (select ctid as address from ${schema}.requests
           where ${REQUEST.group} is not null order by seq) in_order) numbered
       where r.ctid = numbered.address`,
-    // A default also reaches the calls that wait for this migration's lock.
+    // A column default also covers calls of the old function that wait for this migration's lock.
     `alter table ${schema}.requests
       alter column place set default nextval('${schema}.jobs_seq_seq')`,
     `create index requests_of_handler on ${schema}.requests (name, (${REQUEST.dueAt}), seq)

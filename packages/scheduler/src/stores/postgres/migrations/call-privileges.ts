@@ -4,7 +4,10 @@
 import { listWriters, PUBLIC_CALLS } from "./routines.ts";
 import type { Repair } from "./script.ts";
 
-/** Revokes the default again. As at their creation, the roles that write Jobs keep the calls. */
+/**
+ * The repair that revokes the default right of `public` to call `mesh.enqueue` and `mesh.send`.
+ * Roles that may write Jobs get an explicit grant, as when the functions were created.
+ */
 export const revokeDefault = (schema: string): Repair => ({
   isNeeded: `exists (${listUnrevoked(schema)})`,
   statement: `declare
@@ -21,8 +24,9 @@ export const revokeDefault = (schema: string): Repair => ({
 });
 
 /**
- * The functions that have the default, and that this session may change. The default is the first
- * entry of their privileges, whereas a grant to `public` after the revoke follows the owner's.
+ * Builds the query for the functions that `public` can still execute by default, and that this
+ * session may change. The default is the first entry of a function's ACL, whereas a deliberate
+ * grant to `public` comes after the owner's entry.
  */
 function listUnrevoked(schema: string): string {
   const calls = PUBLIC_CALLS.map((signature) => `to_regprocedure('${schema}.${signature}')`);

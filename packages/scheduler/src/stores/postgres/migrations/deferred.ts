@@ -1,7 +1,8 @@
-// A migration locks the tables that it alters, and a worker cannot renew its leases meanwhile. So
-// the work that reads a large table is deferred until all steps are applied, when it needs no lock.
-// While some is left, the table `unfinished_migration` exists. Its comment is the last step of the
-// release that deferred the work, which an earlier release must not declare finished.
+// A migration locks the tables that it alters, and workers cannot renew their leases meanwhile. So
+// index builds and backfills that read a large table are deferred until all steps are applied, when
+// they need no such lock. While deferred work is left, the table `unfinished_migration` exists. Its
+// SQL comment holds the last step of the release that deferred the work, so that an earlier release
+// does not declare that work finished.
 
 import { quoteName } from "../../sql/builder.ts";
 import { type Index, indexesOf, type Migration } from "../../sql/migrate.ts";
@@ -9,7 +10,10 @@ import { lockTables } from "./table-lock.ts";
 
 /** A migration with statements that run after the last step. */
 export interface Deferrable extends Migration {
-  /** They derive rows from the large table, and are repeated with any later deferred work. */
+  /**
+   * Statements that derive rows from the large table. They run again whenever a later migration has
+   * deferred work, so they must be safe to repeat.
+   */
   readonly backfills?: readonly string[];
 }
 
@@ -20,13 +24,19 @@ export interface WithLargeTable {
   readonly migrations: readonly Deferrable[];
 }
 
-/** Up to this size, all deferred work takes about a second. */
+/**
+ * Up to this size of the large table, all deferred work takes about a second, so it is done in the
+ * migration's own transaction.
+ */
 const SMALL_BYTES = 16_000_000;
 
-/** It has a row for each index build that was begun. The schema's name is quoted. */
+/**
+ * The name of the table that exists while deferred work is left, with a row for each index build
+ * that was begun. `schema` must be quoted.
+ */
 export const unfinishedTable = (schema: string): string => `${schema}.unfinished_migration`;
 
-/** An SQL condition: any release has left deferred work. The schema's name is quoted. */
+/** An SQL condition: a migration of any release has left deferred work. `schema` must be quoted. */
 export const isUnfinished = (schema: string): string =>
   `(to_regclass('${unfinishedTable(schema)}') is not null)`;
 
@@ -42,7 +52,7 @@ export const isBuilt = (set: WithLargeTable, index: Index): string =>
   `exists (select from pg_index
     where indexrelid = to_regclass('${qualifiedName(set, index)}') and indisvalid)`;
 
-/** The name with its quoted schema. */
+/** The large table's name, qualified with its quoted schema. */
 export const largeTableOf = ({ schema, largeTable }: WithLargeTable): string =>
   `${quoteName(schema)}.${largeTable}`;
 
@@ -52,7 +62,10 @@ export const deferredIndexes = (set: WithLargeTable): readonly Index[] =>
     ({ table, isUnique }) => table === largeTableOf(set) && !isUnique,
   );
 
-/** The statements of a migration that run under its locks. They record that others are left. */
+/**
+ * The statements of a migration that run at once, under its table locks. If it has deferred work,
+ * they also create the table that records this.
+ */
 export function immediateStatements(set: WithLargeTable, migration: Deferrable): readonly string[] {
   const { statements, backfills } = migration;
   const deferred = deferredIndexes(set).map(({ create }) => create);
@@ -61,7 +74,8 @@ export function immediateStatements(set: WithLargeTable, migration: Deferrable):
   const schema = quoteName(set.schema);
   return [
     ...immediate,
-    // Logical replication ignores an unlogged table, which its subscribers would lack.
+    // The table is unlogged so that logical replication ignores it, since subscribers would lack
+    // it.
     `if not ${isUnfinished(schema)} then
       create unlogged table ${unfinishedTable(schema)} (
         index_name text not null,
@@ -98,7 +112,10 @@ export function finishingBlock(set: WithLargeTable, when: "always" | "ifSmall"):
 export const isInvalid = (set: WithLargeTable, index: Index): string =>
   `to_regclass('${qualifiedName(set, index)}') is not null and not ${isBuilt(set, index)}`;
 
-/** PL/pgSQL for a transaction that has locked the large table. */
+/**
+ * PL/pgSQL that drops the index if an interrupted build left it invalid. The transaction must have
+ * locked the large table.
+ */
 export const dropIfInvalid = (set: WithLargeTable, index: Index): string =>
   `if ${isInvalid(set, index)} then drop index ${qualifiedName(set, index)}; end if`;
 

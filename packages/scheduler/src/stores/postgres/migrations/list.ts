@@ -23,7 +23,10 @@ import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
 import type { PostgresMigration, PostgresMigrations } from "./script.ts";
 
-/** Migration 6 without its first count of the Jobs, which the backfill of migration 12 makes. */
+/**
+ * Migration 6 without its initial count, which scans all Jobs. The deferred backfill of migration
+ * 12 counts them instead.
+ */
 function jobCountsWithoutScan(schema: string): PostgresMigration {
   const released = jobCounts(schema);
   const statements = released.statements.filter((text) => !text.startsWith("insert into"));
@@ -39,7 +42,10 @@ function turnsWithoutUnusedIndexes(schema: string): PostgresMigration {
   return { ...released, statements };
 }
 
-/** Append only: the effect of a released one never changes. Each is given the quoted schema. */
+/**
+ * All migrations in order, as functions of the quoted schema. Only append to this list: the effect
+ * of a released migration must never change.
+ */
 const MIGRATIONS = [
   createTables,
   listsAndPauses,
@@ -63,9 +69,10 @@ const MIGRATIONS = [
 ];
 
 /**
- * The order in which an upgrade first tries to lock tables: see `lockTables`. A decision takes
- * `schedules` before `jobs`, and a claim takes `handlers`, `jobs`, `work_pauses` and `turns`. A
- * claim reads `requests` after those. A conversion takes it first, but gives way within 10 ms.
+ * The order in which an upgrade first tries to lock tables: see `lockTables`. It follows the
+ * running code, to avoid deadlocks. A scheduling decision locks `schedules` before `jobs`, and a
+ * claim locks `handlers`, `jobs`, `work_pauses`, `turns` and then `requests`. A conversion of
+ * requests locks `requests` first, but gives up within 10 ms.
  */
 const LOCK_ORDER: readonly string[] = [
   "schedules",
@@ -89,7 +96,10 @@ const LOCK_ORDER: readonly string[] = [
   "sweeps",
 ];
 
-/** The routines need the columns of all migrations, so they are installed with the last one. */
+/**
+ * The migrations for `schema`. The SQL functions and triggers are installed with the last one,
+ * because they need the columns of all.
+ */
 function migrationsOf(schema: string): readonly PostgresMigration[] {
   return MIGRATIONS.map((migration, i) => ({
     ...migration(schema),

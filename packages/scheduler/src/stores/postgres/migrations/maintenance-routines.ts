@@ -1,10 +1,10 @@
-// What keeps the tables consistent when an operator renames their schema,
-// empties some of them, or copies them without their sequences.
+// The SQL that keeps the tables consistent when an operator renames their schema, empties some of
+// them, or copies them without their sequences.
 
 import { COUNTED_STATUS } from "../../sql/postgres-dialect.ts";
 import { isUnfinished } from "./deferred.ts";
 
-/** The SQLSTATE of a function that was called in a schema other than the one that it names. */
+/** The SQLSTATE that a function raises if its schema was renamed after it was installed. */
 export const RENAMED = "MSH01";
 
 /** PL/pgSQL that fails unless the expression `actual` is the name of the quoted `schema`. */
@@ -15,12 +15,18 @@ export const refuseOtherSchema = (schema: string, actual: string): string =>
           ${actual});
       end if`;
 
-/** An SQL condition: the function exists, and has the check for the schema that it is in. */
+/**
+ * An SQL condition: the function exists, and was installed under the schema's current name. The
+ * name is found in the function's `refuseOtherSchema` check.
+ */
 export const namesOwnSchema = (schema: string, name: string): string =>
   `coalesce(strpos(pg_get_functiondef(to_regproc('${schema}.${name}')),
     '<> ''${schema}''') > 0, false)`;
 
-/** PL/pgSQL that adds what the counts lack. It reads one snapshot, so writers may go on. */
+/**
+ * PL/pgSQL that corrects `job_counts` by appending its differences from the actual Jobs. It reads
+ * both tables in one snapshot, so writers need not stop.
+ */
 export const recount = (schema: string): string => `perform pg_advisory_xact_lock(
         hashtext('mesh:recount'), '${schema}.job_counts'::regclass::int);
       insert into ${schema}.job_counts
@@ -31,7 +37,10 @@ export const recount = (schema: string): string => `perform pg_advisory_xact_loc
       group by 1, 2, 3
       having sum(count) <> 0`;
 
-/** A sequence is set this far beyond the rows that were read, which covers all others. */
+/**
+ * A sequence that has fallen behind is set this far beyond the highest sampled row, so that it also
+ * passes the rows that were not read.
+ */
 export const SEQ_GAP = 2 ** 32;
 
 /** For each table with a sequence, an index order that begins with recent rows. */
@@ -59,10 +68,11 @@ export function advanceSequences(schema: string): string {
 }
 
 /**
- * PL/pgSQL for a trigger whose `new_jobs` have numbers from `lowest` on. If an older Job has such a
- * number, as after a switch to a logical replica, it advances the sequences and renumbers them.
- * Under a stricter isolation level, its read could fail a caller's transaction, and during a
- * migration it may have no index.
+ * PL/pgSQL for the insert trigger, which repairs a restarted sequence, as after a switch to a
+ * logical replica. If an older Job has a `seq` of at least `lowest`, the lowest in `new_jobs`, it
+ * advances the sequences and renumbers the new Jobs. The check is skipped during a migration, when
+ * its index may be missing. Unless `lowest` is 1, it is also skipped under an isolation level above
+ * `read committed`, where its read could fail a caller's transaction.
  */
 export function renumberAfterRestart(schema: string): string {
   const sequence = `'${schema}.jobs_seq_seq'`;

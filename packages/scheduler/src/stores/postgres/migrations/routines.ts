@@ -1,7 +1,7 @@
-// Installs the functions and triggers in `../routines`. They are code, so each release installs its
-// own. The functions that a release calls have its version in their names, and stay beside those of
-// other releases. A table has only one set of triggers, so there the highest version wins, and must
-// also serve the previous release. So it is with the functions that applications call.
+// Installs the SQL functions and triggers in `../routines`. They are code, so each release installs
+// its own. The functions that a release calls have its version in their names, and coexist with
+// those of other releases. Triggers, and the functions that applications call, exist only once: the
+// highest version installs them, and they must also work for the previous release.
 
 import { MAX_STORED_KEY_BYTES } from "../../../model/flow-keys.ts";
 import { HAS_REQUESTS } from "../../notifications.ts";
@@ -70,7 +70,8 @@ export const TRIGGER_TABLES: readonly string[] = [
 
 /** The functions and triggers of the latest migration. They need its columns. */
 export function routines(schema: string): NonNullable<PostgresMigration["routines"]> {
-  // Every release replaces this function when it installs its triggers.
+  // Every release replaces this function when it installs its triggers, so its text shows which
+  // version they have.
   const witness = "count_jobs";
   const hasTriggers = `${namesOwnSchema(schema, witness)} and ${isUpToDate(schema, witness)}`;
   const hasTypes = `to_regtype('${schema}.${versioned("queue_facts")}') is not null`;
@@ -90,13 +91,19 @@ export function routines(schema: string): NonNullable<PostgresMigration["routine
 const publicCallsIn = (schema: string): string =>
   PUBLIC_CALLS.map((signature) => `${schema}.${signature}`).join(", ");
 
-/** Lets a role make those calls, and nothing else. Both names are quoted. */
+/**
+ * The grants that let a role call `mesh.enqueue` and `mesh.send`, and nothing else. `schema` and
+ * `role` must be quoted.
+ */
 export const publicCallGrants = (schema: string, role: string): readonly string[] => [
   `grant usage on schema ${schema} to ${role}`,
   `grant execute on function ${publicCallsIn(schema)} to ${role}`,
 ];
 
-/** Replacing a function keeps its grants, and whatever depends on it. */
+/**
+ * PL/pgSQL that installs the functions which applications call. It revokes them from `public` only
+ * when they are new, because replacing a function keeps its grants and dependent objects.
+ */
 const installPublicCalls = (schema: string): string => `declare
       are_new constant boolean := ${PUBLIC_CALLS.map(
         (signature) => `to_regprocedure('${schema}.${signature}') is null`,
@@ -106,7 +113,10 @@ const installPublicCalls = (schema: string): string => `declare
       if are_new then revoke all on function ${publicCallsIn(schema)} from public; end if;
     end`;
 
-/** The text of a file for the quoted schema, with versioned names and its `:variables` replaced. */
+/**
+ * Prepares the text of a `.sql` file for installation: removes its comments, and substitutes the
+ * quoted schema, versioned names and `:variables`.
+ */
 function render(text: string, schema: string): string {
   const declared = new Set(declaredIn(TYPES + CALLED + TRIGGERS + PUBLIC));
   const variables = variablesOf(schema);
@@ -118,7 +128,10 @@ function render(text: string, schema: string): string {
     .replace(/(?<=[\s(]):([a-z_]+)/g, (variable, name: string) => variables[name] ?? variable);
 }
 
-/** The SQL that the files share with each other, or with statements that the store sends. */
+/**
+ * The values of the `:variables` in the `.sql` files: SQL that the files share with each other, or
+ * with the statements that the store sends.
+ */
 function variablesOf(schema: string): Readonly<Record<string, string>> {
   const statements = jobStatements(postgresDialect((name) => `${schema}.${name}`));
   const named = (statement: string, ...names: readonly string[]): string =>
@@ -157,7 +170,10 @@ const isUpToDate = (schema: string, name: string): string =>
   `coalesce(substring(pg_get_functiondef(to_regproc('${schema}.${name}'))
     from 'routines version ([0-9]+)')::int >= ${ROUTINES_VERSION}, false)`;
 
-/** Triggers of earlier releases. In a renamed schema, they would fail the writes of a migration. */
+/**
+ * Triggers that earlier releases installed, and that an upgrade drops. In a renamed schema, they
+ * would fail the writes of a migration.
+ */
 const REMOVED_TRIGGERS = {
   jobs: [
     "wake_on_insert",
@@ -180,7 +196,10 @@ const REMOVED_TRIGGERS = {
   ],
 };
 
-/** Drops the triggers that the files create or replace. `if exists` would print notices. */
+/**
+ * PL/pgSQL that drops the triggers of this and earlier releases. It checks `pg_trigger` itself,
+ * because `drop trigger if exists` would print notices.
+ */
 export function dropTriggers(schema: string): string {
   const created = TRIGGERS.matchAll(/^create (?:constraint )?trigger (\w+) .* on mesh\.(\w+)/gm);
   const removed = Object.entries(REMOVED_TRIGGERS).flatMap(([table, names]) =>
@@ -208,7 +227,10 @@ export const listWriters = (schema: string): string =>
         where oid = '${schema}.jobs'::regclass
           and privilege_type in ('INSERT', 'UPDATE', 'DELETE')`;
 
-/** The triggers run as whoever writes Jobs, including a running process of an earlier release. */
+/**
+ * Grants the tables, sequences and functions that the triggers use to every role that may write
+ * Jobs. The triggers run as that role, also in a running process of an earlier release.
+ */
 const grantToWriters = (schema: string): string => `declare
       writer text;
       routine text;

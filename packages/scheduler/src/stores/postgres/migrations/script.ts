@@ -8,36 +8,52 @@ import {
 } from "./deferred.ts";
 import { LOCK_MS, lockTables, type TableLock } from "./table-lock.ts";
 
-/** All names are without the schema. Statements may use any dollar quote but `$migration$`. */
+/**
+ * A migration of a PostgreSQL schema. Its fields name objects without the schema. Its statements
+ * may use any dollar quote but `$migration$`.
+ */
 export type PostgresMigration = Deferrable & {
-  /** Tables that it alters, beside those that `tablesLockedBy` finds in its statements. */
+  /**
+   * Tables to lock before the migration, besides those that `tablesLockedBy` finds in its
+   * statements.
+   */
   readonly locks?: readonly string[];
-  /** What it creates that a restricted role needs privileges on. */
+  /**
+   * This and the next three fields list the objects that the migration creates, so that a
+   * restricted role can be granted privileges on them.
+   */
   readonly tables?: readonly string[];
   readonly views?: readonly string[];
   readonly sequences?: readonly string[];
   readonly functions?: readonly string[];
-  /** A relation that it creates. It proves that this and all earlier migrations were applied. */
+  /**
+   * The name of a relation or composite type that the migration creates. Its existence proves that
+   * this and all earlier migrations were applied.
+   */
   readonly marker?: string;
   /** Functions and triggers. They are created again for a new version, and after a rename. */
   readonly routines?: {
-    /** An SQL condition: they have this version, and name the schema that they are in. */
+    /** An SQL condition: the installed routines are up to date, and are for this schema name. */
     readonly areCurrent: string;
-    /** Safe to repeat. */
+    /** The statements that install the routines. They are safe to repeat. */
     readonly statements: readonly string[];
   };
 } & (
     | { readonly isCompatible?: false }
-    // The previous release keeps working after a compatible migration. It would refuse to start on
-    // a step that it does not know, so the marker is the only record of such a migration.
+    // A compatible migration lets the previous release keep working. That release would refuse to
+    // start on a step that it does not know, so no step is recorded, and only the object named by
+    // `marker` shows that the migration was applied.
     | { readonly isCompatible: true; readonly marker: string }
   );
 
 type Routines = NonNullable<PostgresMigration["routines"]>;
 
-/** Restores what a current schema can lose. It locks no table, and no store depends on it. */
+/**
+ * A fix for something that an up-to-date schema can lose, such as a revoked privilege after a
+ * restore. It locks no table, and a store works without it.
+ */
 export interface Repair {
-  /** An SQL condition, which is false in a session that may not make the repair. */
+  /** An SQL condition: the repair is needed, and this session is allowed to make it. */
   readonly isNeeded: string;
   /** PL/pgSQL that does nothing unless it is needed. */
   readonly statement: string;
@@ -61,7 +77,10 @@ export interface PostgresMigrations {
   readonly newer: MigrationTarget["newer"];
 }
 
-/** Applies the missing steps, and leaves their deferred work undone unless the table is small. */
+/**
+ * The `MigrationTarget` for these migrations. It applies the missing steps, but does their deferred
+ * index builds and backfills only if the large table is still small.
+ */
 export function postgresTarget(set: PostgresMigrations): MigrationTarget {
   const latestStep = set.migrations.length;
   return {
@@ -78,7 +97,7 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
       const step = Number(row?.step);
       return step > latestStep ? step : Math.min(step, Number(row?.current_step ?? step));
     },
-    // The statement reads the step again once it holds the lock.
+    // The step is not passed on, because the statement reads it again under the migration lock.
     upgradeFrom: () => [stepsStatement(set, "ifSmall")],
   };
 }
@@ -87,14 +106,17 @@ export function postgresTarget(set: PostgresMigrations): MigrationTarget {
 export const migrationStatement = (set: PostgresMigrations): string =>
   stepsStatement(set, "always");
 
-/** The call that serializes migrations until its transaction ends. */
+/** The SQL call that takes the advisory lock which serializes migrations, until commit. */
 export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
   `pg_advisory_xact_lock(hashtext('${lockKey}'))`;
 
 const hasLargeTable = (set: PostgresMigrations): set is PostgresMigrations & WithLargeTable =>
   set.largeTable !== undefined;
 
-/** `finishes` says when it also does the deferred work. It leaves all settings as they were. */
+/**
+ * Builds the `do` block that applies all missing steps. `finishes` says when it also does their
+ * deferred work. The block restores the settings that it changes.
+ */
 function stepsStatement(set: PostgresMigrations, finishes: "always" | "ifSmall"): string {
   const schema = quoteName(set.schema);
   const blocks = set.migrations.map((migration, i) => applyIfPending(set, migration, i + 1));
@@ -121,7 +143,10 @@ end
 $migration$`;
 }
 
-/** Objects are named one by one, because the schema may also hold those of the application. */
+/**
+ * The statements that grant `role` what it needs to use the tables. Objects are named one by one,
+ * because the schema may also hold those of the application.
+ */
 export function grantStatements(set: PostgresMigrations, role: string): readonly string[] {
   const schema = quoteName(set.schema);
   const declared = (kind: "tables" | "views" | "sequences" | "functions") =>
@@ -141,12 +166,17 @@ export function grantStatements(set: PostgresMigrations, role: string): readonly
   ];
 }
 
-/** Grants may run before an upgrade, when the objects that it adds do not exist yet. */
+/**
+ * Wraps a grant so that it ignores a missing object, because grants may run before the upgrade that
+ * adds the object.
+ */
 const ifExists = (grant: string): string =>
   `do 'begin ${grant.replaceAll("'", "''")};
     exception when undefined_table or undefined_function then null; end'`;
 
-/** The commands that lock a table or view against writes, up to its name. */
+/**
+ * Patterns for the commands that lock a table or view against writes. Each ends before its name.
+ */
 const ALTERING = [
   "(?:alter|drop) table",
   "create or replace view",
@@ -168,7 +198,7 @@ export const tablesLockedBy = ({
 ];
 
 /**
- * The locks of all pending migrations, which are taken before the first. Locks that were taken
+ * The table locks of all pending migrations, which are taken before the first one runs. Taking them
  * step by step would deadlock with workers, and a timeout would waste the earlier steps.
  */
 function pendingLocks(set: PostgresMigrations): readonly TableLock[] {
@@ -210,9 +240,10 @@ const isStale = ({ migrations }: PostgresMigrations, { areCurrent }: Routines): 
   `applied_step <= ${migrations.length} and not (${areCurrent})`;
 
 /**
- * An expression for the last applied step. Markers count too, because the steps table is empty
- * after a truncation or a schema-only restore, and in a snapshot taken before the migration. Only
- * the last marker matters, so the others may be dropped.
+ * An SQL expression for the last applied step: the highest that is recorded, or whose `marker`
+ * object exists. Markers are needed because the steps table is empty after a truncation or a
+ * schema-only restore, and in a snapshot taken before the migration. Only the last marker matters,
+ * so the others may be dropped.
  */
 function recordedStep(set: PostgresMigrations): string {
   const recorded = `(select max(step) from ${quoteName(set.schema)}.${set.stepsTable})`;

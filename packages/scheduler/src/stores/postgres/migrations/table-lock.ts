@@ -1,28 +1,45 @@
-// No lock order suits all transactions: a claim takes `handlers` before `jobs`, unless it also
-// stores results. So a migration that holds one table can block the holder of the next.
+// Locks the tables of a migration. No lock order suits all transactions: a claim takes `handlers`
+// before `jobs`, unless it also stores results. So a migration that holds one table can block the
+// transaction that holds the next, and must then release its locks and try another order.
 
-/** The key of a shared advisory lock that tells the store's own transactions from a service's. */
+/**
+ * The key of a shared advisory lock that the store's own transactions hold, so that `pg_locks`
+ * tells them from the application's.
+ */
 export const OWN_TRANSACTION = 0x6d657368;
 
-/** An SQL condition on `pg_locks`: it is that lock, or the one on the 48-bit id of an operation. */
+/**
+ * An SQL condition on a row of `pg_locks`: the lock identifies a transaction of the store. It is
+ * either `OWN_TRANSACTION`, or the lock that an operation takes on its 48-bit id.
+ */
 export const IS_OWN_LOCK = `(locktype = 'advisory' and mode = 'ShareLock' and objsubid = 1
   and (classid::bigint >> 15 = 1 or (classid, objid) = (0, ${OWN_TRANSACTION})))`;
 
-/** While a migration waits for a table, every other statement on that table queues behind it. */
+/**
+ * How long a migration waits for a table lock. It is short, because every other statement on that
+ * table queues behind the migration.
+ */
 export const LOCK_MS = 200;
 
-/** The most orders that one migration tries. */
+/** How many times a migration tries to lock all its tables, each time in another order. */
 const ROUNDS = 6;
-/** The wait for each table after the first grows by this much with each round. */
+/** The lock timeout of each table but the first is this value times the number of the round. */
 const ROUND_MS = 25;
-/** From this round on, a migration waits until blocked statements of the scheduler give way. */
+/**
+ * From this round of locking on, a migration waits longer for a table whose holders are blocked
+ * statements of the scheduler, until they time out.
+ */
 const OUTWAIT_ROUND = 4;
-/** Longer than the lock timeout of those statements, after which they are repeated. */
+/**
+ * How long a migration waits for blocked statements of the scheduler. It exceeds their lock
+ * timeout, after which they release their locks and are retried.
+ */
 const OUTWAIT_MS = 1_500;
 
 /**
- * An SQL condition: all who hold the table `awaited` are blocked, and are the scheduler's own. An
- * application's transaction must not be outwaited: PostgreSQL would abort it for the deadlock.
+ * An SQL condition: every session that holds the table `awaited` is blocked, and belongs to the
+ * scheduler. Only then may a migration keep waiting: PostgreSQL would abort a transaction of the
+ * application as a deadlock.
  */
 const HOLDERS_GIVE_WAY = `(select bool_and(is_blocked and is_own) from (
               select bool_or(not granted) as is_blocked, bool_or(${IS_OWN_LOCK}) as is_own
@@ -30,7 +47,7 @@ const HOLDERS_GIVE_WAY = `(select bool_and(is_blocked and is_own) from (
               having bool_or(granted and relation = awaited and database =
                 (select oid from pg_database where datname = current_database()))) holders)`;
 
-/** A table with its quoted schema. */
+/** A table to lock. Its name includes the quoted schema. */
 export interface TableLock {
   readonly table: string;
   /** An SQL condition: the lock is needed. */
@@ -38,13 +55,13 @@ export interface TableLock {
 }
 
 /**
- * PL/pgSQL that locks those of the tables that exist, exclusively, or fails with a lock timeout.
+ * PL/pgSQL that locks the existing tables among `locks` exclusively, or fails with a lock timeout.
  *
- * Autovacuum yields only to a session that has waited for `deadlock_timeout`, so that wait is spent
- * on weaker locks, which block no reads or writes.
+ * It first takes weaker locks, which block no reads or writes, to evict autovacuum. Autovacuum
+ * yields only to a session that has waited for `deadlock_timeout`.
  *
- * Only the first table then gets the full wait. If a later one is not free soon, all are released,
- * and the next round begins with that table.
+ * For the exclusive locks, only the first table gets the full timeout. If a later table is not free
+ * soon, all locks are released, and the next round begins with that table.
  */
 export function lockTables(locks: readonly TableLock[], timeoutMs = LOCK_MS): string {
   const needed = locks.map(
