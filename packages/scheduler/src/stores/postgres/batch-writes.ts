@@ -6,11 +6,12 @@ import { insertRows } from "../sql/jobs.ts";
 import type { Calls } from "./calls.ts";
 import type { CallOperation } from "./operations.ts";
 
-// The two writes that every Job makes. Their parameters are one list per column, separated by
-// newlines, which costs both sides a fraction of JSON. No valid name contains a newline, and JSON
-// escapes it; batches with other values take the general statements.
+// Fast paths for the two writes that every Job makes: its insert and its completion. Each column is
+// sent as one newline-separated list, which is much cheaper than JSON for client and server. No
+// valid name contains a newline, and JSON escapes it; a batch with other values uses the general
+// statements.
 
-/** PostgreSQL's writes for the usual batches. */
+/** PostgreSQL's fast paths for inserting a batch of Jobs, and for completing first attempts. */
 export function batchWrites(
   calls: Calls,
   call: CallOperation,
@@ -40,7 +41,10 @@ export function batchWrites(
 
 const NEW = ["namespace", "id", "work", "spec", "run", "createdAt", "dueAt", "wakeAt"] as const;
 
-/** Whether `successValues` can describe this state of a Job. */
+/**
+ * Whether the fast path can store this Job: a first-attempt success on `worker`, with a key that
+ * needs no escaping.
+ */
 export const isUsualSuccess = (job: JobRecord, worker: string | undefined): boolean =>
   isFirstSuccess(job) && job.worker === worker && hasPlainKey(job);
 
@@ -55,35 +59,39 @@ const COMPLETED = [
   "result",
 ] as const;
 
-/** The first arguments of the function `exchange`: first-attempt successes of one worker. */
+/**
+ * Encodes first-attempt successes of one worker as the first arguments of the SQL function
+ * `exchange`.
+ */
 export const successValues = (jobs: readonly JobRecord[]): readonly unknown[] => [
   jobs[0]?.worker ?? null,
   ...columnsOf(jobs, COMPLETED),
 ];
 
-/** The writes that had no conflict. */
+/** The writes that the SQL function `exchange` has stored without a version conflict. */
 export interface Written {
-  /** Positions in the list of successes. */
+  /** The indexes of the stored Jobs in the list of successes that was sent. */
   readonly completed: readonly number[];
   readonly updated: readonly JobKey[];
   readonly leased: readonly JobKey[];
-  /** One of the Jobs has dependents. */
+  /** True if another Job depends on one of the written Jobs. */
   readonly hasAwaited: boolean;
 }
 
-/** Reads the first row of the function `exchange`. */
+/** Parses the report of stored writes in the first row of the SQL function `exchange`. */
 export const writtenBy = ([row]: readonly Row[]): Written => JSON.parse(row?.report as string);
 
 const isPlain = (name: string): boolean => name !== "-" && name !== "" && !name.includes("\n");
 const hasPlainKey = ({ namespace, id }: JobKey): boolean => isPlain(namespace) && isPlain(id);
 
-/** A hyphen stands for null. */
+/** Encodes each field of the Jobs as one newline-separated list, with a hyphen for null. */
 function columnsOf(
   jobs: readonly JobRecord[],
   fields: readonly (keyof JobRecord)[],
 ): readonly string[] {
   return fields.map((field) => {
-    // Neighbours mostly share their instants, and formatting one is slow.
+    // Reuse the text of the previous value: adjacent Jobs mostly have the same timestamps, and
+    // formatting a number is slow.
     let previous: unknown;
     let text = "-";
     const values = jobs.map((job) => {

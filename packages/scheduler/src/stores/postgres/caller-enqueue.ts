@@ -15,7 +15,10 @@ export function callerEnqueue(
 ): Pick<JobDriver, "insertWithin" | "insertWithEdges"> {
   const { table, rows } = database;
   const insertMany = jobStatements(database).insert;
-  /** The caller's connection plans every statement anew, so the common case is kept minimal. */
+  /**
+   * A short insert for the common case of one plain Job. Statements on the caller's connection are
+   * not prepared, so the general insert would be planned again each time.
+   */
   const insertOne = (condition: string): string => `insert into ${table("jobs")} (
       namespace, id, version, work, status, spec, run, created_at, due_at, wake_at)
     select $1, $2, 1, $3, 'pending', $4, $5, $6, $7, $8
@@ -23,7 +26,7 @@ export function callerEnqueue(
     on conflict do nothing
     returning namespace, id`;
   const isNotRequested = `not ${database.requests?.hasRequests("$1", "$2")}`;
-  /** $1 is the Jobs, $2 their edges, $3 their number. */
+  /** Inserts the Jobs in $1 and, only if all $3 of them are new, their dependency edges in $2. */
   const insertWithEdges = `with added as (${insertMany}),
     edges as (
       insert into ${table("dependencies")} (namespace, id, after_id, state)

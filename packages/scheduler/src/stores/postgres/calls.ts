@@ -25,7 +25,10 @@ import { checkStandby } from "./replication.ts";
 import { type Session, sessionOn } from "./session.ts";
 import { type Limiter, limiter, sleep } from "./waiting.ts";
 
-/** Calls through the pool. Each is retried only after an error that proves it had no effect. */
+/**
+ * Runs database calls on clients of the pool. A call is retried only after an error that proves
+ * that it had no effect.
+ */
 export interface Calls {
   readonly run: Run;
   withSession<T>(work: (session: Session) => Promise<T>, options?: CallOptions): Promise<T>;
@@ -36,31 +39,32 @@ interface CallOptions {
   /** False to reject at the first lock timeout. */
   readonly retriesLocks?: boolean;
   /**
-   * For an enqueue, whose lock can be held for as long as a caller's transaction. With
-   * `waitOrPoll`, it waits on a connection only while few others do, and polls otherwise. With
-   * `split`, it soon rejects with the driver's error: a `StoreError` would fail its whole batch.
+   * What an enqueue does when it meets a lock, which a caller's transaction can hold for long. With
+   * `waitOrPoll`, it waits on a connection if few other calls do, and polls otherwise. With
+   * `split`, it soon rejects with the driver's error, so that the batch is split and retried; a
+   * `StoreError` would fail the whole batch.
    */
   readonly onLock?: "waitOrPoll" | "split";
   /** True for a heartbeat, which must not queue behind other calls. */
   readonly isUrgent?: boolean;
 }
 
-/** What all stores on one pool share. */
+/** The state that all stores on one pool share. */
 interface Usage {
   readonly limit: Limiter;
-  /** One slot that stands in for the reserved client while that is unavailable. */
+  /** One extra slot for urgent calls, such as heartbeats while the listen connection is down. */
   readonly urgentLimit: Limiter;
   /** False once a pooler has lost a prepared statement. */
   canPrepare: boolean;
   /** The last lock timeout, which explains the timeout of calls that were queued behind it. */
   lastLock?: { readonly error: unknown; readonly at: number };
-  /** When no commit was last found to wait for a lost standby. */
+  /** When a check last found that no commit is stuck waiting for a synchronous standby. */
   standbyCheckedAt?: number;
-  /** Until then, new connections are expected to be read-only as well. */
+  /** Until this time the server is assumed to be read-only, so new connections would not help. */
   readOnlyUntil: number;
 }
 
-/** The wait for a lock that keeps no other call waiting for long. */
+/** A lock timeout so short that the waiting call does not hold up the calls queued behind it. */
 const SHORT_LOCK_MS = 50;
 const LOCK_POLL_MS = 1_000;
 const RACE_ATTEMPTS = 10;
@@ -70,8 +74,9 @@ const READ_ONLY_MS = 10_000;
 export const lockRetryMs = (pool: PostgresPool): number => (timeoutsOf(pool).responseMs * 2) / 3;
 
 /**
- * All stores together use at most half of the pool. A call that waits on a lock returns its client
- * after each short lock timeout and queues again, so the service and other calls get a turn.
+ * Builds the `Calls` of a pool. All stores together use at most half of its clients. A call that
+ * waits on a lock returns its client after each short lock timeout and queues again, so that the
+ * application and other calls get a turn.
  */
 export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ignore): Calls {
   const usage = sharedOn<Usage>(pool, "usage.1", () => ({
@@ -84,7 +89,10 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   const short = { ...defaults, lockMs: Math.min(defaults.lockMs, SHORT_LOCK_MS) };
   const lockWaits = sharedOn(pool, "lockWaits.1", () => ({ free: Math.floor(sizeOf(pool) / 4) }));
   const checkouts = checkoutsOn(pool);
-  /** Why a call has had no turn since `queuedAt`. Calls that wait for a lock keep timing out. */
+  /**
+   * The error for a call that has waited since `queuedAt` without getting a slot. A recent lock
+   * timeout is reported as the cause, since calls that wait for a lock occupy the slots.
+   */
   const queueError = (queuedAt: number): unknown => {
     const full = fullPoolError(pool, queuedAt, defaults.responseMs);
     if (full?.code === "poolExhausted") return full;
@@ -95,7 +103,8 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
   const attempt = async <T>(work: (session: Session) => Promise<T>, timeouts: Timeouts) => {
     const client = await connect(pool);
     const session = sessionOn(client, timeouts, usage.canPrepare);
-    // Between two statements, the server's reason for closing the connection is only an event.
+    // If the server ends an idle transaction between two statements, `pg` reports the reason only
+    // as an event. Keep it, to throw it in place of the next statement's error.
     let idleTimeout: unknown;
     const onError = (error?: unknown): void => {
       if (sqlStateOf(error) === IDLE_TIMEOUT) idleTimeout = error;
@@ -104,7 +113,8 @@ export function pooledCalls(pool: PostgresPool, schema: string, onReadOnly = ign
     checkouts.inCalls += 1;
     try {
       const startedAt = performance.now();
-      // A client is discarded after each timeout.
+      // A timeout discards its client, and may mean a lost standby. So check for a stuck commit
+      // after each discarded client.
       if (checkouts.discardedAt >= (usage.standbyCheckedAt ?? 0)) {
         await checkStandby(session, defaults.responseMs / 2);
         usage.standbyCheckedAt = startedAt;
@@ -164,21 +174,23 @@ function retryPolicy(pool: PostgresPool, usage: Usage, retriesLocks: boolean) {
     const sqlState = sqlStateOf(error);
     const now = performance.now();
     if (sqlState === LOCK_TIMEOUT) return retriesLocks && now - startedAt < lockRetryMs(pool);
-    // A handler has blocked the event loop in the middle of a transaction, which is no outage.
+    // Retry an idle-transaction timeout once. It usually means that a handler has blocked the event
+    // loop, not that the database is down.
     if (sqlState === IDLE_TIMEOUT) return ++idleTimeouts === 1;
     if (sqlState === READ_ONLY) {
       discarded += 1;
       // Avoid a storm of connections while there is no primary at all.
       if (now < usage.readOnlyUntil) return discarded === 1;
-      // After a failover, every client of the pool may lead to the former primary.
+      // After a failover, every pooled client may still be connected to the former primary, so
+      // retry until all have been replaced.
       if (discarded <= sizeOf(pool)) return true;
       usage.readOnlyUntil = now + READ_ONLY_MS;
       return false;
     }
-    // A prepared statement is unknown or exists already.
+    // A prepared statement is unknown or exists already, as behind a transaction pooler.
     const isLostStatement = /^(26000|42P05)$/.test(sqlState);
     if (isLostStatement) usage.canPrepare = false;
-    // A deadlock, a serialization failure, or a name that another process took at the same moment.
+    // A deadlock, a serialization failure, or a unique violation from a concurrent insert.
     const isRace = error instanceof LostRaceError || /^(40P01|40001|23505)$/.test(sqlState);
     races += 1;
     return (isRace || isLostStatement) && races < RACE_ATTEMPTS;

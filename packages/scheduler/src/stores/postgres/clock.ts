@@ -10,29 +10,32 @@ import { within } from "./transaction.ts";
 const READ_MS = 10_000;
 /** How often an idle process checks, without a query, whether it was suspended. */
 const CHECK_MS = 1_000;
-/** A reading that took longer only bounds the time. */
+/** A clock query with a longer round trip is imprecise, and gives only bounds for the time. */
 const LATE_MS = 100;
 const TRIES = 5;
 /** A larger correction means that the server's clock was set. */
 const STEP_MS = 500;
-/** By then every process has read the clock again, and has renewed its leases. */
+/** How long after a clock step every process has read the clock again and renewed its leases. */
 const SETTLE_MS = 60_000;
 
-/** How far the wall clock is ahead of the monotonic one, which stands still in a suspension. */
+/**
+ * How far the wall clock is ahead of the monotonic clock. This grows while the process is
+ * suspended, because the monotonic clock stands still then.
+ */
 const wallLead = (): number => Date.now() - performance.now();
 
 interface ClockUser {
   /** Whether a scheduler of this process is started. */
   isWorker(): boolean;
-  /** Called when the time has jumped. */
+  /** Called when the database's clock has jumped forward or back. */
   onStep(): void;
 }
 
 export type DatabaseClock = ReturnType<typeof databaseClock>;
 
 /**
- * The database's clock, read now and then and carried on by the time that passes here, so that a
- * wrong or changed clock of this process decides nothing.
+ * Tracks the database's clock. It is queried periodically and extrapolated with the monotonic
+ * clock, so a wrong or changed wall clock on this machine has no effect.
  */
 export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
   let offset = wallLead();
@@ -40,7 +43,7 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
   let refreshing: Promise<void> | undefined;
   let isKnown = false;
   let isStarted = false;
-  /** The offset that other processes may still have after a step. */
+  /** The clock offset before the last step, and until when other processes may still use it. */
   let previous = { offset, until: -Infinity };
   let reading: ReturnType<typeof setInterval> | undefined;
   const now = (): Instant => Math.floor(performance.now() + offset);
@@ -48,7 +51,8 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
     const before = offset;
     offset = next;
     if (!isStarted || Math.abs(next - before) <= STEP_MS) return;
-    // A resumed function or script is like a new process. Workers may have slept together.
+    // Do not report a clock step if this process was only suspended, as a serverless function is. A
+    // worker does report it, because the other workers may have been suspended too.
     if (isStale() && !isWorker()) return;
     previous = { offset: before, until: performance.now() + SETTLE_MS };
     onStep();
@@ -67,7 +71,8 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
   };
   // The client is checked out first, so that a wait for the pool does not skew the reading.
   const readAgain = () => calls.withSession(({ runBare }) => read(runBare));
-  // A wall clock that was set forward looks the same, so only the database can tell the time.
+  // True if the process may have been suspended since the last reading. A wall clock that was set
+  // forward looks the same, so only a new query can tell the time.
   const isStale = (): boolean => isStarted && wallLead() - leadAtReading > LATE_MS;
   const readShared = (): Promise<void> => {
     refreshing ??= inNeutralContext(readAgain).finally(() => {
@@ -79,19 +84,25 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
     now,
     isStale,
     async refresh(transaction?: unknown): Promise<void> {
-      // The process may also have been suspended during a reading.
+      // Repeat, because the process may be suspended again during the query.
       for (let tries = 0; isStale() && tries < TRIES; tries += 1) {
         await (transaction === undefined ? readShared() : read(within(transaction)));
       }
     },
-    /** The same, or the time before a recent step forward, which others may not have noticed. */
+    /**
+     * Like `now`, but shortly after the clock has jumped forward, returns the time by the old
+     * clock, which other processes may still use.
+     */
     earliest: (): Instant =>
       performance.now() < previous.until
         ? Math.min(now(), Math.floor(performance.now() + previous.offset))
         : now(),
     read,
     readAgain,
-    /** For a statement that also returns the time: call the result with it, to notice a step. */
+    /**
+     * Call this before sending a statement that also returns the server's time, and pass that time
+     * to the returned function. It corrects the clock without an extra query.
+     */
     watch(): (at: Instant) => void {
       const sentAt = performance.now();
       return (at) => {
@@ -119,8 +130,9 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
 }
 
 /**
- * Reads the clock again before a lease or a deadline is taken for expired. Another process may have
- * set it after a step of the clock that this one has not noticed.
+ * Wraps a store so that it queries the database's clock again before a lease or deadline counts as
+ * expired. Another process may have written it after a clock step that this process has not
+ * noticed.
  */
 export function withDatabaseClock(store: Store, clock: DatabaseClock): Store {
   const confirmed = async <T>(reading: Promise<readonly T[]>): Promise<readonly T[]> => {

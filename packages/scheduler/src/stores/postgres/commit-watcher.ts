@@ -8,13 +8,19 @@ import type { TransactionStatus } from "../store.ts";
 import { clearTimer, setTimer } from "./waiting.ts";
 
 const MIN_POLL_MS = 2;
-/** The interval while new transactions keep arriving. */
+/** The poll interval while new transactions keep arriving. */
 const BUSY_POLL_MS = 25;
 const MAX_POLL_MS = 250;
-/** Beyond this, as during an outage, workers find the Jobs at their next poll. */
+/**
+ * The most transactions that are watched at once. Beyond this, as during an outage, no notification
+ * is sent, and workers find the Jobs at their next poll.
+ */
 const MAX_WATCHED = 10_000;
 
-/** $1 is an array of transaction ids. A commit counts only once it is visible. */
+/**
+ * Selects the transactions among the ids in $1 that have ended, and whether each was aborted. A
+ * commit counts only once it is visible.
+ */
 const ENDED = `select id::text, pg_xact_status(id) = 'aborted' as is_aborted
   from unnest($1::xid8[]) id
   where pg_visible_in_snapshot(id, pg_current_snapshot())`;
@@ -64,7 +70,7 @@ export function commitWatcher(
     isPolling = true;
     const statuses = await readStatuses(run, xids).catch(() => []);
     isPolling = false;
-    // A rollback can also release a Job that claims have skipped.
+    // Notify after a rollback too: it can unlock a Job that claims have skipped.
     const ended = xids.filter((_, i) => (statuses[i] ?? "open") !== "open");
     for (const notification of take(ended)) notify(...notification);
     const idleMs = performance.now() - addedAt;

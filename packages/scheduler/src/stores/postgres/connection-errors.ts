@@ -1,5 +1,6 @@
-// A connection that cannot be made, or that has ended, is an outage whatever its error says:
-// poolers and proxies have codes of their own. The exceptions are the causes that no retry can fix.
+// Classifies connection errors. A connection that fails or ends counts as an outage whatever its
+// error code, because poolers and proxies have codes of their own. The exceptions are the causes
+// that no retry can fix, such as a wrong password.
 
 import { isStoreError, StoreError, type StoreErrorCode } from "../../model/errors.ts";
 import { CHECK_LOGIN, messageOf, outage, sqlStateOf, translate } from "./errors.ts";
@@ -10,8 +11,9 @@ const ADD_TLS = "add sslmode=verify-full to the URL, or set the pool's ssl optio
 const CHECK_CONFIGURATION = "check the URL and the options of the pool";
 
 /**
- * The first pattern that matches "CODE message" applies. Poolers have one SQLSTATE for all their
- * refusals, and the driver has no codes, so for those only the message tells the cause.
+ * The connection errors that no retry can fix. The first pattern that matches "CODE message"
+ * applies. Some patterns match the message, because poolers use one SQLSTATE for all refusals, and
+ * the driver's errors have no code.
  */
 const PERMANENT_CAUSES: readonly PermanentCause[] = [
   [
@@ -85,7 +87,10 @@ export function connectionError(error: unknown): StoreError {
   return isStoreError(known) ? known : configurationError(error);
 }
 
-/** For a pool that cannot even begin to connect, as with a malformed URL or a missing CA file. */
+/**
+ * The error for a pool that cannot even begin to connect, as with a malformed URL or a missing CA
+ * file.
+ */
 export const configurationError = (error: unknown): StoreError =>
   cannotConnect("failed", CHECK_CONFIGURATION, error);
 

@@ -22,7 +22,10 @@ import { limiter } from "./waiting.ts";
 
 const QUIET_MS = 250;
 
-/** The tables of `schema`. Notifications and heartbeats use one client of `listen`. */
+/**
+ * Builds the `SqlDatabase` for the tables in `schema`. Notifications and heartbeats use one client
+ * of the pool `listen`.
+ */
 export function postgresDatabase(
   pool: PostgresPool,
   schema: string,
@@ -41,21 +44,27 @@ export function postgresDatabase(
   const notifier = notifications({ pool, listen, schema, calls, warn });
   const clock = databaseClock(calls, {
     isWorker: notifier.hasListeners,
-    // Timers are now wrong. The pass over schedules also wakes the Jobs that a step back postponed.
+    // After a clock step, all timers are wrong, so wake the loops. The pass over schedules also
+    // repairs the Jobs that a backward step has postponed.
     onStep() {
       for (const topic of ["schedules", "jobs"] as const) void notifier.notify(topic, undefined);
     },
   });
   const prefix = quoteIfReserved(schema);
   const planner = statistics(run, prefix);
-  /** Counts closes, and departures of the last scheduler: both end a migration's retries. */
+  /**
+   * Incremented when the store closes or a scheduler unsubscribes from warnings. A migration stops
+   * retrying once this has changed and no scheduler is left.
+   */
   let cancellations = 0;
   let settings: ServerSettings = { isUtf8: true, allowsPrepared: false };
   const watcher = commitWatcher(run, notifier.notify);
   let enqueuedAt = -Infinity;
   /**
-   * Commits that contain a NOTIFY pass one server-wide lock in turn, and cannot be prepared. So
-   * only the first enqueue after a quiet period sends one, which lets a script enqueue and exit.
+   * Notifies workers of a write in a caller's transaction. Commits that contain a NOTIFY are
+   * serialized by a server-wide lock, and cannot be prepared (two-phase commit). So only the first
+   * enqueue after a quiet period includes one, which lets a script enqueue and exit. For the
+   * others, the commit watcher notifies after the transaction has ended.
    */
   const notifyForCaller = async (
     own: CallerRun,
@@ -86,7 +95,7 @@ export function postgresDatabase(
       const own = within(transaction);
       if (mayMigrate) await migrateWithin(own, calls, schema);
       else await checkMigrated(own, schema);
-      // `open` runs as well, and warns.
+      // Drop the warnings here, because `open` also runs and reports them.
       settings = await checkHealth(own, schema, () => undefined);
       await clock.read(own);
     },
@@ -115,7 +124,8 @@ export function postgresDatabase(
       await run(...together([...statements, ...included]));
       if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
     },
-    // A refused statement would end the caller's transaction.
+    // Unless the database is UTF8, escape values to ASCII from the start. An encoding error would
+    // abort the caller's transaction, so it cannot be retried.
     within: (transaction) =>
       isOwnRun(transaction)
         ? transaction
@@ -148,8 +158,9 @@ function transactions(calls: Calls, warn: (warning: StoreWarning) => void): Data
 }
 
 /**
- * Sends on the reserved connection, which handlers cannot use up, and through the pool if that
- * fails. Statements must be idempotent. They keep their order, so that no lease is shortened.
+ * Returns the `Run` for heartbeats. It uses the listen connection, which handlers cannot exhaust,
+ * and falls back to the pool, so statements must be idempotent. They are sent in order, so that an
+ * older renewal never shortens a lease.
  */
 function heartbeats(pool: PostgresPool, schema: string, listener: Listener, calls: Calls): Run {
   const viaPool: Run = (text, values) =>
@@ -182,7 +193,8 @@ function together(statements: readonly Statement[]): Statement {
     const first = values.length;
     const renumbered = text.replace(/\$(\d+)/g, (_, position) => `$${Number(position) + first}`);
     values.push(...own);
-    // PostgreSQL runs a query in `with` only if its result is used, but a write always.
+    // Queries go in the select list, because PostgreSQL skips an unused query in `with`. A write in
+    // `with` always runs.
     if (text.startsWith("select")) queries.push(`(${renumbered})`);
     else parts.push(`w${parts.length} as (${renumbered})`);
   }

@@ -1,6 +1,7 @@
-// A database whose encoding is not UTF8 refuses some characters. What a handler returned or threw
-// must be stored all the same, or its Job would run again. So a refused statement is sent once more
-// with those values in ASCII. Anything else, such as an id or an input, is the caller's error.
+// A database whose encoding is not UTF8 rejects some characters. A handler's result or error must
+// be stored anyway, or its Job would run again. So a rejected statement is sent once more, with
+// those values escaped to ASCII. Such a character anywhere else, as in an id or an input, is the
+// caller's error.
 
 import { isCallError, typeError } from "../../model/errors.ts";
 import type { JobDataStore } from "../job-data.ts";
@@ -10,7 +11,7 @@ import { sqlStateOf } from "./errors.ts";
 /** Maps a parameter of a statement. */
 export type Encode = (value: unknown) => unknown;
 
-/** Calls `send`, and if the encoding lacks a character, again with `inAscii`. */
+/** Calls `send`. If the database's encoding lacks a character, calls it again with `inAscii`. */
 export function withAsciiFallback<T>(send: (encode: Encode) => Promise<T>): Promise<T> {
   return send((value) => value).catch((error: unknown) => {
     if (!isUntranslatable(error)) throw error;
@@ -20,9 +21,12 @@ export function withAsciiFallback<T>(send: (encode: Encode) => Promise<T>): Prom
   });
 }
 
-/** The parameter with its results, steps, progress, logs and error messages in ASCII. */
+/**
+ * Escapes the non-ASCII characters in a statement's parameter, but only in results, steps,
+ * progress, logs and error messages.
+ */
 export function inAscii(value: unknown): unknown {
-  // A batch of results has one on each line.
+  // A string parameter can be a batch of results, one on each line.
   if (typeof value === "string") return value.split("\n").map(outcomeInAscii).join("\n");
   if (!isRows(value)) return value;
   const items = value.items.map((item) => {
@@ -37,10 +41,13 @@ export function inAscii(value: unknown): unknown {
   return { ...value, items };
 }
 
-/** Begins the name of a step that is stored as JSON. No valid name has a control character. */
+/**
+ * The prefix of a step name that is stored as escaped JSON. It is unambiguous, because no valid
+ * name contains a control character.
+ */
 const ESCAPED_NAME = "\x01";
 
-/** Stores a step also if the encoding lacks a character of its name. */
+/** Wraps the store so that a step name which the database's encoding rejects is stored escaped. */
 export function withAnyStepName(data: JobDataStore): JobDataStore {
   return {
     ...data,
@@ -59,7 +66,10 @@ export function withAnyStepName(data: JobDataStore): JobDataStore {
   };
 }
 
-/** `job_view` cannot decode a JSON escape of such a character, so a message has it as text. */
+/**
+ * A `JSON.stringify` replacer that writes non-ASCII characters of a message as literal `\uXXXX`
+ * text. `job_view` could not decode a real JSON escape of a character that the encoding lacks.
+ */
 const messageInAscii = (key: string, value: unknown): unknown =>
   key === "message" && typeof value === "string" ? escaped(value, "\\") : value;
 
@@ -72,7 +82,10 @@ const escaped = (text: string, backslash: string): string =>
     (unit) => `${backslash}u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 
-/** The second state is for bytes that are invalid in a changed `client_encoding`. */
+/**
+ * Whether the encoding lacks a character (22P05), or the bytes are invalid in a changed
+ * `client_encoding` (22021).
+ */
 const isUntranslatable = (error: unknown): boolean => /^(22P05|22021)$/.test(sqlStateOf(error));
 
 function encodingError(cause: Error): Error {

@@ -18,7 +18,10 @@ export const CHECK_LOGIN = "check the user and password";
 
 type Cause = readonly [sqlState: RegExp, code: StoreErrorCode, reason: string, help: string];
 
-/** Conditions that stop all work, as opposed to errors in the data of one call. */
+/**
+ * Maps the SQLSTATEs of conditions that stop all work, as opposed to errors in the data of one
+ * call, to a `StoreError`.
+ */
 const CAUSES: readonly Cause[] = [
   [/^25006$/, "notWritable", "PostgreSQL is read-only", "connect to the primary server"],
   [/^28/, "authentication", "PostgreSQL authentication failed", CHECK_LOGIN],
@@ -59,13 +62,17 @@ const CAUSES: readonly Cause[] = [
     "PostgreSQL ended a long transaction",
     "raise the transaction_timeout of the role or database",
   ],
-  // A pooler that has no server can report that, and keep its client connected.
+  // These can also arrive on a live connection: a pooler may report that it has no server, and keep
+  // its client connected.
   [/^(08\w{3}|57P0\d|53300)$/, "unreachable", NOT_REACHED, CHECK_SERVER],
   [/^XX00[12]$/, "damaged", "PostgreSQL found corrupt data", "reindex, or restore a backup"],
   [/^(53[024]00|58\w{3})$/, "failed", "PostgreSQL lacks a resource", "check the server's log"],
 ];
 
-/** Errors of lost connections. Callers must not take their SQLSTATE for a statement's outcome. */
+/**
+ * The errors of connections that were lost during a statement. `sqlStateOf` hides their SQLSTATE,
+ * because it does not tell whether the statement took effect.
+ */
 const unknownOutcomes = /* @__PURE__ */ new WeakSet<StoreError>();
 
 /** The SQLSTATE of a driver error, also of one that a `StoreError` wraps. */
@@ -74,7 +81,10 @@ export function sqlStateOf(error: unknown): string {
   return String((original as { code?: unknown } | undefined)?.code);
 }
 
-/** A failure to connect to several addresses has only a code. */
+/**
+ * The error's message, or its code if it has none, as after failing to connect to several
+ * addresses.
+ */
 export function messageOf(error: unknown): string {
   const { message, code } = (error ?? {}) as { message?: unknown; code?: unknown };
   return String(message || code || error);
@@ -84,14 +94,18 @@ export function messageOf(error: unknown): string {
 export const severityOf = (error: unknown): string | undefined =>
   (error as { severity?: string } | undefined)?.severity;
 
-/** For a read of a system view that an operator may have revoked: a denial returns no rows. */
+/**
+ * A `catch` handler that turns a permission error into no rows, for reading a system view whose
+ * access an operator may have revoked.
+ */
 export const noRowsIfDenied = (error: unknown): Promise<readonly never[]> =>
   sqlStateOf(error) === PERMISSION_DENIED ? Promise.resolve([]) : Promise.reject(error);
 
 /** A `StoreError` for a condition that stops all work; any other error is returned unchanged. */
 export function translate(error: unknown): unknown {
   if (isStoreError(error)) return error;
-  // An insert with a key names the index that it relies on.
+  // An insert with a unique key names the index `jobs_unique`, so a dropped index arrives as an
+  // "undefined table" error.
   const schema = sqlStateOf(error) === "42P01" && /(\w+)\.jobs_unique\b/.exec(String(error))?.[1];
   if (schema) {
     const missing = expectedIndexes(schema).filter(({ name }) => name === "jobs_unique");
@@ -106,7 +120,10 @@ export function translate(error: unknown): unknown {
 const causeOf = (error: unknown): Cause | undefined =>
   CAUSES.find(([sqlState]) => sqlState.test(sqlStateOf(error)));
 
-/** For a connection that failed or ended. A known SQLSTATE chooses only the text. */
+/**
+ * The `unreachable` error for a connection that failed or ended. A known SQLSTATE changes only its
+ * text.
+ */
 export function outage(error: unknown): StoreError {
   const [, , reason = NOT_REACHED, help = CHECK_SERVER] = causeOf(error) ?? [];
   return new StoreError("unreachable", `${reason}: ${messageOf(error)}`, help, error);
@@ -115,9 +132,10 @@ export function outage(error: unknown): StoreError {
 /** The server has ended the session for a timeout, a recovery conflict or an operator's command. */
 const ENDED_BY_SERVER = /^(25P03|40001|57P01)$/;
 
-/** For a connection that has ended during a statement, which may or may not have run. */
+/** The error for a connection that ended during a statement, which may or may not have run. */
 export function lostConnection(error: unknown): unknown {
-  // A pooler may log in to the server only when it gets a statement.
+  // A wrong login or database can show only now, because a pooler may connect to the server at the
+  // first statement.
   if (/^(28...|3D000)$/.test(sqlStateOf(error))) return translate(error);
   const lost = outage(error);
   if (!ENDED_BY_SERVER.test(sqlStateOf(error))) unknownOutcomes.add(lost);
@@ -129,7 +147,7 @@ export function noResponse(timeoutMs: number, cause?: unknown): StoreError {
   return new StoreError("unreachable", reason, CHECK_SERVER, cause);
 }
 
-/** For a commit that the primary has, and that a failover may lose. */
+/** The error for a commit that the primary has stored, but that a failover may lose. */
 export function unconfirmedCommit(why: string, cause?: unknown): StoreError {
   const reason = `the outcome of a call to PostgreSQL is unknown: ${why}`;
   const help = "check the server's load and its standbys in pg_stat_replication";
@@ -149,21 +167,23 @@ export function poolExhausted(waitMs: number, mayBeAttempts = false): StoreError
   );
 }
 
-/** For a full pool that has connection attempts without a timeout. */
+/** The error for a pool that is full of connection attempts which have no timeout. */
 export function silentAttempts(waitMs: number): StoreError {
   const { reason, help } = noResponse(waitMs);
   return new StoreError("unreachable", reason, `${help}; ${LIMIT_ATTEMPTS}`);
 }
 
 /**
- * The earliest start of a wait of the session `a` in `pg_stat_activity`. A procedure that commits
- * begins transactions without a change of its state.
+ * An SQL expression for the earliest time at which the current wait of the session `a` in
+ * `pg_stat_activity` can have begun. It includes `xact_start`, because a procedure that commits
+ * starts new transactions without updating `state_change`.
  */
 export const WAITS_SINCE = "greatest(a.state_change, a.xact_start)";
 
 /**
- * The wait is over by now, so this is an estimate: a stalled session, then the strongest lock, then
- * the oldest. $2 is the time in milliseconds after which a session counts as stalled.
+ * Finds the session that probably caused a lock timeout in the schema $1. The wait is over by now,
+ * so this is a guess: it prefers a stalled session, then the strongest lock, then the oldest
+ * transaction. A session counts as stalled after $2 milliseconds.
  */
 const LOCK_HOLDER = `
   select l.pid, l.mode, c.relname, a.application_name,
@@ -185,13 +205,13 @@ const LOCK_HOLDER = `
 
 interface LockWait {
   readonly schema: string;
-  /** How long the call retries in all. */
+  /** The total time for which the call retries after lock timeouts. */
   readonly retryMs: number;
 }
 
 /**
- * The error for a lock timeout, naming the session that probably holds the lock. A lock that only
- * lasts because a standby or a connection was lost is part of that outage.
+ * The error for a lock timeout, naming the session that probably holds the lock. If that session
+ * waits for a lost standby or client, the code is `unreachable` instead of `locked`.
  */
 export async function lockError(
   run: Run,
@@ -252,13 +272,16 @@ function describe(schema: string, missing: readonly Index[]): string {
   return `the schema ${schema} lacks the ${missing.length > 1 ? "indexes" : "index"} ${names}`;
 }
 
-/** Only an upgrade builds them again: on a large table, that would delay an ordinary restart. */
+/**
+ * The help text with the statements that recreate the missing indexes. The store rebuilds them
+ * itself only in an upgrade, because on a large table that would delay an ordinary restart.
+ */
 function rebuild(schema: string, missing: readonly Index[]): string {
   const statements = missing.flatMap((index) =>
     isKey(index)
       ? index.create
       : [
-          // An interrupted build leaves an invalid one.
+          // An interrupted concurrent build leaves an invalid index, which must be dropped first.
           `drop index concurrently if exists ${quoteName(schema)}.${index.name}`,
           index.create.replace("index", "index concurrently").replaceAll(/\s+/g, " "),
         ],

@@ -30,13 +30,17 @@ import { versioned } from "./migrations/routines.ts";
 import type { CallOperation } from "./operations.ts";
 import type { Session } from "./session.ts";
 
-/** A result whose row is locked, as by its handler's open transaction, delays claims this long. */
+/**
+ * The lock timeout for storing results. A locked Job row, as in a handler's open transaction,
+ * delays the claim of the same exchange by at most this long.
+ */
 const RESULT_LOCK_MS = 100;
 
 /**
- * While an old snapshot prevents vacuuming, a claim passes every Job that has ended since. After
- * such a claim, the worker starts reading near the first waiting Job for a second. Without this,
- * ten minutes at 100 Jobs a second raise the median wait to 640 ms.
+ * A due time from which claims start to scan a queue's index. While an old snapshot prevents
+ * vacuuming, a claim must skip the dead entry of every Job that has ended since. After such a slow
+ * claim, the worker starts near the first waiting Job for one second. Without this, ten minutes at
+ * 100 Jobs a second raise the median wait to 640 ms.
  */
 interface Bookmark {
   readonly dueAt: Instant;
@@ -45,26 +49,35 @@ interface Bookmark {
 
 const MANY_ROWS = 5_000;
 const BOOKMARK_MS = 1_000;
-/** A Job that appears further back, as from a long transaction, waits for the bookmark's end. */
+/**
+ * How far before the first waiting Job a bookmarked scan starts. A Job that appears with an even
+ * earlier due time, as from a long transaction, is found only once the bookmark expires.
+ */
 const BOOKMARK_MARGIN_MS = 5_000;
 
 interface ExchangeOptions {
   readonly calls: Calls;
   readonly call: CallOperation;
-  /** With the name of a queue, the name of its lock. All releases must use the same. */
+  /**
+   * The prefix that turns a queue's name into the name of its advisory lock. All releases must use
+   * the same prefix.
+   */
   readonly lockPrefix: string;
   /** False if the store's clock is a test's, which does not advance during a claim. */
   readonly isClockReal: boolean;
-  /** Called before a claim is sent. The result takes the server's time from the response. */
+  /**
+   * Called before a claim is sent. The returned function is given the server's time from the
+   * response, to correct the clock.
+   */
   readonly watchClock: () => (at: Instant) => void;
 }
 
-/** The last row of the function `claim`. */
+/** The report in the last row that the SQL function `claim` returns. */
 interface Report {
   /** The server's time. */
   readonly at: Instant;
   readonly queue_rows_read: number;
-  /** From each inspection and each round, in order. */
+  /** What the claim found about each queue, from each inspection and each round, in order. */
   readonly findings: readonly (Inspection | RoundResult)[];
 }
 
@@ -73,7 +86,7 @@ interface Finding extends Pick<QueueReport, "name" | "prefetch"> {
   readonly next_at: Instant | null;
 }
 
-/** A part of `queue_facts`. */
+/** The fields of the SQL type `queue_facts` that the client reads: a queue's state at a claim. */
 interface Inspection extends Finding {
   readonly members: readonly string[] | null;
   readonly limits: FlowLimits | null;
@@ -82,7 +95,7 @@ interface Inspection extends Finding {
   readonly fifo_at: Instant | null;
 }
 
-/** A `queue_result`. */
+/** The SQL type `queue_result`: the outcome of one round of a claim for one queue. */
 interface RoundResult extends Finding {
   readonly is_served: boolean;
   readonly is_locked: boolean | null;
@@ -91,7 +104,7 @@ interface RoundResult extends Finding {
   readonly left_for: LeftFor | null;
 }
 
-/** One call of the function `claim`. */
+/** The inputs of one call of the SQL function `claim`. */
 interface Claim {
   readonly request: ExchangeRequest;
   readonly now: Instant;
@@ -99,7 +112,10 @@ interface Claim {
   readonly lastLimits: Map<string, FlowLimits | null>;
 }
 
-/** Stores the results and claims with one call of the function `exchange`. */
+/**
+ * Builds the `Exchange`, which stores a worker's results and claims its next Jobs in one call of
+ * the SQL function `exchange`.
+ */
 export function postgresExchange(database: SqlDatabase, options: ExchangeOptions): Exchange {
   const lastLimits: Claim["lastLimits"] = new Map();
 
@@ -167,11 +183,17 @@ function storedOf(
 
 const nextOf = ({ next }: JobWrite): JobRecord => next as JobRecord;
 
-/** An attempt that started under a reservation may never have had a lease. */
+/**
+ * Whether the write ends a stored lease. An attempt that started under a reservation does not
+ * count, because it may never have had a lease.
+ */
 const endsLease = (write: JobWrite): boolean =>
   isLeased(write.before) && write.before.reservedUntil === undefined && !isLeased(nextOf(write));
 
-/** A `claim_request` with a `queue_request` for each queue: see `routines/types.sql`. */
+/**
+ * Builds the JSON argument of a claim: a `claim_request` with a `queue_request` for each queue, as
+ * declared in `routines/types.sql`.
+ */
 function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOptions): string {
   const { worker, slots, ahead, leaseMs } = request;
   const queueOf = queueNames(request.queues);
@@ -212,7 +234,9 @@ function argumentOf({ request, now, lastLimits }: Claim, options: ExchangeOption
   });
 }
 
-/** The claimed Jobs in start order, in which queues and their groups take turns. */
+/**
+ * The claimed Jobs in the order in which to start them: round-robin over queues and their groups.
+ */
 function jobsOf({ request, now }: Claim, rows: readonly Row[]): readonly ReservedJob[] {
   const queueOf = queueNames(request.queues);
   const byQueue = groupBy(rows, (row) => queueOf(row.work as string));
@@ -238,7 +262,8 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
     const facts = findings.findLast(isInspection) as Inspection;
     const rounds = findings.filter((found): found is RoundResult => !isInspection(found));
     const last = findings.at(-1) as Finding & Partial<RoundResult>;
-    // The first Job for which room was left counts.
+    // Merge in reverse, so that each handler keeps the first Job for which the claim left room to
+    // other workers.
     const leftFor: LeftFor = Object.assign({}, ...rounds.map((one) => one.left_for).reverse());
     const { limits, has_debounce } = facts;
     const found: Findings = {
@@ -249,7 +274,7 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
       isRateLimited: last.is_rate_limited === true,
       isSkipped: !rounds.some(({ is_served }) => is_served),
       hasLeftRoom: Object.keys(leftFor).length > 0,
-      // A blocked group has no turn, so the claim does not know whether there is one.
+      // A claim never visits a blocked group, so assume one whenever the queue's settings allow it.
       mayHaveBlockedJobs: has_debounce || Boolean(limits?.ordered || limits?.concurrency?.perGroup),
       nextAt: last.next_at === null || last.next_at === FOREVER ? Infinity : last.next_at,
     };
@@ -259,7 +284,8 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
       {
         name,
         state,
-        // A bookmark can hide a due Job, such as a woken parent.
+        // Claim again when the bookmark expires. Until then scans start at the bookmark, and can
+        // miss an earlier due Job, such as a woken parent.
         nextAt: Math.min(nextAt, used === undefined ? Infinity : used.setAt + BOOKMARK_MS),
         prefetch: last.prefetch,
         ...limitsReport(limits ?? undefined, has_debounce),
@@ -284,7 +310,10 @@ export function postgresGroupWaker({ run, table, now }: SqlDatabase): JobDriver[
   return (after, limit) => select<Scope>(run, text, [after.work, after.groupKey, limit, now()]);
 }
 
-/** Takes the lock named $1 until commit. Its pinned plans hold for the rest of the transaction. */
+/**
+ * Tries to take the advisory lock named $1 until commit. The planner settings of `INDEX_ORDER` then
+ * apply to the rest of the transaction.
+ */
 export const LOCK_QUEUE = `select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as is_locked
   ${INDEX_ORDER}`;
 

@@ -11,25 +11,29 @@ import { sqlStateOf } from "./errors.ts";
 
 const START = Number.MIN_SAFE_INTEGER;
 
-/** Large Jobs end a page early, so that it stays far below the statement timeout. */
+/**
+ * The most bytes of Jobs in one page of deletions, so that it stays far below the statement
+ * timeout.
+ */
 const PAGE_BYTES = 32_000_000;
-/** The most Jobs that a page returns for the state machine. */
+/** The most expired Jobs that a page returns undeleted, for the caller to decide on. */
 const UNDECIDED = 200;
-/** A data exception, or JSON that is nested too deeply. */
+/** The SQLSTATEs for JSON that cannot be parsed: a data exception, or too deep a nesting. */
 const UNREADABLE = /^(22...|54001)$/;
 
 /** Deletes a page of expired Jobs in one statement, in one process at a time. */
 export function postgresExpiry(database: Database, isClockReal: boolean): ExpiryDriver {
   const { oldest } = outcomeHoldOf(database.table("jobs"));
   const lockName = `mesh-retention:${database.table("jobs")}`;
-  // Each page of a backlog continues where the last one ended, because an old snapshot keeps the
-  // deleted rows in the index. The next backlog is read from the start.
+  // The `wake_at` at which the next page of a backlog starts. Without it, each page would skip the
+  // deleted rows that an old snapshot keeps in the index. It is reset when the backlog is done.
   let cursor = START;
   return async ({ limit, ...kept }, now) => {
     const from = cursor;
     cursor = START;
     try {
-      // Read first: a holder that commits after the deletion's snapshot leaves no trace in it.
+      // Read the oldest retention hold before deleting. If its transaction commits just after the
+      // deletion's snapshot, the deletion sees neither the lock nor the new dependencies.
       const [{ hold = null } = {}] = await database.run(oldest, []);
       const values = [now, from, limit, lockName, ...keptValues(kept), hold];
       const options = { isClockReal, keepsLatest: keepsLatestRuns(kept) };
@@ -42,7 +46,8 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
         undecided: rows.filter(({ id }) => id !== null).map(jobOf),
       };
     } catch (error) {
-      // Before PostgreSQL 16, a statement cannot test whether text is JSON.
+      // Leave a page with damaged JSON to the generic path. Before PostgreSQL 16, a statement
+      // cannot test whether text is JSON.
       if (UNREADABLE.test(sqlStateOf(error))) return undefined;
       throw error;
     }
@@ -50,16 +55,18 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
 }
 
 /**
- * $1 is now, $2 the cursor, $3 the limit, $4 the name of the lock, $5 to $7 the `keptValues`, $8
- * the oldest hold. It has the effect of `expiryOf` and `removal` in model/writes.ts. Related rows
- * are found for each deleted Job, in an order that only the intended index has, so that stale
- * statistics cannot change the plan.
+ * Builds the statement that deletes a page of expired Jobs with their related rows, like `expiryOf`
+ * and `removal` in model/writes.ts. $1 is now, $2 the cursor, $3 the limit, $4 the name of the
+ * lock, $5 to $7 the `keptValues`, and $8 the oldest retention hold. Related rows are found for
+ * each deleted Job, in an order that only the intended index has, so that stale statistics cannot
+ * change the plan.
  */
 function deleteExpiredStatement(
   { table }: Dialect,
   { isClockReal, keepsLatest }: Readonly<Record<"isClockReal" | "keepsLatest", boolean>>,
 ): string {
-  // This process may not have noticed yet that the clock was set back.
+  // Cap the time at the server's own, because this process may not have noticed yet that the clock
+  // was set back.
   const now = isClockReal
     ? "least($1, (select (date_part('epoch', clock_timestamp()) * 1000)::bigint + 100))"
     : "$1";
@@ -158,7 +165,8 @@ function deleteExpiredStatement(
 }
 
 /**
- * PostgreSQL rejects the escapes of NUL and of lone surrogates. No field that is read here has such
- * an escape, so each becomes a harmless one; after an escaped backslash only a letter changes.
+ * Casts a text column to JSON, with each Unicode escape replaced by a harmless one, because
+ * PostgreSQL rejects the escapes of NUL and of lone surrogates. The fields that expiry reads
+ * contain no such escape, and after an escaped backslash only a letter changes.
  */
 const json = (column: string): string => String.raw`replace(${column}, E'\\u', E'\\n')::json`;

@@ -1,5 +1,5 @@
-// What a store checks when it opens, because operators change databases: its indexes, sequences and
-// counts, and the encoding. A healthy store needs no privilege beyond reading.
+// The checks that a store runs when it opens, because operators can change a database: its indexes,
+// sequences, Job counts and encoding. On a healthy database they need only read privileges.
 
 import { StoreError } from "../../model/errors.ts";
 import type { Run } from "../database.ts";
@@ -16,7 +16,10 @@ export interface ServerSettings {
   readonly allowsPrepared: boolean;
 }
 
-/** Rejects if a guarantee cannot hold, warns of what is only slow, and repairs derived data. */
+/**
+ * Checks the schema when a store opens. It rejects if a unique index is missing, warns of other
+ * missing indexes and of a wrong client encoding, and repairs sequences and Job counts.
+ */
 export async function checkHealth(
   run: Run,
   schema: string,
@@ -42,7 +45,10 @@ export async function checkHealth(
   };
 }
 
-/** The catalog's tables may be older than a migration that this transaction has waited for. */
+/**
+ * Builds the query for missing indexes and server settings. It also asks `to_regclass`, because the
+ * snapshot of `pg_index` may predate a migration that this transaction has waited for.
+ */
 function inspection(schema: string, indexes: readonly Index[]): string {
   const rows = indexes.map(
     (index) => `('${index.name}', ${isKey(index) ? `'${index.table}'` : "null"})`,
@@ -63,7 +69,7 @@ function inspection(schema: string, indexes: readonly Index[]): string {
 
 async function repair(run: Run, schema: string): Promise<void> {
   const behind = await run(`${advanceSequences(quoteName(schema))} ${INDEX_ORDER}`, []);
-  // The other sequences decide no order of execution.
+  // Only the sequence of `jobs` must be advanced, because no other decides the order of execution.
   if (behind.some(({ owner, value }) => owner === "jobs" && value === null)) {
     const reason =
       `the sequence ${schema}.jobs_seq_seq is behind its table, as after logical replication, ` +
@@ -71,7 +77,8 @@ async function repair(run: Run, schema: string): Promise<void> {
     const help = "run the result of grantsSql({ schema, role }) as the owner of the tables";
     throw new StoreError("permissionDenied", reason, help);
   }
-  // With triggers disabled, tables can be emptied or loaded without their counts.
+  // Check that the counts are plausible: with triggers disabled, `jobs` can be emptied or loaded
+  // without updating them.
   const [jobs, counts] = [`${quoteName(schema)}.jobs`, `${quoteName(schema)}.job_counts`];
   const [row] = await run(
     `select coalesce(min(count) < 0, false)
@@ -81,6 +88,6 @@ async function repair(run: Run, schema: string): Promise<void> {
       ${INDEX_ORDER}`,
     [],
   );
-  // Any deletion makes a trigger count the Jobs again.
+  // Any delete on `job_counts`, even of no rows, fires a trigger that recounts the Jobs.
   if (row?.is_wrong) await run(`delete from ${counts} where false`, []);
 }

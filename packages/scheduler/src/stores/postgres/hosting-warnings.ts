@@ -50,7 +50,10 @@ const INSPECTION = `
     when pg_has_role(granted.grantee, 'usage') and not pg_has_role(o.owner, 'usage') then false
     else has_schema_privilege(granted.grantee, n.oid, 'usage') end`;
 
-/** The warnings for a store that opens, from one statement. */
+/**
+ * Warns of hosting that can lose or expose Jobs: PGlite with several connections, and default
+ * privileges for other roles.
+ */
 export async function hostingWarnings(
   calls: Calls,
   schema: string,
@@ -63,13 +66,14 @@ export async function hostingWarnings(
   const functions = PUBLIC_CALLS.map(qualified);
   const [{ version, roles } = {}] = await calls
     .withSession(({ runBare }) => runBare(INSPECTION, [schema, tables, functions]))
-    // A role or a lookalike that cannot read these catalogs can still run Jobs.
+    // Ignore other errors: a restricted role, or a PostgreSQL-compatible server, may be unable to
+    // read these catalogs and still run Jobs.
     .catch((error): readonly Row[] => {
       if (isStoreError(error) && error.code === "unreachable") throw error;
       return [];
     });
   const warnings: StoreWarning[] = [];
-  // Older releases of PGlite name only their compiler.
+  // Older releases of PGlite show only their compiler, Emscripten, in `version()`.
   if (/PGlite|Emscripten/.test(String(version)) && !isSingleClient) warnings.push(SHARED_SESSION);
   if (roles) {
     const message =

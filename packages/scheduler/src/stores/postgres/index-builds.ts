@@ -1,6 +1,7 @@
-// Builds the deferred indexes of a migration concurrently. Two such builds on one table deadlock,
-// and no lock can be held across one behind a pooler. So a process records each build before it
-// starts, and the others wait while that record is recent or a build holds the table.
+// Builds the deferred indexes of a migration with `create index concurrently`. Two such builds on
+// one table deadlock, and behind a pooler no advisory lock can be held during a build. So a process
+// records each build before it starts, and other processes wait while that record is recent or a
+// build has locked the table.
 
 import type { Run } from "../database.ts";
 import { quoteName } from "../sql/builder.ts";
@@ -19,12 +20,15 @@ import {
 import { migrationLock, migrationStatement, type PostgresMigrations } from "./migrations/script.ts";
 import { lockTables } from "./migrations/table-lock.ts";
 
-/** What a process does after its transaction has committed. */
+/** What a migrating process does next: build an index, wait for another process, or stop. */
 export type BuildDecision =
   | { readonly kind: "build"; readonly statement: string }
   | { readonly kind: "wait" | "done" };
 
-/** How long a recorded build may take to lock its table. */
+/**
+ * How long other processes wait for a recorded index build to lock its table, before they take it
+ * over.
+ */
 const START_SECONDS = 5;
 
 /** Whether a migration has left deferred work. */
@@ -39,12 +43,13 @@ export async function advance(
   set: PostgresMigrations & WithLargeTable,
 ): Promise<BuildDecision> {
   await run(`select ${migrationLock(set)}`, []);
-  // Reading the catalog refreshes its cache after the wait.
+  // Any catalog read refreshes the session's catalog cache, which may be stale after the lock wait.
   await run("select from pg_namespace limit 1", []);
   if (!(await hasDeferredWork(run, set))) return { kind: "done" };
   await run(checkOwner(set), []);
   const [{ sees_activity } = {}] = await run(SEES_ACTIVITY, []);
-  // Read first: a build that ends after this must not be taken for an interrupted one.
+  // Look for running builds before missing indexes. In the other order, a build that ends in
+  // between would look interrupted.
   const isTableBusy = (await run(listBuilders(set, sees_activity === true), [])).length > 0;
   const index = await firstMissing(run, set);
   if (index === undefined) {
@@ -55,14 +60,18 @@ export async function advance(
     return { kind: "wait" };
   }
   await run(dropInterrupted(set, index), []);
-  // A process that starts its build late may find that another has taken it over.
+  // `if not exists` is needed because, if this process starts late, another may have taken over the
+  // build.
   return {
     kind: "build",
     statement: index.create.replace("index", "index concurrently if not exists"),
   };
 }
 
-/** The process of the oldest transaction that a build would have to wait for, if it is visible. */
+/**
+ * The process id of the oldest transaction that an index build would wait for, if this role can see
+ * it.
+ */
 export async function findBlocker(run: Run): Promise<number | undefined> {
   const [row] = await run(OLDEST_SNAPSHOT, []).catch(noRowsIfDenied);
   return row?.pid as number | undefined;
@@ -85,8 +94,9 @@ const SEES_ACTIVITY = "select has_table_privilege('pg_stat_activity', 'select') 
 const HAS_USER = "pid in (select pid from pg_stat_activity where usesysid is not null)";
 
 /**
- * Autovacuum takes the same lock as a build, but has no user, and yields. A role that cannot see
- * the users waits for both.
+ * Builds the query for the sessions that may be building an index on the large table. Autovacuum
+ * takes the same lock but yields it, so sessions without a user are excluded. A role that cannot
+ * read `pg_stat_activity` waits for autovacuum too.
  */
 const listBuilders = (set: WithLargeTable, seesActivity: boolean): string => `select pid
   from pg_locks
@@ -94,7 +104,10 @@ const listBuilders = (set: WithLargeTable, seesActivity: boolean): string => `se
     and database = (select oid from pg_database where datname = current_database())
     and ${seesActivity ? HAS_USER : "true"}`;
 
-/** $1 is the name of the index. It returns no row if another process is about to build it. */
+/**
+ * Builds the statement that records the start of a build of the index $1. It returns no row if
+ * another process has just recorded one.
+ */
 function recordBuild({ schema }: WithLargeTable): string {
   const builds = unfinishedTable(quoteName(schema));
   return `insert into ${builds} (index_name)
@@ -104,7 +117,10 @@ function recordBuild({ schema }: WithLargeTable): string {
     returning index_name`;
 }
 
-/** A role that cannot build must not record builds, which would keep the owner waiting. */
+/**
+ * Fails unless this role owns the table. Any other role cannot build an index, and its records of
+ * builds would keep the owner waiting.
+ */
 const checkOwner = (set: WithLargeTable): string => `do $$ begin
     if not pg_has_role(
       (select relowner from pg_class where oid = '${largeTableOf(set)}'::regclass), 'usage')
@@ -113,7 +129,10 @@ const checkOwner = (set: WithLargeTable): string => `do $$ begin
     end if;
   end $$`;
 
-/** A build that is about to commit looks interrupted, so it checks again under the lock. */
+/**
+ * Drops the invalid index that an interrupted build has left. A build that is about to commit looks
+ * the same, so validity is checked again under the table lock.
+ */
 const dropInterrupted = (set: WithLargeTable, index: Index): string => `do $$ begin
     if ${isInvalid(set, index)} then
       ${lockTables([{ table: largeTableOf(set) }])};

@@ -21,24 +21,24 @@ type Query = (text: string, values: readonly unknown[]) => PromiseLike<Result>;
 
 /** The methods and fields by which the libraries are recognized. */
 interface Client {
-  /** pg, TypeORM, or a wrapper around another library. */
+  /** Present on pg, TypeORM, and wrappers around other libraries. */
   readonly query?: Query;
-  /** pg 8.21 and later. */
+  /** Present on clients of pg 8.21 and later. */
   readonly getTransactionStatus?: () => string | null;
-  /** TypeORM. */
+  /** This and `manager` are present on objects of TypeORM. */
   readonly queryRunner?: Client;
   readonly manager?: Client;
-  /** postgres.js. */
+  /** Identifies an object of postgres.js. */
   readonly unsafe?: Query;
-  /** Prisma 7. */
+  /** Identifies an object of Prisma 7. */
   readonly $queryRawUnsafe?: (text: string, ...values: unknown[]) => PromiseLike<Result>;
-  /** Kysely. */
+  /** Identifies an object of Kysely. */
   readonly withoutPlugins?: () => { executeQuery(query: object): PromiseLike<Result> };
-  /** MikroORM. */
+  /** Identifies an object of MikroORM. */
   readonly getTransactionContext?: () => unknown;
-  /** Drizzle. */
+  /** Identifies an object of Drizzle. */
   readonly session?: { readonly client?: unknown };
-  /** Knex. */
+  /** Identifies an object of Knex. */
   readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
   readonly isCompleted?: () => boolean;
   readonly [field: string]: unknown;
@@ -46,7 +46,10 @@ interface Client {
 
 const ENDED: Connection = { state: "begun", query: () => Promise.reject(transactionEnded()) };
 
-/** Throws `invalidTransaction` for a pool, or for an object of no known library. */
+/**
+ * Finds the connection behind a library's transaction object. Throws `invalidTransaction` for a
+ * pool, or for an object of no known library.
+ */
 export function connectionOf(transaction: unknown): Connection {
   const client: Client = Object(transaction);
   const pool = describePool(client);
@@ -69,7 +72,7 @@ export function connectionOf(transaction: unknown): Connection {
   if (kysely !== undefined) {
     return connection("begun", (text, values) => kysely.executeQuery(kyselyQuery(text, values)));
   }
-  // The following rewrite parameters, so statements go to their driver's connection.
+  // The libraries below rewrite parameters, so send statements directly to their driver.
   if (isDrizzle(client)) return driverConnection(client.session?.client);
   if (isSequelize(client)) return client.finished ? ENDED : driverConnection(client.connection);
   if (isKnex(client)) {
@@ -86,7 +89,10 @@ export function connectionOf(transaction: unknown): Connection {
   );
 }
 
-/** Names an object that picks a connection for each statement, and what to pass instead. */
+/**
+ * If `client` is a pool and not a transaction, returns its name and what to pass instead, for an
+ * error message.
+ */
 function describePool(client: Client): string | undefined {
   const use = (name: string, method: string): string =>
     `${name}: pass the tx of ${method}(async (tx) => ...)`;
@@ -112,7 +118,7 @@ function describePool(client: Client): string | undefined {
     return use("a TypeORM Repository on the pool", "dataSource.transaction");
   }
   if (has(client, "tx") && "$pool" in client) return use("the pg-promise database", "db.tx");
-  // A caller may have added a `query` method to one of the following.
+  // Accept any object with `query`: a caller may have added it to one of the instances below.
   if (has(client, "query")) return undefined;
   if (has(client, "withoutPlugins") && !client.isTransaction) {
     return use("the Kysely instance", "db.transaction().execute");
@@ -141,11 +147,16 @@ const isPrisma8 = (client: Client): boolean =>
 const isSequelize = (client: Client): boolean =>
   has(client, "afterCommit") && client.sequelize !== undefined;
 
-/** A repository sends its queries through its `manager`, whatever its own `queryRunner` is. */
+/**
+ * Recognizes a TypeORM repository. It sends its queries through its `manager`, whatever its own
+ * `queryRunner` is.
+ */
 const isTypeOrmRepository = (client: Client): boolean =>
   has(client, "createQueryBuilder") && has(Object(client.manager), "getRepository");
 
-/** A client of pg, a transaction of TypeORM, or a wrapper. */
+/**
+ * The `Connection` for an object with `query`: a pg client, a TypeORM transaction, or a wrapper.
+ */
 function queryable(client: Client, query: Query): Connection {
   if (isReleased(client)) return ENDED;
   const status = client.getTransactionStatus?.();
@@ -156,7 +167,10 @@ function queryable(client: Client, query: Query): Connection {
   return connection(hasBegun ? (isCurrent ? "open" : "begun") : "unknown", query);
 }
 
-/** The connection under an object that exists only for a transaction. */
+/**
+ * The `Connection` for the driver's client inside a library's transaction object. That object
+ * proves that a transaction has begun.
+ */
 function driverConnection(client: unknown): Connection {
   const { query, state } = connectionOf(client);
   return { query, state: state === "open" ? state : "begun" };
@@ -208,9 +222,9 @@ const kyselyQuery = (sql: string, parameters: readonly unknown[]): object => ({
 const PRISMA_7_SCOPE = Symbol.for("prisma.client.transaction.scope_context");
 
 /**
- * The rollback of a nested transaction of Prisma 7 overtakes queries that were made before it,
- * which then run in the outer one. One more round trip later, Prisma's list of open scopes shows
- * this.
+ * Wraps `query` to reject once its nested Prisma 7 transaction has ended. The rollback of a nested
+ * transaction can overtake earlier queries, which then run in the outer transaction. Prisma's list
+ * of open scopes shows that only one round trip later, hence the `select 1`.
  */
 function withinPrisma7Scope(client: Client, query: Query): Query {
   const { scopeId, scopeState } = Object(Reflect.get(client, PRISMA_7_SCOPE));
@@ -239,12 +253,15 @@ interface Prisma8 {
   execute(plan: unknown): PromiseLike<unknown>;
 }
 
-/** Prisma 8 takes raw SQL only as a tagged template, which cannot bind null. */
+/**
+ * Adapts Prisma 8, which takes raw SQL only as a tagged template. That cannot bind null, so null is
+ * inlined.
+ */
 function prisma8Query(tx: Prisma8): Query {
   return async (text, values) => {
     const bound: unknown[] = [];
     const template = text.replace(/\$(\d+)/g, (placeholder, position) => {
-      // The body of a function in a migration can have parameters of its own.
+      // Without values, a `$1` belongs to the body of a function in a migration, and must stay.
       if (values.length === 0) return placeholder;
       const value = values[position - 1] ?? null;
       if (value === null) return "null";

@@ -10,7 +10,7 @@ import { clearTimer, limiter, setTimer, sleep } from "./waiting.ts";
 /** A store that waits for notifications. */
 export interface Subscriber {
   readonly channel: string;
-  /** The pool that the store writes to, and a call through it. */
+  /** The pool that the store writes to. `run` sends a statement through that pool. */
   readonly pool: PostgresPool;
   readonly run: Run;
   onNotification(payload: string): void;
@@ -19,14 +19,23 @@ export interface Subscriber {
   warn(warning: StoreWarning): void;
 }
 
-/** The one listen connection of a pool. Subscribers are polled whenever it does not deliver. */
+/**
+ * The one LISTEN connection that the stores on a pool share. While it delivers no notifications,
+ * each subscriber's `poll` is called periodically.
+ */
 export interface Listener {
   subscribe(subscriber: Subscriber): () => void;
-  /** The connection, if it is known to lead to the database of `pool`. */
+  /**
+   * Runs statements on the listen connection. Undefined unless that connection is known to reach
+   * the same database as `pool`.
+   */
   reservedFor(pool: PostgresPool): Run | undefined;
-  /** Absent if an earlier copy of this package has created the listener. */
+  /**
+   * Whether the connection listens on `channel`. Absent if an older copy of this package created
+   * the listener.
+   */
   isListening?(channel: string): boolean;
-  /** Has the connection checked soon, because a failover is suspected. */
+  /** Reports a suspected failover, so that the listen connection is checked at the next tick. */
   suspect(): void;
 }
 
@@ -36,7 +45,7 @@ interface State {
   /** The channels that the connection listens on. */
   readonly channels: Set<string>;
   connection?: Reserved | undefined;
-  /** Undefined until the connection has been probed. */
+  /** Whether notifications arrive on the connection. Undefined until it has been probed. */
   delivers?: boolean | undefined;
   isMaintaining: boolean;
   ticksSinceCheck: number;
@@ -44,7 +53,7 @@ interface State {
 
 const TICK_MS = 500;
 const TICKS_PER_CHECK = 20;
-/** So many stores for one schema on one pool are unlikely to be intended. */
+/** This many stores for one schema on one pool cause a warning, as likely left by hot reloads. */
 const STALE_COUNT = 5;
 
 export function listenerOf(pool: PostgresPool): Listener {
@@ -84,7 +93,10 @@ function createListener(pool: PostgresPool): Listener {
   };
 }
 
-/** Connects, checks, probes and listens, as far as each is due. The next tick retries a failure. */
+/**
+ * Keeps the listen connection working: opens it, checks it, probes delivery and updates its
+ * channels, each only when needed. The next tick retries a failure.
+ */
 async function maintain(state: State): Promise<void> {
   if (state.isMaintaining) return;
   state.isMaintaining = true;
@@ -96,7 +108,8 @@ async function maintain(state: State): Promise<void> {
 async function open(state: State): Promise<Reserved | undefined> {
   const { pool, subscribers } = state;
   const client = await connect(pool).catch((error: Error) => {
-    // An outage of a store's own pool is reported by its calls.
+    // Warn only the stores with a separate listen pool. The others report the outage through their
+    // own calls.
     const warning = polling(`the listen pool does not connect: ${error.message}`);
     for (const subscriber of subscribers) if (subscriber.pool !== pool) subscriber.warn(warning);
   });
@@ -171,7 +184,10 @@ function staleInstances(count: number): StoreWarning {
 /** A client that stays checked out, for notifications and heartbeats. */
 export interface Reserved {
   readonly run: Run;
-  /** Whether notifications that `sender` commits arrive here. Rejects if it cannot tell. */
+  /**
+   * Whether notifications sent through `sender` arrive on this connection. Rejects if the probe
+   * fails.
+   */
   receivesFrom(sender: Run, isSamePool: boolean): Promise<boolean>;
   /** Discards the connection if it is read-only or does not respond. */
   check(): Promise<void>;
@@ -184,7 +200,10 @@ interface ReservedEvents {
   onClose(): void;
 }
 
-/** A heartbeat must notice a lost connection well within its lease. */
+/**
+ * The response timeout on the listen connection. It is short, because a heartbeat must notice a
+ * lost connection well within its lease.
+ */
 const RESPONSE_MS = 3_000;
 const PID_ROUNDS = 5;
 const PROBE_CHECKS = 200;
@@ -228,7 +247,8 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
       if (row?.read_only) discard();
     },
     async receivesFrom(sender, isSamePool) {
-      // A pooler announces a process id of its own making.
+      // The connection is direct if the process id from the handshake is the backend's. A pooler
+      // makes up its own id.
       const isDirect = (await backendOf(run)) === (client as { processID?: number }).processID;
       if (!isDirect && (await sharesBackends(run, sender))) return false;
       await run(`listen ${probe}`, []);
@@ -244,8 +264,9 @@ function reserve(pool: PostgresPool, client: PostgresClient, events: ReservedEve
 }
 
 /**
- * Detects transaction pooling without LISTEN, which would stay on a server connection that others
- * get next: a client changes its backend, or two clients have the same one.
+ * Detects transaction pooling: a client's backend process changes, or two clients have the same
+ * one. It avoids LISTEN, which would stay active on a server connection that other clients get
+ * next.
  */
 async function sharesBackends(own: Run, other: Run): Promise<boolean> {
   const first = await backendOf(own);

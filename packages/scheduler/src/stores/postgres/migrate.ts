@@ -14,7 +14,10 @@ import { explainUnsupported } from "./server-kind.ts";
 import type { Session } from "./session.ts";
 import { sleep, UNLIMITED_MS } from "./waiting.ts";
 
-/** `lockMs` is the wait for another replica's migration: tables get a shorter one. */
+/**
+ * The timeouts of a migration session. `lockMs` bounds the wait for another process's migration;
+ * table locks get a shorter timeout.
+ */
 const TIMEOUTS: Timeouts = { lockMs: 5_000, statementMs: 0, responseMs: UNLIMITED_MS };
 /** The SQLSTATEs of a cancelled statement and a terminated session. */
 const INTERRUPTED = /^(57014|57P01)$/;
@@ -34,7 +37,7 @@ const waitsFor = (pid: number): StoreWarning => ({
     `an index build of the migration waits for the older transaction of process ${pid}\n` +
     "help: wait for that transaction, or end it; see pg_stat_activity",
 });
-/** The setting exists from PostgreSQL 17 on. */
+/** Disables `transaction_timeout` for this transaction, if it exists (PostgreSQL 17 and later). */
 const NO_TRANSACTION_TIMEOUT =
   "select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
 
@@ -45,7 +48,7 @@ interface MigrationOptions {
   readonly isCancelled?: () => boolean;
 }
 
-/** Brings the schema up to date. Lock timeouts are retried until it is cancelled. */
+/** Brings the schema up to date. It retries after lock timeouts until `isCancelled` is true. */
 export async function migrateWithRetries(
   calls: Calls,
   schema: string,
@@ -81,7 +84,10 @@ export async function migrateWithRetries(
   }
 }
 
-/** Commits a migration of other tables in the schema, with the same timeouts as our own. */
+/**
+ * Commits a migration of other tables in the schema, such as the fleet's, with the timeouts and
+ * retries of the scheduler's own migrations.
+ */
 export async function runMigration<T>(
   calls: Calls,
   work: (run: Run) => Promise<T>,
@@ -108,7 +114,7 @@ export async function migrateWithin(run: Run, calls: Calls, schema: string): Pro
     if (!(await needsMigration(targetOf(schema), run))) return;
     await migrate(targetOf(schema), run).catch((error) => explainDenial(schema, error));
   } catch (error) {
-    // The transaction has failed, so the version is read through the pool.
+    // The caller's transaction has failed, so read the server's version through the pool.
     throw await explainUnsupported(calls, failure(schema, error));
   }
 }
@@ -124,7 +130,10 @@ export async function checkMigrated(run: Run, schema: string): Promise<void> {
   throw new StoreError("missingTables", reason, help);
 }
 
-/** Applies the missing steps, and then builds their indexes one by one, with other processes. */
+/**
+ * Applies the missing steps, and then builds their deferred indexes one at a time, in coordination
+ * with other migrating processes.
+ */
 async function upgrade(
   calls: Calls,
   schema: string,
@@ -157,7 +166,7 @@ async function upgrade(
   }
 }
 
-/** Makes the repair that an upgrade includes, in a schema that needs none. */
+/** Runs the schema's `Repair`, if needed, when no migration is pending. An upgrade includes it. */
 async function repair(calls: Calls, schema: string): Promise<void> {
   const set = schedulerMigrations(schema);
   if (set.repair === undefined) return;
@@ -182,7 +191,10 @@ const withMigrationSession = <T>(
 const commit = <T>(session: Session, work: (run: Run) => Promise<T>): Promise<T> =>
   session.transact((run) => run(NO_TRANSACTION_TIMEOUT, []).then(() => work(run)));
 
-/** No timeout applies to a migration, so a connection that died would otherwise go unnoticed. */
+/**
+ * Runs `work`, and warns every minute until it ends. A migration has no timeout, so a dead
+ * connection would otherwise go unnoticed.
+ */
 function withReminder<T>(warn: Warn, work: () => Promise<T>): Promise<T> {
   const reminder = setInterval(() => warn(STILL_RUNNING), WARN_MS);
   return work().finally(() => clearInterval(reminder));
@@ -193,7 +205,10 @@ const isIncomplete = async (run: Run, schema: string): Promise<boolean> =>
   (await needsMigration(targetOf(schema), run)) ||
   hasDeferredWork(run, schedulerMigrations(schema));
 
-/** The usual help, to raise `query_timeout` or check the address, does not apply here. */
+/**
+ * Rethrows the error, with its own help text if the server interrupted the migration. The usual
+ * help, to raise `query_timeout` or check the address, does not apply then.
+ */
 function explainInterruption(error: unknown): never {
   if (!isStoreError(error) || error.code !== "unreachable") throw error;
   if (!INTERRUPTED.test(sqlStateOf(error))) throw error;
@@ -212,11 +227,14 @@ function explainDenial(schema: string, error: Error): never {
   throw new StoreError("failed", reason, help, denial);
 }
 
-/** Whatever the server refuses while a store opens has the code `failed`. */
+/**
+ * Converts an error of a migration for the caller. Whatever the server refuses while a store opens
+ * gets the code `failed`.
+ */
 function failure(schema: string, error: unknown): unknown {
   if (isCallError(error) && error.code === "invalidTransaction") return error;
   if (sqlStateOf(error) === OLDER_WORKER) {
-    // Not every driver passes the hint on.
+    // Supply the help text here, because not every driver passes on the server's hint.
     return new StoreError("failed", (error as Error).message, STOP_OLDER_WORKERS, error);
   }
   if (!isStoreError(error)) return migrationError(`the schema ${schema}`, error);

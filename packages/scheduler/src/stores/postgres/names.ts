@@ -12,11 +12,16 @@ const RESERVED = `all analyse analyze and any array as asc asymmetric authorizat
   tablesample then to trailing true union unique user using variadic verbose when where window
   with`.split(/\s+/);
 
-/** A checked schema name as SQL. Others stay bare: advisory lock keys derive from table names. */
+/**
+ * A validated schema name for use in SQL, quoted only if it is a reserved word. Other names must
+ * stay unquoted, because the keys of advisory locks are derived from table names.
+ */
 export const quoteIfReserved = (schema: string): string =>
   RESERVED.includes(schema) ? quoteName(schema) : schema;
 
-/** The schema's name, or the default. It is safe inside a string literal. */
+/**
+ * Validates and returns the schema's name, `mesh` by default. It is safe inside a string literal.
+ */
 export function checkSchema(schema: unknown = "mesh"): string {
   if (typeof schema === "string" && /^[a-z_][a-z0-9_]{0,40}$/.test(schema)) return schema;
   const rule = "1 to 41 lower-case letters, digits and underscores, not a digit first";

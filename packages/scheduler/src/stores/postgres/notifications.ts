@@ -12,11 +12,17 @@ import { listenerOf } from "./listener.ts";
 import { ignore, type PostgresPool, sizeOf } from "./pool.ts";
 import { nextTick, setTimer } from "./waiting.ts";
 
-/** Under load a notification for each commit would cost more than it helps. */
+/**
+ * Notifications of one topic within this interval are merged. Under load, one for each commit would
+ * cost more than it helps.
+ */
 const NOTIFY_MS = 5;
 const ALL_TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
-/** PostgreSQL allows 8000 bytes, and a character takes up to three. */
+/**
+ * The most characters of handler names in a payload. PostgreSQL allows 8000 bytes, and a character
+ * takes up to three.
+ */
 const MAX_PAYLOAD = 2_500;
 
 /** The topic of messages between workers. */
@@ -38,16 +44,22 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
   const self = Math.random().toString(36).slice(2);
   const listeners = new Set<NewsListener>();
   const warned = new Set<string>();
-  /** What was sent just now, and the handlers of each notification that has arrived since. */
+  /**
+   * The topics that were sent within the last `NOTIFY_MS`, each with the handler lists of the
+   * notifications that are held back until then.
+   */
   const justSent = new Map<Topic, Works[]>();
   let unsubscribe = ignore;
   const messages = emitter<[readonly string[]]>();
-  /** The ticket of the next notification about Jobs that is sent after a commit. */
+  /**
+   * The number to send with the next notification about Jobs. Workers compute from it which of them
+   * claims.
+   */
   let ticket = randomTicket();
   const callListeners: NewsListener = (...news) => {
     for (const listener of listeners) listener(...news);
   };
-  /** A lost notification delays a Job until the next poll, and never loses it. */
+  /** Sends a notification, and ignores errors: without it, a Job only waits for the next poll. */
   const send = (payload: string): Promise<void> =>
     calls
       .withSession(({ runBare }) => runBare(...statement(channel, payload)))
@@ -109,10 +121,11 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
       const later = justSent.get(topic);
       if (later !== undefined) return void later.push(works);
       notifyOthers(topic, works);
-      // The pool hands out an idle client on the next tick, unless a script has ended it by then.
+      // Wait one tick, in which the pool hands the notification an idle client. Otherwise a script
+      // could end the pool before it is sent.
       await nextTick();
     },
-    /** Within a transaction, the database sends it when that is committed. */
+    /** The NOTIFY statement for use inside a transaction. The database delivers it at commit. */
     statement: (topic: Topic, works?: Works) =>
       statement(channel, payloadOf(topic, `-.${randomTicket()}`, works)),
   };
@@ -120,13 +133,16 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
 
 const randomTicket = (): number => Math.floor(Math.random() * 1_000_000);
 
-/** The topic, the sender with its ticket, and a list as JSON. */
+/** Builds a notification's payload: the topic, the sender, and `works` as JSON unless too long. */
 function payloadOf(topic: string, sender: string, works: Works): string {
   const names = JSON.stringify(works) ?? "";
   return `${topic} ${sender} ${names.length > MAX_PAYLOAD ? "" : names}`.trim();
 }
 
-/** Anyone can send on a channel, so anything but a list stands for all handlers. */
+/**
+ * Parses the handler names in a payload. Anyone can send on a channel, so anything but a JSON array
+ * yields undefined, which means all handlers.
+ */
 function listIn(text: string): Works {
   try {
     const works: unknown = text === "" ? undefined : JSON.parse(text);
@@ -136,7 +152,9 @@ function listIn(text: string): Works {
   }
 }
 
-/** `pg_notify` returns void, which Prisma cannot read as a column. */
+/**
+ * Builds the NOTIFY statement. It selects 1, because Prisma cannot read the void of `pg_notify`.
+ */
 function statement(channel: string, payload: string): Statement {
   return ["select 1 as sent from pg_notify($1, $2)", [channel, payload]];
 }

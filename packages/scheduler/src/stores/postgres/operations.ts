@@ -19,20 +19,32 @@ export type CallOperation = (
 /** The SQLSTATE with which a function asks to be called again in a transaction block. */
 const NEEDS_BLOCK = "MSH02";
 
-/** $1 is the id of a call. Its lock finds the backend also behind a pooler. */
+/**
+ * Builds the statement that cancels the call with the id $1, if `condition` holds. The call holds
+ * an advisory lock on its id, which identifies its backend even behind a pooler.
+ */
 const cancelIf = (condition: string): string => `select pg_cancel_backend(pid) from pg_locks
   where locktype = 'advisory' and objsubid = 1 and mode = 'ShareLock'
     and (classid::bigint << 32) + objid::bigint = $1
     and ${condition}`;
 
-/** A commit that waits for a standby is left waiting, or its rows would be visible without one. */
+/**
+ * Cancels a call, unless its commit waits for a synchronous standby. Cancelling that wait would
+ * make rows visible that are not replicated.
+ */
 const CANCEL = cancelIf(
   "pid not in (select pid from pg_stat_activity where wait_event = 'SyncRep')",
 );
-/** For a role that may not read `pg_stat_activity`. */
+/**
+ * The fallback for a role that may not read `pg_stat_activity`: it cancels a call only if no
+ * synchronous standby is configured.
+ */
 const CANCEL_WITHOUT_STANDBY = cancelIf("current_setting('synchronous_standby_names') = ''");
 
-/** A call is one statement, unless the defaults of the database or role need to be overridden. */
+/**
+ * Returns the function that calls the SQL operations. A call takes one round trip, unless the
+ * defaults of the database or role must be overridden in a transaction block.
+ */
 export function operationCaller(calls: Calls, schema: string): CallOperation {
   const prefix = quoteIfReserved(schema);
   let needsBlock = false;
@@ -73,19 +85,20 @@ async function withCancellation<T>(
     mayBeCancelled = found.catch(() => true);
     await found;
   };
-  // Slow calls may hold all ordinary slots.
+  // Send the cancellation as urgent, because slow calls may hold all ordinary slots.
   const onTimeout = () => void calls.withSession(cancel, { isUrgent: true }).catch(ignore);
   const clear = setTimerWithGrace(onTimeout, timeoutMs);
   const result = await call.finally(() => {
     isSettled = true;
     clear();
   });
-  // The commit may have begun to wait just before the cancellation arrived.
+  // The call succeeded although it was cancelled. The cancellation may have ended the commit's wait
+  // for a standby, so the commit may not be replicated.
   if (await mayBeCancelled) throw unconfirmedCommit("it was cancelled while it committed");
   return result;
 }
 
-/** False if the call has already ended, or may not be cancelled. */
+/** Cancels the call with this id on the server. False if it has ended, or may not be cancelled. */
 async function sendCancellation({ run }: Session, id: number): Promise<boolean> {
   const rows = await run(CANCEL, [id]).catch((error: unknown) => {
     if (sqlStateOf(error) !== PERMISSION_DENIED) throw error;

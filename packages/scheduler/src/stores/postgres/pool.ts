@@ -47,11 +47,11 @@ interface PoolState {
 
 /** The server's limits are shorter than the client's, so no abandoned statement keeps running. */
 export interface Timeouts {
-  /** For one wait on a lock, on the server. */
+  /** The server's `lock_timeout`: the longest wait for one lock. */
   readonly lockMs: number;
-  /** For one statement, on the server; 0 is unlimited. */
+  /** The server's `statement_timeout`; 0 is unlimited. */
   readonly statementMs: number;
-  /** For one response, after which the connection counts as lost. */
+  /** The client's wait for one response, after which the connection counts as lost. */
   readonly responseMs: number;
 }
 
@@ -68,8 +68,8 @@ export function timeoutsOf(pool: PostgresPool, atMostMs = UNLIMITED_MS): Timeout
 export const sizeOf = (pool: PostgresPool): number => pool.options?.max ?? 10;
 
 /**
- * A broken connection is reported twice: to the call that uses it, and as an event. Node.js ends
- * the process where nobody listens for the event.
+ * A no-op, mainly used as an error listener. `pg` reports a broken connection both to the call that
+ * uses it and as an event, and Node.js ends the process if the event has no listener.
  */
 export const ignore = (): void => undefined;
 
@@ -83,7 +83,8 @@ export function adoptPool(name: string, pool: PostgresPool): void {
     const message = `${name} must be a pool of pg: new pg.Pool({ connectionString })`;
     throw typeError("invalidArgument", message);
   }
-  // Only the native client has this method. It ignores the type parsers of a query.
+  // Detect pg-native by a method that only its client has. It is unsupported because it ignores the
+  // type parsers of a query.
   if ("_hasActiveQuery" in Object(given.Client?.prototype)) {
     const fix = "pass a new pg.Pool(), not pg.native.Pool(), and unset NODE_PG_FORCE_NATIVE";
     throw typeError("invalidArgument", `${name} uses pg-native, which is not supported: ${fix}`);
@@ -103,8 +104,9 @@ const IS_RELEASED = Symbol.for("@mesh/scheduler/postgres/isReleased");
 export const isReleased = (client: object): boolean => Reflect.get(client, IS_RELEASED) === true;
 
 /**
- * One value per pool and key. It is kept on the pool, where a reloaded module or another copy of
- * this package finds it, so a value that changes its shape needs a new key.
+ * Returns the value that is shared under `key` on this pool, and creates it at first use. It is
+ * stored on the pool object, where a reloaded module or another copy of this package finds it, so a
+ * value that changes its shape needs a new key.
  */
 export function sharedOn<T>(pool: PostgresPool, key: string, create: () => T): T {
   const symbol = Symbol.for(`@mesh/scheduler/postgres/${key}`);
@@ -126,7 +128,10 @@ export const checkoutsOn = (pool: PostgresPool): Checkouts =>
 /** The clients of a pool that anybody has checked out, as its events report them. */
 interface Holders {
   readonly clients: Set<unknown>;
-  /** At most this many slots are in use since before the first store: by clients or attempts. */
+  /**
+   * An upper bound on the pool slots that were already in use, by clients or connection attempts,
+   * when the first store began to track the pool.
+   */
   unknown: number;
 }
 
@@ -151,9 +156,9 @@ function slotsInUse(pool: PostgresPool): number {
 }
 
 /**
- * The error for a wait that began at `since`, if a full pool explains it. The service is blamed
- * only if it holds the clients. In an outage, the pool is full too: of unanswered calls, connection
- * attempts, or clients that have lost their server.
+ * The error for a wait that began at `since`, if a full pool explains it; otherwise undefined. It
+ * reports an exhausted pool only if the application holds the clients, because an outage also fills
+ * the pool: with unanswered calls, connection attempts, or clients that have lost their server.
  */
 export function fullPoolError(
   pool: PostgresPool,
@@ -173,8 +178,9 @@ export function fullPoolError(
 /** Checks out a client within a time limit, or rejects with a `StoreError`. */
 export function connect(pool: PostgresPool): Promise<PostgresClient> {
   const { idleCount = 0, waitingCount = 0 } = pool as PoolState;
-  // The pool hands out its idle clients on the next tick. A request behind those that get them
-  // would be queued, and could become a connection attempt without our timeout.
+  // If earlier requests will get all idle clients, wait for the tick in which the pool hands them
+  // out. Otherwise this request would be queued, and could become a connection attempt without our
+  // timeout.
   const areIdlePromised = idleCount > 0 && idleCount <= waitingCount;
   return areIdlePromised ? nextTick().then(() => checkOut(pool)) : checkOut(pool);
 }
@@ -191,14 +197,15 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
     isAbandoned = true;
     const error = isQueued ? fullPoolError(pool, startedAt, waitMs) : undefined;
     if (error === undefined) return noResponse(waitMs, cause);
-    // Callers know the expiry of the pool's own timeout by the code `unreachable`.
+    // If the pool has its own `connectionTimeoutMillis`, callers expect the code `unreachable`.
     return configuredMs ? new StoreError("unreachable", error.reason, error.help, error) : error;
   };
   const queued = queuedOn(pool);
   const connected = new Promise<PostgresClient>((resolve, reject) => {
-    // Only the pool can close a socket that never answers, or drop a queued request. It reads
-    // this option synchronously, so the service's own requests are unaffected. An idle client
-    // needs no such timer, which in pg 8.11 keeps the process alive after the pool has ended.
+    // Set the pool's connection timeout for this request, because only the pool can close a socket
+    // that never answers, or drop a queued request. The pool reads the option synchronously, so the
+    // application's own requests are unaffected. Skip it for an idle client: in pg 8.11, the timer
+    // keeps the process alive after the pool has ended.
     if (idleCount <= waitingCount) options.connectionTimeoutMillis = waitMs;
     if (isQueued) queued.add(reject);
     try {
@@ -224,8 +231,9 @@ function checkOut(pool: PostgresPool): Promise<PostgresClient> {
 }
 
 /**
- * With the pool's promise, a client could break before it has an error listener. So the promise
- * counts only for a wrapper that ignores the callback.
+ * Requests a client with a callback, because with the pool's promise a client could break before it
+ * has an error listener. A returned promise is used only for a pool wrapper that ignores the
+ * callback.
  */
 function requestClient(pool: PostgresPool, callback: Parameters<PostgresPool["connect"]>[0]): void {
   let isAnswered = false;
@@ -240,13 +248,13 @@ function requestClient(pool: PostgresPool, callback: Parameters<PostgresPool["co
 }
 
 /**
- * Returns a client to the pool, where it keeps no process alive until it is checked out again.
- * Otherwise the periodic reading of the clock would renew its idle timeout forever.
+ * Returns a client to the pool, such that the idle client does not keep the process alive. Its idle
+ * timeout would never come, because the periodic clock query keeps using it.
  */
 export function release(pool: PostgresPool, client: PostgresClient, isBroken = false): void {
   const options: PoolOptions = pool.options ?? {};
   const configured = options.allowExitOnIdle;
-  // The pool reads this option synchronously, so the service's own clients are unaffected.
+  // The pool reads this option synchronously, so the application's own clients are unaffected.
   options.allowExitOnIdle = true;
   // In pipeline mode, pg would close the client only after its last response, which may never come.
   if (isBroken) leavePipelineMode(client);
@@ -261,14 +269,15 @@ export function release(pool: PostgresPool, client: PostgresClient, isBroken = f
 /** Takes a client out of the pipeline mode of `pg`, and returns a function that undoes this. */
 export function leavePipelineMode(client: PostgresClient): () => void {
   if (!Reflect.get(client, "pipeline")) return ignore;
-  // An assignment would throw on a wrapper that has only a getter.
+  // Use `Reflect.set`, because an assignment would throw on a wrapper that has only a getter.
   Reflect.set(client, "pipeline", false);
   return () => void Reflect.set(client, "pipeline", true);
 }
 
 /**
- * Rejects the queued requests of a pool that ends, which `pg` never answers. It has no event for
- * its end, but requests queue only while it has clients, and it removes each of them.
+ * The `reject` functions of the requests that wait for a client. They are called when the pool
+ * ends, because `pg` would never answer them. A pool has no event for its end, but requests queue
+ * only while it has clients, and it emits `remove` for each of those.
  */
 function queuedOn(pool: PostgresPool): Set<(error: unknown) => void> {
   return sharedOn(pool, "queued.1", () => {

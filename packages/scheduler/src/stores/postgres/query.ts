@@ -5,7 +5,10 @@ import { UNLIMITED_MS } from "./waiting.ts";
 
 export interface Result {
   readonly rows: readonly Row[];
-  /** The command tag. Both fields are absent after several commands. */
+  /**
+   * The command tag, such as "ROLLBACK". This and `rows` are absent if several commands were sent
+   * together.
+   */
   readonly command?: string | undefined;
 }
 
@@ -20,7 +23,10 @@ export async function sendCommands(client: PostgresClient, text: string): Promis
   return (await client.query({ text, ...untimed(client) })) as Result;
 }
 
-/** The same for one statement, whose values are decoded the same way in every pool. */
+/**
+ * Sends one statement with parameters, without the pool's `query_timeout`. Its rows are decoded the
+ * same way whatever type parsers the pool has.
+ */
 export async function sendStatement(
   client: PostgresClient,
   [text, values]: Statement,
@@ -31,7 +37,10 @@ export async function sendStatement(
   return (await queryAsText(client, query)).rows as readonly Row[];
 }
 
-/** A query cannot override the client's option `binary`, which `pg` reads synchronously. */
+/**
+ * Runs a query with results in text format. A query cannot override the client's option `binary`,
+ * so that is switched off while `pg` reads it, which it does synchronously.
+ */
 function queryAsText(client: PostgresClient, query: object): ReturnType<PostgresClient["query"]> {
   const { binary } = client as Driver;
   if (!binary) return client.query(query);
@@ -44,8 +53,9 @@ function queryAsText(client: PostgresClient, query: object): ReturnType<Postgres
 }
 
 /**
- * A timeout is overridden only where there may be one. For a query that has any, pg creates a
- * function that V8 puts in the old generation, which keeps the rows until a full collection.
+ * The query option that lifts the client's `query_timeout`, or undefined if it has none. The option
+ * is avoided where possible: for a query with any timeout, pg creates a function that V8 puts in
+ * the old generation, which keeps the rows in memory until a full collection.
  */
 function untimed(client: PostgresClient): { readonly query_timeout: number } | undefined {
   const { connectionParameters } = client as Driver;
@@ -55,7 +65,10 @@ function untimed(client: PostgresClient): { readonly query_timeout: number } | u
 
 const OID = { boolean: 16, bigint: 20, int: 23 };
 
-/** Instants and counts fit in a number. The service's own type parsers do not apply. */
+/**
+ * Decodes a column value, in place of the application's type parsers. A `bigint` becomes a number,
+ * which is safe for instants and counts.
+ */
 function decode(type: number, value: string): unknown {
   if (type === OID.bigint || type === OID.int) return Number(value);
   return type === OID.boolean ? value === "t" : value;
@@ -66,8 +79,9 @@ const TYPES = { getTypeParser: (type: number) => (value: string) => decode(type,
 const namesByText = new Map<string, string>();
 
 /**
- * The name depends only on the text, so it means the same to all who share a connection. Its suffix
- * keeps it apart from the names that other releases prepare without the knowledge of `pg`.
+ * The name of the prepared statement for `text`. It is a hash of the text, so it means the same to
+ * everyone who shares a connection. The suffix avoids the names that other releases prepare without
+ * `pg` knowing.
  */
 function nameOf(text: string): string {
   let name = namesByText.get(text);

@@ -9,17 +9,23 @@ import { noRowsIfDenied, unconfirmedCommit, WAITS_SINCE } from "./errors.ts";
 import { IS_OWN_LOCK } from "./migrations/table-lock.ts";
 import type { PostgresClient } from "./pool.ts";
 
-/** Without this setting, the defaults of a role or database could suppress that warning. */
+/**
+ * The setting that lets the server's warning about an unreplicated commit reach the client. The
+ * defaults of a role or database could suppress it.
+ */
 export const WARNINGS = { client_min_messages: "warning" };
 
-/** Settles like `send`, but rejects if its commit has stopped waiting for a standby. */
+/**
+ * Settles like `send`, but rejects if the commit's wait for a synchronous standby was cancelled.
+ */
 export async function withConfirmedCommit<T>(
   client: PostgresClient,
   send: () => Promise<T>,
 ): Promise<T> {
   const events = client as unknown as NodeJS.EventEmitter;
   let warning: unknown;
-  // The message depends on the server's language, and its SQLSTATE is that of any warning.
+  // Recognize the warning by the server function that raised it. Its message is localized, and its
+  // SQLSTATE is that of any warning.
   const onNotice = (notice: { readonly routine?: string }): void => {
     if (notice.routine === "SyncRepWaitForLSN") warning = notice;
   };
@@ -33,7 +39,7 @@ export async function withConfirmedCommit<T>(
   }
 }
 
-/** What is needed of a session. */
+/** The part of `Session` that the standby checks use. */
 interface Sender {
   readonly runBare: Run;
   transact(work: (run: Run) => Promise<void>): Promise<void>;
@@ -55,8 +61,9 @@ export async function awaitStandby({ runBare, transact }: Sender, prefix: string
 }
 
 /**
- * $1 is a duration in milliseconds. A role sees only the waits of its own sessions. Those of the
- * application do not count, because a long statement looks old as soon as it commits.
+ * Checks whether a commit of the scheduler has waited for a standby for more than $1 milliseconds.
+ * A role sees only the waits of its own sessions. The application's commits are ignored, because a
+ * long statement would look like a long wait as soon as it commits.
  */
 const STALLED_COMMIT = `select exists (select from pg_stat_activity a
   where wait_event = 'SyncRep' and ${WAITS_SINCE} < clock_timestamp() - $1::float8 * interval '1 ms'
@@ -64,8 +71,9 @@ const STALLED_COMMIT = `select exists (select from pg_stat_activity a
   ) as is_stalled`;
 
 /**
- * Rejects while a commit has waited for a standby for `stalledMs`. Its backend outlives a call that
- * times out, so each further write would use up one of the server's connections.
+ * Rejects if an earlier commit has been waiting for a standby for `stalledMs`. The backend of such
+ * a commit outlives the call's timeout, so each further write would use up one more of the server's
+ * connections.
  */
 export async function checkStandby({ runBare }: Sender, stalledMs: number): Promise<void> {
   const [row] = await runBare(STALLED_COMMIT, [stalledMs]).catch(noRowsIfDenied);

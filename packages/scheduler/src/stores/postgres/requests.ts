@@ -12,11 +12,13 @@ import type { Calls } from "./calls.ts";
 import { LOCK_TIMEOUT, sqlStateOf } from "./errors.ts";
 import { isOwnRun, type OwnRun, ownRun } from "./transaction.ts";
 
-/** A page ends with the request that reaches this size. */
+/** The size limit of a page of requests to convert. The request that reaches it ends the page. */
 const PAGE_BYTES = 4 * 2 ** 20;
 /** The most requests that a lookup converts at a time. */
 const LOOKUP_ROWS = 1_000;
-/** The most duplicates that one conversion deletes, which keeps it within the statement timeout. */
+/**
+ * The most duplicate requests that one conversion deletes, to stay within the statement timeout.
+ */
 const DUPLICATE_ROWS = 100_000;
 /** A Job's log keeps this many lines about refused messages. */
 const KEPT_REFUSALS = 200;
@@ -28,7 +30,10 @@ const isRefused = (error: unknown): boolean =>
 
 const REQUEST_KEY: Columns = [...JOB_KEY, ["kind", "kind", "text"], ["seq", "seq", "bigint"]];
 
-/** The requests of `routines/public-calls.sql`. */
+/**
+ * Converts requests into Jobs and messages. A request is a stored call of `mesh.enqueue` or
+ * `mesh.send`: see `routines/public-calls.sql`.
+ */
 export function postgresRequests(
   database: SqlDatabase,
   calls: Calls,
@@ -47,7 +52,10 @@ export function postgresRequests(
       .map(({ namespace, name, options }) => ({ namespace, name, options }));
     if (items.length > 0) await run(sql.dropDuplicates, [JSON.stringify(items)]);
   };
-  /** Returns whether more are left. A caller can commit at any time, so the deletion comes last. */
+  /**
+   * Locks, converts and deletes the requests in the scope, and returns whether more are left. The
+   * deletion comes last, because a caller can commit between any two statements.
+   */
   const convertLocked = async (
     run: OwnRun,
     { jobs = [], keys = [] }: RequestScope,
@@ -68,13 +76,16 @@ export function postgresRequests(
     await announce(run, within);
     return hasMore;
   };
-  /** Converts in a transaction of its own. Requests that it cannot store are left to the pages. */
+  /**
+   * Converts a lookup's requests in a transaction of its own, and returns whether more are left.
+   * Requests that are blocked or invalid are left to the paged conversion of all requests.
+   */
   const convertAlone = async (lookup: Lookup, { convert, convertAll }: Converter) => {
     let isBlocked = false;
     const unlessBlocked = <T>(work: Promise<T>): Promise<T> =>
       work.catch((error: unknown) => {
         isBlocked ||= sqlStateOf(error) === LOCK_TIMEOUT || isRefused(error);
-        // The store would retry after the database's own error.
+        // Throw a plain error, because the store would retry the transaction after a lock timeout.
         throw isBlocked ? new Error("roll back") : error;
       });
     const withLockTimeout = <T>(run: Run, work: () => Promise<T>): Promise<T> =>
@@ -162,7 +173,9 @@ function requestStatements({ table, rows }: SqlDatabase) {
 
     lock: `select * from ${routine("lock_requests")}($1, $2, ${LOOKUP_ROWS}, ${PAGE_BYTES})`,
 
-    /** A caller's transaction can hold an id or key for long. */
+    /**
+     * Limits lock waits to 10 ms, because a caller's transaction can hold an id or key for long.
+     */
     shortenLockTimeout: "select set_config('lock_timeout', '10', true)",
 
     remove: `delete from ${requests} where (namespace, id, kind, seq) in (
@@ -175,7 +188,10 @@ function requestStatements({ table, rows }: SqlDatabase) {
     range: `select min(seq) as first, max(seq) as last from ${requests} where retry_at = 0
       ${INDEX_ORDER}`,
 
-    /** $3 is the Job's creation time, $4 the entry's name, $5 the line and $6 its time. */
+    /**
+     * Appends the line $5 about a refused message to a Job's log entry $4, and drops the oldest
+     * line beyond `KEPT_REFUSALS`. $3 is the Job's creation time, and $6 the line's time.
+     */
     logRefusal: `insert into ${table("job_data")} as d (
         namespace, id, created_at, kind, name, value, at)
       select $1, $2, $3, 'log', $4,

@@ -1,5 +1,5 @@
-// Names a server that cannot run the migration. Its version only explains a failure: a server on
-// which the migration works is never refused.
+// Explains a failed migration by naming an unsupported server. The version is read only after a
+// failure, so a server on which the migration works is never refused.
 
 import { isStoreError, StoreError } from "../../model/errors.ts";
 import type { Calls } from "./calls.ts";
@@ -7,7 +7,10 @@ import { ignore } from "./pool.ts";
 import { withTimeout } from "./waiting.ts";
 
 const OLDEST_MAJOR = 13;
-/** A caller's transaction may hold the pool's last client until it has got the error. */
+/**
+ * The timeout for reading the server's version. A caller's transaction may hold the pool's last
+ * client until it gets the error, so the read could wait for ever.
+ */
 const VERSION_MS = 2_000;
 
 /** Products that speak PostgreSQL's protocol, by the result of `version()`. */
@@ -21,7 +24,7 @@ const LOOKALIKES: readonly (readonly [version: RegExp, name: string])[] = [
 /** The error of a failed migration, with the server's name if that is an unsupported one. */
 export async function explainUnsupported(calls: Calls, error: unknown): Promise<unknown> {
   if (!isStoreError(error) || error.code !== "failed") return error;
-  // A lookalike may refuse the settings of our transactions.
+  // Use `runBare`, because a PostgreSQL-compatible server may reject our transaction settings.
   const reading = calls.withSession(({ runBare }) => runBare("select version() as version", []));
   const [row] = await withTimeout(reading, VERSION_MS, ignore).catch(() => []);
   const server = unsupportedServer(String(row?.version));

@@ -16,20 +16,26 @@ import { withTimeout } from "./waiting.ts";
 export interface Session {
   /** Commits one statement, in three round trips. */
   readonly run: Run;
-  /** The same in one round trip, for a statement that needs no transaction block or settings. */
+  /** Commits one statement in one round trip, without a transaction block or settings. */
   readonly runBare: Run;
   readonly timeouts: Timeouts;
   /** Commits everything that `work` sends, or nothing. `work` may be called again. */
   transact<T>(work: (run: Run) => Promise<T>): Promise<T>;
-  /** Runs a command that allows no transaction, without the session's timeouts if possible. */
+  /**
+   * Runs a command that cannot run in a transaction, such as a concurrent index build. The
+   * session's timeouts are lifted if possible.
+   */
   runOutsideTransaction(text: string): Promise<void>;
   /** Whether the client must be discarded. */
   isBroken(): boolean;
 }
 
-/** A process that freezes or loses its network must not keep its locks. */
+/**
+ * Makes the server end an idle transaction, so that a process which freezes or loses its network
+ * does not keep its locks.
+ */
 const IDLE_TIMEOUT = { idle_in_transaction_session_timeout: 10_000 };
-/** The wait for a response after an error: to a ping, or to a rollback. */
+/** The timeout of the ping or rollback that follows an error. */
 const RECOVERY_MS = 1_000;
 /** An empty query, which is allowed also in a transaction that has failed. */
 const PING = "-- ping";
@@ -37,7 +43,10 @@ const PING = "-- ping";
 const BEGIN = "begin isolation level read committed";
 const MARK = `pg_advisory_xact_lock_shared(${OWN_TRANSACTION})`;
 
-/** One statement without rows that makes all these settings, until the end of the transaction. */
+/**
+ * Builds one statement that applies all these settings until the end of the transaction, and
+ * returns no rows.
+ */
 function setLocal(settings: Readonly<Record<string, string | number>>, ...more: string[]): string {
   const calls = Object.entries(settings).map(
     ([name, value]) => `set_config('${name}', '${value}', true)`,
@@ -70,7 +79,8 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       return false;
     } catch (failure) {
       isBroken = true;
-      // A ping that is slow or cancelled does not make an outage of an ordinary error.
+      // If the ping itself gets a non-fatal server error, such as a cancellation, the connection is
+      // not lost, and the original error stands.
       return severityOf(failure) === undefined || isFatal(failure);
     }
   };
@@ -79,7 +89,10 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     isBroken = true;
     throw lostConnection(error);
   };
-  /** Each round trip has its own timeout, because a blocked event loop delays those after it. */
+  /**
+   * Runs one round trip with its own response timeout. A timeout for the whole transaction would
+   * also count the time in which the event loop is blocked.
+   */
   const timed = <T>(send: () => Promise<T>, timeoutMs = timeouts.responseMs): Promise<T> =>
     withConfirmedCommit(client, () =>
       withTimeout(send(), timeoutMs, () => {
@@ -94,7 +107,8 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     return timed(() => sendStatement(client, [text, encoded], isPrepared));
   };
   const rollBack = async (error: unknown): Promise<never> => {
-    // Closing a client in mid-transaction makes a pooler discard its server connection, too.
+    // Discard a read-only client without a rollback. Closing it in mid-transaction makes a pooler
+    // discard its server connection too.
     isBroken ||= sqlStateOf(error) === READ_ONLY;
     if (!isBroken) {
       await command("rollback", RECOVERY_MS).catch(() => {
@@ -104,7 +118,8 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     throw error;
   };
   const commitOne = async (statement: Statement, encode: Encode): Promise<readonly Row[]> => {
-    // A statement waits for table locks while it is parsed, so its timeouts are set before it.
+    // Set the timeouts in an earlier round trip, because a statement already waits for table locks
+    // while it is parsed.
     await command(begin(planOf(statement[0])));
     const rows = await send(statement, encode);
     await command("commit");
@@ -124,7 +139,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
       if (plan) await command(setLocal(plan));
       return send([text, values], encode);
     });
-    // This is the response to a commit after `work` has swallowed an error.
+    // PostgreSQL answers a commit with ROLLBACK if `work` has swallowed a statement's error.
     if ((await command("commit")).command === "ROLLBACK") {
       const help = "look for the failed statement in the server's log";
       throw new StoreError("failed", "PostgreSQL rolled back the transaction", help);
@@ -132,10 +147,11 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     return result;
   };
   const runOutsideTransaction = async (text: string): Promise<void> => {
-    // A client that is released before the end may have no timeouts.
+    // Count the client as broken until the command ends. If it is released earlier, its timeouts
+    // may still be lifted, so it must not be reused.
     isBroken = true;
     await runUntimed(client, text).catch((error: unknown) => {
-      // A failure can close the client, so a ping would tell nothing.
+      // Classify the error without a ping, because `runUntimed` may have closed the client itself.
       const isLost = !isStoreError(error) && (isFatal(error) || severityOf(error) === undefined);
       throw isLost ? lostConnection(error) : error;
     });

@@ -8,7 +8,10 @@ export interface Statistics {
   stop(): void;
 }
 
-/** One column counts the rows. Without statistics, the others would be taken for non-null. */
+/**
+ * The columns to analyze in each table. Any one column updates the row count. `jobs` needs three,
+ * because without statistics the planner assumes that they are rarely null.
+ */
 const COLUMNS: Readonly<Record<string, string>> = {
   jobs: "due_at, lease_expires_at, remote_state",
   schedules: "wake_at",
@@ -19,19 +22,24 @@ const COLUMNS: Readonly<Record<string, string>> = {
 const FIRST_GROWTH = 500;
 const FEW_ROWS = 20;
 const RESET_MS = 600_000;
-/** The delay grows by half with each retry. After about a minute, autovacuum takes over. */
+/**
+ * The first delay before a table that could not be analyzed is tried again. It grows by half with
+ * each retry, and after about a minute autovacuum is left to do it.
+ */
 const RETRY_MS = 250;
 const MAX_RETRIES = 12;
 
 /**
- * A cached plan for an empty table reads all of it, so the tables are analyzed each time that twice
- * as many rows have been inserted.
+ * Runs `analyze` as rows are inserted, each time after twice as many rows as before. Otherwise a
+ * plan that was cached for an empty table would keep scanning the whole table.
  */
 export function statistics(run: Run, schema: string): Statistics {
   let grown = 0;
   let threshold = FIRST_GROWTH;
   let lastAt = 0;
-  /** A newer round, or `stop`, ends the retries of an older one. */
+  /**
+   * Numbers the rounds of `analyze`. A newer round, or `stop`, ends the retries of an older one.
+   */
   let round = 0;
 
   const analyze = async (tables: readonly string[], own: number, tries = 0): Promise<void> => {
@@ -63,8 +71,9 @@ export function statistics(run: Run, schema: string): Statistics {
 }
 
 /**
- * Finds tables that have pages but almost no committed rows. Once analyzed, such a table counts as
- * empty at any size, and a batch is joined to it by comparing every pair of rows.
+ * Builds the query for the tables that have pages but almost no committed rows. These must not be
+ * analyzed yet: the planner would take such a table for empty at any size, and join a batch to it
+ * by comparing every pair of rows.
  */
 function findHollow(schema: string, tables: readonly string[]): string {
   const columns = tables.map((table) => {

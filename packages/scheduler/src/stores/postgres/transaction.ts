@@ -15,27 +15,31 @@ import { isRows, storable } from "../sql/builder.ts";
 import { GUARD, MAIN_QUERY } from "../sql/postgres-dialect.ts";
 import { type Connection, connectionOf } from "./libraries.ts";
 
-/** Sends statements for one call. */
+/** Sends the statements of one store call in the caller's transaction. */
 export interface CallerRun extends Run {
   readonly call: Call;
 }
 
 interface Call {
   readonly connection: Connection;
-  /** The setting and the mark. Absent if a wrapper of the store has left out `guardCall`. */
+  /**
+   * The name of a transaction-local setting, and the random value (mark) that this call stores in
+   * it to recognize its transaction. Absent if a wrapper of the store bypassed `guardCall`.
+   */
   readonly mark?: readonly [setting: string, mark: string];
-  /** Settles once the mark is set. False if the connection commits each statement. */
+  /** Settles once the call has marked its transaction. False if the connection is in autocommit. */
   isInTransaction?: Promise<boolean>;
   /** The transaction's id, which is known once the call has written. */
   xid?: string | undefined;
 }
 
-// A setting keeps its newest 1 000 marks, so that a long transaction does not slow down. With 64
-// settings, about 60 000 calls can overlap in one transaction.
+// Each call marks its transaction with a random value in one of 64 settings. A setting keeps only
+// its newest 1 000 marks, so that a long transaction does not slow down. About 60 000 calls can
+// therefore overlap in one transaction.
 const SETTINGS = 64;
 const SETTING_LENGTH = 11_000;
 
-/** An SQL condition on a setting and a mark. */
+/** Builds an SQL condition that sets or tests a call's mark in a transaction-local setting. */
 type Condition = (setting: string, mark: string) => string;
 
 const setsMark: Condition = (setting, mark) => `set_config(${setting},
@@ -47,7 +51,10 @@ const NO_ROWS: Statement = ["select where false", []];
 
 const calls = /* @__PURE__ */ new WeakMap<object, Call>();
 
-/** Runs `work` at once, with a `transaction` whose statements stay in the one that is open now. */
+/**
+ * Runs `work` at once, with a proxy of `transaction` whose statements take effect only in the
+ * transaction that is open now, and never in a later one on the same connection.
+ */
 export async function guardCall<T>(
   transaction: unknown,
   work: (transaction: unknown) => Promise<T>,
@@ -56,7 +63,8 @@ export async function guardCall<T>(
   try {
     connection = connectionOf(transaction);
   } catch {
-    // Its first statement is refused, unless a wrapper of the store knows this kind of object.
+    // Pass an unknown object on unguarded. A wrapper of the store may know its kind; otherwise the
+    // first statement rejects it.
     return work(transaction);
   }
   const random = randomInt(2 ** 47, 2 ** 48);
@@ -65,12 +73,12 @@ export async function guardCall<T>(
   const guarded = aliasOf(transaction as object);
   calls.set(guarded, call);
   const result = work(guarded);
-  // A call that fails early must not leave a statement running.
+  // Await the marking statement too, so that a call which fails early leaves no statement running.
   await Promise.allSettled([isInTransaction(call), result]);
   return result;
 }
 
-/** `encode` is applied to each parameter. */
+/** Returns a `Run` for a caller's transaction. `encode` is applied to each parameter. */
 export function within(transaction: unknown, encode = (value: unknown) => value): CallerRun {
   const call = calls.get(transaction as object) ?? { connection: connectionOf(transaction) };
   const run: Run = (text, values) =>
@@ -99,7 +107,7 @@ export const isOwnRun = (transaction: unknown): transaction is OwnRun =>
 
 export const isCallerRun = (run: Run): run is CallerRun => "call" in run;
 
-/** Refuses a connection that commits each statement by itself, and so cannot hold a row lock. */
+/** Rejects for a connection in autocommit mode, which cannot hold a row lock. */
 export async function checkOpen(run: Run): Promise<void> {
   const isMarked = isCallerRun(run) && run.call.mark !== undefined;
   if (await (isMarked ? isInTransaction(run.call) : keepsXid(run))) return;
@@ -115,7 +123,8 @@ async function keepsXid(run: Run): Promise<boolean> {
 }
 
 /**
- * Another identity for the same object, which a wrapper of the store may use for its own writes.
+ * A proxy that behaves like `transaction` but has its own identity, so that it can key one call. A
+ * wrapper of the store may use it for its own writes.
  */
 function aliasOf(transaction: object): object {
   return new Proxy(transaction, {
@@ -123,7 +132,7 @@ function aliasOf(transaction: object): object {
       const value: unknown = Reflect.get(target, name);
       const isMethod =
         typeof value === "function" && name !== "constructor" && !Object.hasOwn(target, name);
-      // Private fields are not visible through a proxy.
+      // Bind methods to the target, because its private fields are not visible through a proxy.
       return isMethod ? value.bind(target) : value;
     },
   });
@@ -134,18 +143,20 @@ async function runGuarded(call: Call, statement: Statement): Promise<readonly Ro
   const [text] = statement;
   const canBeGuarded = text.includes(GUARD) || IS_QUERY.test(text);
   if (mark && call.isInTransaction === undefined && connection.state === "open" && canBeGuarded) {
-    // The usual enqueue needs no other statement.
+    // The transaction is known to be open, so the first statement sets the mark itself. The usual
+    // enqueue then takes one round trip.
     call.isInTransaction = Promise.resolve(true);
     return send(call, statement, setsMark);
   }
   const guard = mark && (await isInTransaction(call)) ? hasMark : undefined;
   if (canBeGuarded) return send(call, statement, guard);
-  // Migrations and repairs can only be checked beforehand. They are harmless in any transaction.
+  // A migration or repair cannot contain the guard, so check the mark in a statement before it.
+  // Such a statement is harmless even if it then runs in another transaction.
   if (guard) await send(call, NO_ROWS, guard);
   return IS_RETURNING.test(text) ? send(call, statement) : connection.query(...statement);
 }
 
-/** Sets the mark, unless a statement of the call has done so. */
+/** Marks the caller's transaction, once per call. Resolves to false if no transaction is open. */
 function isInTransaction(call: Call): Promise<boolean> {
   call.isInTransaction ??=
     call.connection.state === "unknown"
@@ -155,8 +166,9 @@ function isInTransaction(call: Call): Promise<boolean> {
 }
 
 /**
- * Sets the mark, and asks the server whether a transaction is open. Drivers send a statement
- * without parameters as one message, and outside a transaction both timestamps are its arrival.
+ * Sets the call's mark, and asks the server whether a transaction is open. Drivers send a statement
+ * without parameters as one message, and outside a transaction its statement and transaction
+ * timestamps are then equal.
  */
 async function probe(call: Call): Promise<boolean> {
   const [setting, mark] = call.mark ?? [];
@@ -166,14 +178,16 @@ async function probe(call: Call): Promise<boolean> {
     where ${setsMark(`'${setting}'`, `'${mark}'`)}`;
   const [first = {}] = await send(call, [text, []]);
   if (first.is_one_message) return first.began_earlier === true;
-  // A driver that always uses the extended protocol needs a second statement.
+  // With the extended protocol, the timestamps prove nothing. So ask whether the first statement
+  // has already committed, which means autocommit.
   const status = "select pg_xact_status($1::text::xid8) as status";
   return (await send(call, [status, [first.xid]]))[0]?.status !== "committed";
 }
 
 /**
- * Libraries rename columns and decode `bigint` as a string or a BigInt, so the result is fetched as
- * one JSON string, which all of them leave alone. It is empty unless `condition` holds.
+ * Sends a statement on the caller's connection, and rejects if `condition` finds that the
+ * transaction has ended. The rows are fetched as one JSON string, because libraries rename columns
+ * and decode `bigint` in different ways.
  */
 async function send(
   call: Call,
@@ -181,7 +195,8 @@ async function send(
   condition?: Condition,
 ): Promise<readonly Row[]> {
   const holds = condition?.(`$${values.length + 1}::text`, `$${values.length + 2}::text`) ?? "true";
-  // PostgreSQL runs a query in `with` only if its result is used, but a write always.
+  // Put the condition into the statement's own `where` too, because PostgreSQL runs a write in
+  // `with` even if its result is not used.
   const guarded = condition === hasMark ? text.replaceAll(GUARD, () => `and ${holds}`) : text;
   const [row] = await call.connection.query(
     `${asWithClause(guarded)}
@@ -211,11 +226,15 @@ function asWithClause(text: string): string {
   return `with mesh_write as (${text}), mesh_row as (${NO_ROWS[0]})`;
 }
 
-/** A batch of rows is fastest as one JSON string, here and in the database. */
+/**
+ * Encodes a parameter. A batch of rows becomes one JSON string, which is fastest for both client
+ * and server.
+ */
 export function asParameter(value: unknown): unknown {
   if (!isRows(value)) return storable(value);
   const text = JSON.stringify(value.items);
-  // JSON has escapes for both, and for little else.
+  // Look for a NUL or lone surrogate, which PostgreSQL rejects. `JSON.stringify` escapes both, so
+  // one search of its output finds them.
   const isStorable = !/\\u(0000|d[89a-f])/.test(text);
   return isStorable ? text : JSON.stringify(value.items, (_, inner) => storable(inner));
 }

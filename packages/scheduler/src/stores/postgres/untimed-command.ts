@@ -1,6 +1,6 @@
-// Runs a command that allows no transaction, such as a concurrent index build. `set local` cannot
-// lift the timeouts for it, so they are lifted for the session. A pooler must not give that server
-// connection to another client until they are restored.
+// Runs a command that cannot run in a transaction, such as a concurrent index build, without
+// timeouts. `set local` cannot lift them for such a command, so they are lifted for the session. A
+// pooler must not give that server connection to another client until they are restored.
 
 import { StoreError } from "../../model/errors.ts";
 import { sqlStateOf } from "./errors.ts";
@@ -18,7 +18,10 @@ interface Wire {
   sync(): void;
 }
 
-/** `transaction_timeout` exists from PostgreSQL 17 on. */
+/**
+ * A query fragment for the rows of the timeout settings. It reads `pg_settings`, because
+ * `transaction_timeout` exists only from PostgreSQL 17 on.
+ */
 const TIMEOUTS = `pg_settings
   where name in ('statement_timeout', 'lock_timeout', 'transaction_timeout')`;
 const LIST_ACTIVE = `select name from ${TIMEOUTS} and setting <> '0'`;
@@ -30,7 +33,10 @@ const LIFT = [
   forEachTimeout("set_config(name, '0', false)"),
   "commit",
 ];
-/** Without its own commit, it would hold a snapshot for as long as the client is frozen. */
+/**
+ * Restores the saved timeouts. It commits explicitly, or the session would hold a snapshot for as
+ * long as a frozen client fails to send Sync.
+ */
 const RESTORE = [
   "begin",
   forEachTimeout("set_config(name, current_setting('mesh.saved_' || name), false)"),
@@ -41,7 +47,10 @@ const TIMED_OUT = /^(57014|25P04)$/;
 /** The wait for the first response, which never comes from a pooler that ignores Flush. */
 const FLUSH_MS = 15_000;
 
-/** Resolves once the command has run. Until then, and after a failure, the client is unusable. */
+/**
+ * Runs the command with the server's timeouts lifted. The client is unusable until it resolves, and
+ * after a failure.
+ */
 export async function runUntimed(client: PostgresClient, text: string): Promise<void> {
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.
   const restoreMode = leavePipelineMode(client);
@@ -61,8 +70,9 @@ function takesCustomQueries(client: PostgresClient): boolean {
 }
 
 /**
- * A pooler keeps a server connection until the Sync message, and discards it if the client leaves
- * earlier. So the Sync is sent only when the timeouts have been restored.
+ * Lifts the timeouts, runs the command and restores them, before a single Sync message. A pooler
+ * keeps a server connection until the Sync, and discards it if the client leaves earlier, so no
+ * other client gets a connection without timeouts.
  */
 function sendWithDeferredSync(client: PostgresClient, text: string): Promise<void> {
   const batches = [LIFT, [text, ...RESTORE]];
@@ -83,7 +93,7 @@ function sendWithDeferredSync(client: PostgresClient, text: string): Promise<voi
         if (remaining === 0) wire.sync();
       },
       handleError(error: unknown, wire: Wire): void {
-        // Without a Sync, the server would never answer another query on this client.
+        // Close the socket. No Sync was sent, so the server would never answer another query on it.
         wire.stream.destroy();
         this.callback(error);
       },

@@ -1,6 +1,6 @@
 import { realTimers } from "../../model/real-timers.ts";
 
-// The database runs on real time, also while a test fakes the timers.
+// Use the real timers even while a test fakes them, because the database runs on real time.
 export const { setTimeout: setTimer, clearTimeout: clearTimer } = realTimers;
 
 export const nextTick = (): Promise<void> => new Promise((resolve) => realTimers.nextTick(resolve));
@@ -10,7 +10,10 @@ export const sleep = (ms: number): Promise<void> =>
 
 /** The longest delay that a timer accepts: 24 days. */
 export const UNLIMITED_MS = 2 ** 31 - 1;
-/** After a blocked event loop, timers fire before a response that has arrived is read. */
+/**
+ * Extra time before a timeout counts. After a blocked event loop, timers fire before a response
+ * that has already arrived is read.
+ */
 const GRACE_MS = 50;
 
 /** Sets the timeout of a response, and returns the function that clears it. */
