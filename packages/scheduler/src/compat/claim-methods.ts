@@ -1,4 +1,5 @@
-// The released methods that claim, for the test scheduler and for a caller that wraps a store.
+// The released methods `claimJobs`, `reserveJobs` and `nextDueAt`. Workers use the exchange
+// instead, so these serve the test scheduler and callers that wrap a store.
 
 import { groupBy } from "../model/collections.ts";
 import {
@@ -12,7 +13,7 @@ import {
 import type { ClaimMethods, ClaimOptions } from "../stores/internal.ts";
 import type { ClaimRequest } from "../stores/store.ts";
 
-/** A store's methods that only claim, as exchanges without results. */
+/** Implements a store's claim methods as exchanges that store no results. */
 export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMethods {
   const { now, waitingWorks, pollMs } = options;
   /** The last report of each queue, the least recently served first. */
@@ -32,7 +33,7 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
     const inTurn = [...wanted].filter((work) => !known.has(work));
     let open = inTurn.concat([...known.keys()].filter((work) => wanted.has(work)));
     let taken: readonly ReservedJob[] = [];
-    // One exchange passes a bounded number of blocked groups, and may leave some unread.
+    // One exchange visits a bounded number of blocked groups, so several may be needed.
     while (open.length > 0 && taken.length < request.limit) {
       const left = request.limit - taken.length;
       const earlier = groupBy(taken, ({ record }) => queueOf(record.work));
@@ -50,7 +51,8 @@ export function claimMethods(exchange: Exchange, options: ClaimOptions): ClaimMe
           cursor: known.get(name)?.report.cursor,
         })),
       });
-      // Earlier exchanges are committed, and their Jobs must not wait for a lease to expire.
+      // An error after the first Jobs were taken is dropped: they are already committed, and would
+      // otherwise wait for their leases to expire.
       const result = await (taken.length === 0 ? claim : claim.catch(() => undefined));
       if (result === undefined) break;
       const served = groupBy(result.jobs, ({ record }) => queueOf(record.work));

@@ -1,4 +1,5 @@
-// The exchange of a store that has only the released methods, or that overrides one of them.
+// Emulates the exchange (a worker's combined save and claim) with the released `Store` methods, for
+// a store that has only those methods or overrides one of them.
 
 import type { Instant } from "@mesh/input";
 import type { JobRecord } from "../model/records.ts";
@@ -24,7 +25,10 @@ export function ownExchange(store: Store): Exchange | undefined {
   return isIntact ? exchange : undefined;
 }
 
-/** The exchange of a caller's own store. Its claims are for all queues, and report as one. */
+/**
+ * Builds an exchange from `saveJobs`, `reserveJobs` and `claimJobs`. These claim from all queues at
+ * once, so the report for each queue is inferred from the combined result.
+ */
 export function exchangeOfMethods(
   store: Store,
   all: readonly ServedQueue[],
@@ -63,7 +67,7 @@ export function exchangeOfMethods(
       state: isFull && served.has(name) ? "backlog" : mayHaveMore() ? "skipped" : "drained",
       nextAt: nextAt ?? Infinity,
       isLimited: limited.has(name),
-      // A store that reserves nothing is asked for leases next.
+      // If the store reserved nothing, `none` makes the worker ask for leases next.
       prefetch: limited.has(name) || (mayReserve && reserved.length === 0) ? "none" : "any",
       hasProcessLimit: false,
     });

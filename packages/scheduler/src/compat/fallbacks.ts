@@ -74,7 +74,7 @@ const refusal = (part: keyof typeof LIMITATIONS) => (): never => {
   throw typeError("invalidArgument", `this store ${LIMITATIONS[part]}: ${fix}`);
 };
 
-/** A part that has these methods, and refuses all others. */
+/** A stand-in for a missing part of a store. Any method but the given ones throws. */
 function missing<K extends Part>(part: K, methods: Partial<Parts[K]> = {}): Parts[K] {
   const get = (own: object, name: PropertyKey): unknown =>
     Reflect.get(own, name) ?? (name === "then" ? undefined : refusal(part));
@@ -115,7 +115,7 @@ async function searchOldRuns(store: Store, filter: OldRunFilter): Promise<readon
   return selectOldRuns(jobs, filter);
 }
 
-/** The result of `listOldRuns` among these Jobs. */
+/** Applies the filter of `Store.listOldRuns` to Jobs in memory. */
 export function selectOldRuns(
   jobs: readonly JobRecord[],
   { scheduleUid, outcome, keep, limit }: OldRunFilter,
@@ -167,7 +167,7 @@ export async function findStarts(
   return (await Promise.all(queues.map(ofQueue))).flat();
 }
 
-/** Those of the groups whose first waiting Job is not due. `work` is the name of a queue. */
+/** The `groups` whose first waiting Job is not due yet. Each `work` is the name of a queue. */
 export async function findStalledGroups(
   flow: FlowStore,
   groups: readonly Scope[],

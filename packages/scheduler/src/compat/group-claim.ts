@@ -41,7 +41,10 @@ export function groupClaimStatements(
   return {
     ...takeStatements(dialect, queueSql(dialect).single),
 
-    /** One seek per group. $1 is the handler, $2 the previous group, $3 the limit. */
+    /**
+     * Lists groups with waiting Jobs, with one index seek each. $1 is the handler, $2 the previous
+     * group, and $3 the limit.
+     */
     groups: `with recursive g(found, n) as (
         select (${nextGroup("$1", "> $2")}), 1
         union all
@@ -53,7 +56,7 @@ export function groupClaimStatements(
   };
 }
 
-/** One statement for each kind of group. */
+/** Leases each group's quota of Jobs: one statement for the groups, and one for ungrouped Jobs. */
 async function claimGroups(
   send: Run,
   sql: TakeStatements,
@@ -72,7 +75,7 @@ async function claimGroups(
       await send(text, [{ columns: GROUP, items }, work, now, hold.until, worker]),
     );
   }
-  // A lease clears the due time, which no longer matters: leased Jobs start in the same tick.
+  // Sorts without the due time, which a lease has cleared. The Jobs all start in the same tick.
   const positionOf = (row: Row): QueuePosition => ({
     priority: row.priority as number,
     dueAt: 0,
@@ -85,7 +88,10 @@ async function claimGroups(
   );
 }
 
-/** $1 is the groups with their quotas, $2 the handler, and the rest as in `LEASE`. */
+/**
+ * The statements that lease Jobs by group. $1 is the groups with their quotas, $2 the handler, and
+ * $3 to $5 are as in `LEASE`.
+ */
 function takeStatements(dialect: SqlDialect, queues: QueueSql): TakeStatements {
   const { table, address, seq, skipLocked, among } = dialect;
   const { first } = queues;
@@ -117,7 +123,10 @@ function takeStatements(dialect: SqlDialect, queues: QueueSql): TakeStatements {
       where ${address} = (${firstInOrder}) and ${startable}
       ${skipLocked}`),
 
-    /** Merges the Jobs that have a priority or a debounce key with the plain ones. */
+    /**
+     * Claims Jobs without a group. It merges two indexes: one of the Jobs that have a priority or a
+     * debounce key, and one of all others.
+     */
     claimUngrouped: claim(`select * from (${byPriority}) sorted
       union all
       select * from (${fifo}) fifo

@@ -1,5 +1,6 @@
-// `Mailbox` for any store. A caller's own store, or a method that a wrapper has replaced, is called
-// through `Store`, which knows neither when a message was sent nor whether it is late.
+// Provides the internal `Mailbox` for any store. For a caller's own store, or a method that a
+// wrapper has replaced, it falls back to the public `Store`. That interface cannot tell when a
+// message was sent, or whether it is late.
 
 import { byKeyText } from "../model/records.ts";
 import { internalOf, type Mailbox } from "../stores/internal.ts";

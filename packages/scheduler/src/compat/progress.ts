@@ -6,7 +6,7 @@ import { internalOf } from "../stores/internal.ts";
 import type { Store } from "../stores/store.ts";
 import { checkPart, partsOf } from "./fallbacks.ts";
 
-/** The stored progress of those of the Jobs that have any, by `keyText`. */
+/** Reads the progress of the Jobs, by `keyText`. Jobs without any are omitted. */
 export async function readProgress(
   store: Store,
   jobs: readonly JobRecord[],

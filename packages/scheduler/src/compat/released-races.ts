@@ -1,9 +1,11 @@
-// Release c91b7496 does not know the order of outcomes. It stores the winner of a `Promise.race`
-// of waits instead, so that entry is written for its workers, and read for the Jobs that they left.
+// Release c91b7496 does not store the order in which a handler's calls ended. It replays a
+// `Promise.race` of waits from a stored entry that names the winner. This file writes that entry
+// for workers of that release, and reads it for Jobs that they have run.
 
 import { storedName } from "../model/stored-names.ts";
 
-// What this file reads of the types in `handlers/calls/`, which is a higher layer.
+// `Call`, `Race` and `Journal` repeat the fields that this file needs of the types in
+// `handlers/calls/`, which is a higher layer and cannot be imported.
 interface Call {
   readonly kind: string;
   readonly name: string;

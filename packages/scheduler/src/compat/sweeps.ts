@@ -1,4 +1,5 @@
-// `Store.longKeptJobs`, which only the retention sweep of a store without `InternalStore` calls.
+// The retention sweep for a store without `InternalStore`, and the released method
+// `Store.longKeptJobs`, which only that sweep calls.
 
 import type { JobRecord } from "../model/records.ts";
 import { internalOf, type SweepPosition, type SweepStore } from "../stores/internal.ts";
@@ -6,7 +7,9 @@ import type { SqlDatabase } from "../stores/sql/dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../stores/sql/job-rows.ts";
 import type { Store } from "../stores/store.ts";
 
-/** The store's own sweep, or a new one that keeps its positions in memory. */
+/**
+ * The store's own `SweepStore`, or a new one on `longKeptJobs` that keeps its positions in memory.
+ */
 export function sweepsOf(store: Store): SweepStore {
   const own = internalOf(store).sweeps;
   if (own !== undefined) return own;
@@ -16,7 +19,7 @@ export function sweepsOf(store: Store): SweepStore {
       const found: JobRecord[] = [];
       let after = { createdAt: afterAt + 1, namespace: "", id: "" } as JobRecord;
       let hasMore = true;
-      // The last page must pass the end of a creation time.
+      // Reads on while all Jobs found share one creation time, or the sweep could not advance.
       while (hasMore && found[0]?.createdAt === found.at(-1)?.createdAt) {
         const page = (await store.longKeptJobs?.({ keepMs, after, limit })) ?? [];
         found.push(...page);

@@ -1,4 +1,4 @@
-// The reads of `InternalWaits`, which a caller's own store answers from its `WaitStore`.
+// The reads of `InternalWaits` for any store. A caller's own store is read through `WaitStore`.
 
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { type ChildSummaries, summarizeChildren } from "../stores/child-summaries.ts";
@@ -13,7 +13,9 @@ export function unreadMessages(store: Store, job: JobRecord): Promise<readonly U
   return mailboxOf(store).unread(job);
 }
 
-/** The children of a call in any order, without results if those have over `maxBytes` in all. */
+/**
+ * The children of one call, in any order. Results are omitted if their total exceeds `maxBytes`.
+ */
 export async function readChildren(
   store: Store,
   parent: JobKey,

@@ -1,4 +1,5 @@
-// What a parent reads of its children. The size of a summary does not depend on a child's attempts.
+// The summaries that a parent Job reads of its children. A summary leaves out the child's attempts,
+// so its size does not grow with retries.
 
 import type { Instant } from "@mesh/input";
 import { explainJobReason, type JobReason } from "@mesh/jobs";
@@ -7,21 +8,21 @@ import type { JobRecord } from "../model/records.ts";
 import type { ChildRow } from "./waits.ts";
 
 export interface ChildSummary {
-  /** Its position in the list of its call. */
+  /** The child's position in the list that was passed to `children`. */
   readonly index: number;
   readonly id: string;
   readonly status: string;
-  /** Undefined while it is unfinished, or if a caller's own store does not return it. */
+  /** Undefined while the child is unfinished, or if a caller's own store does not return it. */
   readonly endedAt: Instant | undefined;
   /** The JSON of an `Outcome`. */
   readonly result: string | undefined;
-  /** Why it failed or was cancelled, without stack frames. Undefined for any other status. */
+  /** Why the child failed or was cancelled, without stack frames. Undefined for other statuses. */
   readonly error: string | undefined;
 }
 
 export interface ChildSummaries {
   readonly rows: readonly ChildSummary[];
-  /** The size of all results, also if they were left out. */
+  /** The total size of the children's results, even if the results were omitted from `rows`. */
   readonly bytes: number;
 }
 
@@ -56,6 +57,6 @@ export function summarizeChildren(
 /** The `error` of a child, from the reason of its end and the message of its last attempt. */
 export function childErrorOf(reason: JobReason | undefined, message: string | undefined): string {
   const text = message ?? (reason ? explainJobReason(reason) : "it was cancelled");
-  // A slice would keep the whole message in memory.
+  // Copies the string, because a slice would keep the whole message in memory.
   return structuredClone(text.replace(/\n +at .*/g, "").slice(0, MAX_ERROR_LENGTH));
 }

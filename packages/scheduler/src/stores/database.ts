@@ -2,21 +2,21 @@ import type { Instant } from "@mesh/input";
 import { isCallError, typeError } from "../model/errors.ts";
 import type { News, NewsListener, StoreWarning } from "./notifications.ts";
 
-/** Sends one statement; within a transaction, or by itself. */
+/** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */
 export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
 
 export type Statement = readonly [text: string, values: readonly unknown[]];
 
-/** A connection to one of the two databases. */
+/** Access to a PostgreSQL or SQLite database. */
 export interface Database extends Dialect {
   open(): Promise<void>;
   openWithin(transaction: unknown): Promise<void>;
   close(): Promise<void>;
   now(): Instant;
   readonly writers: number;
-  /** One statement, committed by itself. */
+  /** Runs one statement in a transaction of its own. */
   readonly run: Run;
-  /** The same, on a reserved connection. */
+  /** Like `run`, but on a reserved connection, so that a busy pool delays no lease renewal. */
   readonly urgent: Run;
   /**
    * Commits all that `work` sends, or nothing. `work` may be called again after a lost race.
@@ -27,26 +27,29 @@ export interface Database extends Dialect {
     options?: { readonly isMigration: boolean },
   ): Promise<T>;
   /**
-   * `run` and `transact` for an enqueue, which can meet an id or key of an open transaction.
-   * Its wait keeps no connection from others. Unless it is one call, it fails instead of waiting.
+   * `run` and `transact` for an enqueue, which can block on an id or key that an open transaction
+   * has inserted. While it waits, other calls still get a connection. A batch of several calls
+   * (`isOneCall` is false) fails instead of waiting.
    */
   forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
   sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
-  /** Sends in a transaction of the caller's. */
+  /** Returns a `Run` that sends its statements in the caller's transaction. */
   within(transaction: unknown): Run;
   onNews(listener: NewsListener): () => void;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
-  /** Tells how many rows were inserted. */
+  /**
+   * Reports inserted rows, so that PostgreSQL's planner statistics are refreshed as tables grow.
+   */
   grew(rows: number): void;
   /**
-   * Tells every process, once what was written with `run` is committed. It rejects only within a
-   * transaction, which a failed statement has ended.
+   * Notifies every process, once what was written with `run` is committed. It rejects only within a
+   * transaction, because a failed statement has then aborted that transaction.
    */
   notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
 }
 
-/** The columns of a record: its field, the column, and the type. */
+/** Maps each field of a record to the name and SQL type of its column. */
 export type Columns = readonly (readonly [
   member: string,
   column: string,
@@ -64,18 +67,18 @@ export interface Dialect {
   /** Returns a qualified table name. */
   readonly table: (name: string) => string;
   readonly isPostgres: boolean;
-  /** The rows of the first parameter, as something to select from. */
+  /** Returns SQL for a `from` clause that yields the batch of rows passed as `$1`. */
   readonly rows: (columns: Columns) => string;
   /** The clauses that lock a query's rows: one skips locked rows, the other waits for them. */
   readonly skipLocked: string;
   readonly locked: string;
-  /** @deprecated Joined to the rows of a statement, it shortens the wait for a lock. */
+  /** @deprecated SQL that shortens the lock timeout when it is appended to a `from` clause. */
   readonly impatient: string;
 }
 
 export type Row = Readonly<Record<string, unknown>>;
 
-/** The error of a statement whose caller has committed or rolled back in the meantime. */
+/** The error for a call whose caller committed or rolled back before the call had finished. */
 export function transactionEnded(cause?: unknown): Error {
   const message =
     "transaction has ended before the call finished, and nothing was written outside it\n" +
@@ -83,7 +86,10 @@ export function transactionEnded(cause?: unknown): Error {
   return Object.assign(typeError("invalidTransaction", message), cause ? { cause } : {});
 }
 
-/** Catches that error after a call's write, which then shares the outcome of the transaction. */
+/**
+ * Swallows a "transaction has ended" error and rethrows any other. Use it after a call's write,
+ * which has then committed or rolled back with the caller's transaction.
+ */
 export function ignoreEnded(error: unknown): undefined {
   if (!isCallError(error) || !/^transaction (has )?ended/.test(error.message)) throw error;
 }

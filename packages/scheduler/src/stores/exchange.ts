@@ -3,17 +3,23 @@ import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/re
 import type { Scope } from "./flow.ts";
 import type { PeerChannel } from "./notifications.ts";
 
-// The part of a store that a worker's cycle runs on: "these attempts ended, and there is room for
-// so many more" goes in, and Jobs come back. Limits belong to a queue: one handler, or
-// several that share it.
+// The exchange is a worker's one request to its store: it sends the results of ended attempts and
+// its number of free slots, and gets Jobs back. Limits belong to a queue, which is one handler or
+// several that share it. See docs/internals/exchange.md.
 
 export interface QueueStore {
   readonly exchange: Exchange;
-  /** The methods whose work `exchange` does. A store that overrides one is called through them. */
+  /**
+   * The original `Store` methods that `exchange` bypasses. If a wrapper has overridden one of them,
+   * the worker calls the store's methods instead of `exchange`.
+   */
   readonly replaces: Readonly<Partial<Record<"claimJobs" | "reserveJobs" | "saveJobs", unknown>>>;
-  /** Without it, each notification wakes every worker. */
+  /** Lets workers agree on which of them claims. Without it, a notification wakes every worker. */
   readonly peers?: PeerChannel | undefined;
-  /** Returns the next groups with due Jobs, and gives a turn to any that has lost its own. */
+  /**
+   * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
+   * any of these groups that is missing from its queue's round-robin.
+   */
   wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
 }
 
@@ -25,32 +31,41 @@ export interface ExchangeRequest {
   readonly leaseMs: number;
   /** Updates for which `isSimpleUpdate` holds. They are stored first, which frees their slots. */
   readonly writes: readonly JobWrite[];
-  /** Those of the writes that end an attempt whose slot a successor has taken. */
+  /** The `writes` whose attempt has passed its slot to a successor, so they free no slot. */
   readonly handovers?: readonly JobWrite[] | undefined;
-  /** Successors that have started. They get their leases if and only if the writes are stored. */
+  /**
+   * The successors (see `QueueRequest.successors`) that have started. They get their leases if and
+   * only if `writes` are stored.
+   */
   readonly started?: readonly JobRecord[] | undefined;
-  /** In the order of their turns. */
+  /** The queues to claim from, in the order in which they are served. */
   readonly queues: readonly QueueRequest[];
   /** The most Jobs to lease. */
   readonly slots: number;
-  /** The most Jobs to reserve. They stay pending, and other workers skip them. */
+  /** The most Jobs to reserve (prefetch). They stay pending, and other workers skip them. */
   readonly ahead: number;
-  /** The Job whose input crosses this bound is the last to be reserved, successors included. */
+  /**
+   * A limit on the total input size of reserved Jobs, including successors. The Job that crosses
+   * the limit is the last to be reserved.
+   */
   readonly aheadBytes?: number | undefined;
-  /** Skips expired reservations too, because an outage may have kept their holders from writing. */
+  /**
+   * Also skips Jobs whose reservation has expired: a database outage may have kept the worker that
+   * prefetched them from writing.
+   */
   readonly keepsReservations?: boolean | undefined;
-  /** No time passes between the claim and the start, as on a virtual clock. */
+  /** True if no time passes between the claim and the start, as on a virtual clock. */
   readonly startsAtOnce?: boolean | undefined;
 }
 
 /** A queue that a worker serves. */
 export interface ServedQueue {
   readonly name: string;
-  /** For a shared queue: those of its handlers that the worker has. */
+  /** Set only for a shared queue: the handlers of the queue that this worker has. */
   readonly works?: readonly string[] | undefined;
 }
 
-/** A function from a handler to the name of its queue. */
+/** Returns a function that maps a handler to the name of its queue. */
 export function queueNames(queues: readonly ServedQueue[]): (work: string) => string {
   const names = new Map<string, string>();
   for (const { name, works = [] } of queues) for (const work of works) names.set(work, name);
@@ -58,27 +73,36 @@ export function queueNames(queues: readonly ServedQueue[]): (work: string) => st
 }
 
 export interface QueueRequest extends ServedQueue {
-  /** Its attempts in this process, for its limit per process. */
+  /** The number of the queue's attempts that run in this process, for the `perProcess` limit. */
   readonly running: number;
-  /** Its Jobs are reserved instead of leased, if its limits allow that. */
+  /** Asks to reserve (prefetch) the queue's Jobs instead of leasing them, if its limits allow. */
   readonly mayReserve: boolean;
-  /** False only finds out whether its limits leave room. Only for a queue that has successors. */
+  /**
+   * If false, the claim leases nothing, and only checks whether the queue's limits leave room. It
+   * may be false only for a queue that uses successors.
+   */
   readonly mayLease?: boolean | undefined;
-  /** Jobs to reserve after the leases, if its report allows successors. */
+  /**
+   * How many successors to reserve, if the queue's report allows them. A successor is a prefetched
+   * Job that may start only in the slot of an ended attempt of the same queue.
+   */
   readonly successors?: number | undefined;
-  /** From the last report of this queue: see `fairness.ts`. */
+  /** The `cursor` of the queue's last report: state that the store keeps between claims. */
   readonly cursor?: unknown;
 }
 
 export interface ExchangeResult {
   /** For each write: false after a version conflict, or if a lock was in the way. */
   readonly stored: readonly boolean[];
-  /** For each started successor, whether it has its lease. */
+  /** For each Job in the request's `started`, whether it got its lease. */
   readonly leased?: readonly boolean[] | undefined;
   /** In start order. A leased Job has a `worker`, and a reserved one has none. */
   readonly jobs: readonly ReservedJob[];
   readonly queues: readonly QueueReport[];
-  /** A store without transactions across its calls can fail after it has done a part. */
+  /**
+   * The error of a claim that failed midway, in a store that needs several transactions for an
+   * exchange. The other fields describe what was committed before the error.
+   */
   readonly failure?: { readonly error: unknown } | undefined;
 }
 
@@ -112,20 +136,29 @@ export type QueueState =
 export interface QueueReport {
   readonly name: string;
   readonly state: QueueState;
-  /** When time alone can make a Job claimable; `Infinity` if never. Past if a due Job is locked. */
+  /**
+   * When a Job can next become claimable without any write; `Infinity` if never. It is in the past
+   * if a due Job is locked.
+   */
   readonly nextAt: Instant;
-  /** It has limits or debounce keys, so the end of one attempt can free another. */
+  /** The queue has limits or debounce keys, so the end of one attempt can unblock another Job. */
   readonly isLimited: boolean;
-  /** Whether its reserved Jobs may start in any slot, only in one of its own, or not at all. */
+  /**
+   * Where the queue's prefetched Jobs may start: in `any` free slot, or as `successors` only in the
+   * slot of an ended attempt of this queue. `none` forbids prefetching.
+   */
   readonly prefetch: "any" | "successors" | "none";
-  /** Two requests that are under way at once could together exceed this limit. */
+  /** The queue has a `perProcess` limit, which two concurrent requests could together exceed. */
   readonly hasProcessLimit: boolean;
-  /** The handlers whose workers are notified, because the claim has left room for them. */
+  /** The handlers whose workers to notify, because the claim has left capacity for their Jobs. */
   readonly wakes?: readonly string[] | undefined;
   readonly cursor?: unknown;
 }
 
-/** The report with a cursor that makes the next claim read its queue from the start. */
+/**
+ * Removes the bookmark (the due time from which a claim resumes its scan) from a report's cursor,
+ * so that the next claim reads the queue from the start.
+ */
 export function withoutBookmark(report: QueueReport): QueueReport {
   const { bookmark, ...cursor } = (report.cursor ?? {}) as { readonly bookmark?: unknown };
   return bookmark === undefined ? report : { ...report, cursor };
@@ -137,7 +170,11 @@ export interface LastClaim {
   readonly at: Instant;
 }
 
-/** When to claim again for a handler whose first waiting Job is due at `since`. */
+/**
+ * When to claim again for a handler whose first waiting Job is due at `since`. If that Job was
+ * already due at the last claim and was held back, the result is the report's `nextAt` or the next
+ * poll.
+ */
 export function claimableAt(
   since: Instant,
   last: LastClaim | undefined,

@@ -3,45 +3,52 @@ import { sumOf } from "../model/collections.ts";
 import type { QueueReport, QueueRequest } from "./exchange.ts";
 import { EVERY_WORKER } from "./notifications.ts";
 
-// Under a limit that workers share, a claim leaves room: for earlier Jobs of handlers that
-// only other workers have, and beyond its share of a global limit. They may be full or dead, so
-// room that stays unused is taken after all. A queue's cursor remembers since when it was left.
+// Fairness between workers that share a limit. A claim leaves capacity unused in two cases: for
+// earlier Jobs whose handler only other workers have, and beyond this worker's share of a global
+// limit. Such capacity is an "offer". The other workers may be full or dead, so the worker takes an
+// unused offer back after a while. The queue's cursor records when each offer began.
 
-/** How long room stays free for another worker. */
+/** How long a worker leaves capacity under a shared limit for other workers before it takes it. */
 export const OFFER_MS = 500;
-/** After an offer that was not taken, none is made for this long. */
+/** After other workers have left offered capacity unused, none is offered to them for this long. */
 const OVERTAKE_MS = 5_000;
-/** In place of a handler: the room beyond the worker's share. */
+/** Used instead of a handler name for the capacity beyond this worker's share of a global limit. */
 export const SHARE = "";
 
-/** By handler, the sequence number of the first Job for which room was left; 0 for `SHARE`. */
+/**
+ * The handlers for which a claim left capacity to other workers, each with the sequence number of
+ * its first such Job. The key `SHARE` has the number 0.
+ */
 export type LeftFor = Readonly<Record<string, number>>;
 
 interface Offer {
   readonly seq: number;
   readonly since: Instant;
-  /** When a claim found the room still unused at the end of the offer. */
+  /** When a claim found that no other worker had used the offered capacity within `OFFER_MS`. */
   readonly declinedAt?: Instant;
 }
 
 interface Cursor {
   readonly offers: ReadonlyMap<string, Offer>;
   readonly hasBacklog: boolean;
-  /** When all workers were last woken to take their shares. */
+  /** When all workers were last notified to claim their shares of the global limit. */
   readonly sharedAt: Instant;
 }
 
 const FIRST_CURSOR: Cursor = { offers: new Map(), hasBacklog: false, sharedAt: -Infinity };
 
-/** What a claim of one queue owes to other workers. */
+/** How a claim of one queue must limit itself to leave capacity for other workers. */
 export interface Fairness {
   /** The attempts that count against the worker's share, or undefined to ignore the share. */
   readonly shareUsed: number | undefined;
-  /** Handlers for which no room is left. */
+  /** The handlers that this claim may overtake, because their workers left an offer unused. */
   readonly overtaken: readonly string[];
 }
 
-/** The rules for a claim at `now`. Without a backlog, the share bounds only one claim. */
+/**
+ * The fairness rules for a claim at `now`. Running attempts count against the worker's share only
+ * if the last claim left a backlog; otherwise the share bounds just this claim.
+ */
 export function fairnessOf(queue: QueueRequest, now: Instant): Fairness {
   const { offers, hasBacklog } = cursorOf(queue);
   const overtaken = [...offers].flatMap(([work, offer]) => (isDeclined(offer, now) ? work : []));
@@ -54,7 +61,10 @@ interface Sharer {
   readonly concurrency: number;
 }
 
-/** A worker's part of a global limit, at least one. Rounding running totals makes parts add up. */
+/**
+ * A worker's share of a global limit, in proportion to its slots and at least 1. Rounding
+ * cumulative totals, rather than each share, makes the shares add up to the limit.
+ */
 export function shareOf(global: number, own: Sharer, peers: readonly Sharer[]): number {
   const slots = own.concurrency + sumOf(peers, ({ concurrency }) => concurrency);
   const before = sumOf(peers, ({ id, concurrency }) => (id < own.id ? concurrency : 0));
@@ -67,12 +77,15 @@ interface Claimed {
   readonly leftFor: LeftFor;
   /** All handlers of the queue. */
   readonly members: readonly string[];
-  /** Whether the exchange has stored the end of one of its attempts. */
+  /** Whether the exchange has stored the end of an attempt of this queue. */
   readonly hasEnds: boolean;
   readonly now: Instant;
 }
 
-/** The report with its cursor, the end of its offers as `nextAt`, and the workers to wake. */
+/**
+ * Adds the capacity that a claim left for other workers to its report: `cursor` records these
+ * offers, `nextAt` is no later than their expiry, and `wakes` lists the handlers to notify.
+ */
 export function withOffers(report: QueueReport, claimed: Claimed): QueueReport {
   const { queue, leftFor, members, hasEnds, now } = claimed;
   const { name, state, isLimited } = report;
@@ -90,7 +103,7 @@ export function withOffers(report: QueueReport, claimed: Claimed): QueueReport {
     nextAt = Math.min(nextAt, since + OFFER_MS);
     if (!isSame) offered.push(work);
   }
-  // An end can free a slot or a group for a handler that this worker lacks.
+  // An ended attempt can free a slot or unblock a group for a handler that this worker lacks.
   const hasFreed = hasEnds && isLimited && state !== "full" && state !== "paused";
   const wakes = members.filter(
     (work) => offered.includes(work) || (hasFreed && !(queue.works ?? [name]).includes(work)),
@@ -104,17 +117,19 @@ export function withOffers(report: QueueReport, claimed: Claimed): QueueReport {
   return { ...report, nextAt, cursor, wakes: wakesAll ? [...members, EVERY_WORKER] : wakes };
 }
 
-/** Whether the worker may yet take room that it has left to others. */
+/** Whether the worker has left capacity for other workers, and may still take it back. */
 export const hasOpenOffer = (report: QueueReport): boolean =>
   [...cursorOf(report).offers.values()].some(({ declinedAt }) => declinedAt === undefined);
 
-// A caller's own exchange can return any cursor.
+// A caller's own exchange can return any value as a cursor, so its shape is checked.
 const cursorOf = ({ cursor }: QueueRequest | QueueReport): Cursor =>
   (cursor as Cursor | undefined)?.offers instanceof Map ? (cursor as Cursor) : FIRST_CURSOR;
 
 const isDeclined = ({ declinedAt = Infinity }: Offer, now: Instant): boolean =>
   isWithin(now, declinedAt, OVERTAKE_MS);
 
-/** False after the clock was set back. */
+/**
+ * Whether `now` is less than `ms` after `from`. False if the clock was set back to before `from`.
+ */
 export const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
   now >= from && now < from + ms;

@@ -2,23 +2,27 @@ import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, JobWrite, KeptJobs } from "../model/records.ts";
 import type { NewEdge } from "./job-data.ts";
 
-// The part of a store that flow control needs. `@mesh/concurrency` decides.
+// The part of a store that flow control needs: limits, pauses, rate counts and live workers. The
+// store only keeps this data, and `@mesh/concurrency` decides which Jobs may start.
 
-/** What the latest live worker to start declared for a handler or a queue, as JSON. */
+/**
+ * The stored definition of a handler or a queue, as declared by the live worker that started last.
+ * Its limits and defaults are JSON.
+ */
 export interface HandlerRecord {
   readonly work: string;
-  /** Those of the queue with this name. */
+  /** The declared limits of the queue whose name is `work`. */
   readonly limits?: string | undefined;
   readonly defaults?: string | undefined;
-  /** The shared queue that it is in. The record of a shared queue has its own name here. */
+  /** The shared queue that the handler is in. A shared queue's own record has its own name here. */
   readonly queue?: string | undefined;
-  /** No worker has declared a handler with this name. */
+  /** The record is only for a queue: no worker has declared a handler with this name. */
   readonly isQueueOnly?: boolean | undefined;
-  /** Limits that replace the declared ones. Only `saveOverride` changes it. */
+  /** Limits set at run time, which replace the declared ones. Only `saveOverride` sets them. */
   readonly override?: string | undefined;
 }
 
-/** A started scheduler. */
+/** The heartbeat record of a started scheduler. */
 export interface WorkerRecord {
   readonly id: string;
   readonly host: string;
@@ -41,7 +45,7 @@ export interface WorkPause {
   readonly reason?: string | undefined;
 }
 
-/** Starts that count against a rate limit until `expiresAt`. */
+/** A number of Job starts that count against a rate limit until `expiresAt`. */
 export interface RateStarts {
   readonly groupKey: string;
   readonly count: number;
@@ -50,7 +54,10 @@ export interface RateStarts {
 
 /** What a claim needs to know about a handler before it reads groups. */
 export interface HandlerState extends Pick<HandlerRecord, "limits"> {
-  /** It is a shared queue or in one, so its own Jobs and limits are not all that counts. */
+  /**
+   * The name is that of a shared queue or of a handler in one, so the Jobs and limits of other
+   * handlers matter too.
+   */
   readonly isShared?: boolean | undefined;
   readonly hasPauses: boolean;
   readonly hasUngroupedJobs: boolean;
@@ -70,7 +77,7 @@ export interface LeasedJob extends JobKey, Scope {
 /** Reads and writes that commit together. */
 export interface FlowTransaction {
   /**
-   * Excludes other claims for the handler. False if one is in progress.
+   * Takes the lock that excludes other claims for the handler. False if another claim has it.
    *
    * @deprecated Claim with `Store.claimJobs`.
    */
@@ -87,13 +94,16 @@ export interface FlowTransaction {
   /** The number of leases by group key. A store may count only those of `groupKeys`. */
   countLeases(work: string, groupKeys?: readonly string[]): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
-  /** Starts may be summed under their earliest expiry, so the result holds only at `at`. */
+  /**
+   * The starts that count against the rate limit for these groups and expire within `expiry`. A
+   * store may sum them under their earliest expiry, so the result holds only at `expiry.after`.
+   */
   starts(
     work: string,
     groupKeys: readonly string[],
     expiry: { readonly after: Instant; readonly through: Instant },
   ): Promise<readonly RateStarts[]>;
-  /** Those of the groups whose first waiting Job in enqueue order is not due. */
+  /** The keys in `groupKeys` whose group's first waiting Job, in enqueue order, is not due yet. */
   stalledGroups(work: string, groupKeys: readonly string[]): Promise<readonly string[]>;
   /**
    * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
@@ -105,7 +115,10 @@ export interface FlowTransaction {
   addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
   /** @deprecated The store keeps the order of turns itself. */
   saveTurn(scope: Scope): Promise<void>;
-  /** The ids of the group's first waiting Job and of a blocker with the same debounce key. */
+  /**
+   * The ids of the Jobs that `job` may have to wait for: the first waiting Job of its group
+   * (`inGroup`), and an earlier or running Job with the same debounce key (`sameKey`).
+   */
   predecessors(job: JobKey): Promise<{
     readonly inGroup?: string | undefined;
     readonly sameKey?: string | undefined;
@@ -113,7 +126,9 @@ export interface FlowTransaction {
     readonly isLocked?: boolean | undefined;
   }>;
 
-  /** The same reads, in which `work` names a shared queue and they cover all of its handlers. */
+  /**
+   * Returns the reads for a shared queue: `work` names the queue, and they cover all its handlers.
+   */
   ofSharedQueue?(): QueueReads;
 
   /**
@@ -122,15 +137,16 @@ export interface FlowTransaction {
    */
   lockKeys?(names: readonly string[]): Promise<void>;
   /**
-   * Keeps retention from deleting the Jobs that end from now until the commit. Absent where only
-   * one transaction runs at a time.
+   * Until the commit, keeps retention from deleting Jobs that end from now on, so that a new
+   * dependent can read their outcomes. Absent where only one transaction runs at a time.
    */
   holdOutcomes?(): Promise<void>;
-  /** Like `Store.saveJobs`, for finished Jobs of no schedule. */
+  /** Like `Store.saveJobs`, but only for finished Jobs that no schedule has created. */
   save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /**
-   * Returns the Jobs that were stored: those whose id and unique key were both free. If all were,
-   * the store may write `edges` in the same statement, and then skips them in `addEdges`.
+   * Inserts Jobs, and returns the keys of those whose id and unique key were both free. If all were
+   * inserted, the store may write the dependency `edges` in the same statement, and then skips them
+   * in `addEdges`.
    */
   insert(jobs: readonly JobRecord[], edges?: readonly NewEdge[]): Promise<readonly JobKey[]>;
   addEdges(edges: readonly NewEdge[]): Promise<void>;
@@ -141,16 +157,17 @@ export interface FlowTransaction {
     options?: { readonly locks: boolean },
   ): Promise<readonly JobRecord[]>;
   /**
-   * Those of the debounced Jobs whose key a later request has had, unless that was cancelled before
-   * it started. With `locks`, no Job of their handlers is claimed until commit.
+   * Returns the debounced `jobs` that a later Job with the same debounce key has superseded. A
+   * later Job that was cancelled before it started does not count. With `locks`, no Job of their
+   * handlers is claimed until commit.
    */
   superseded?(
     jobs: readonly JobRecord[],
     options?: { readonly locks: boolean },
   ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
   /**
-   * Gives waiting Jobs another spec, `run`, history and due time, and Jobs that were just claimed
-   * another spec. Returns those without a version conflict.
+   * Overwrites the spec, `run`, history and due time of waiting Jobs, or the spec of Jobs that were
+   * just claimed. Returns the keys of those without a version conflict.
    */
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /**
@@ -161,7 +178,7 @@ export interface FlowTransaction {
   releaseKeys?(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
 }
 
-/** What decides whether a Job of a queue may start. */
+/** The reads that are needed to decide whether a Job of a queue may start. */
 export type QueueReads = Pick<
   FlowTransaction,
   "handler" | "countLeases" | "pauses" | "starts" | "stalledGroups" | "predecessors"
@@ -185,32 +202,41 @@ export interface FlowStore {
     transaction?: unknown,
     insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
   ): Promise<T>;
-  /** Reads outside a transaction, which on SQLite would wait for the write lock. */
+  /** `FlowTransaction.findByKey` without a transaction, which on SQLite needs the write lock. */
   findByKey?(keys: Parameters<FlowTransaction["findByKey"]>[0]): Promise<readonly JobRecord[]>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
-  /** The same without waiting, or undefined if the driver is asynchronous. */
+  /** The synchronous form of `handlers`. Returns undefined if the driver is asynchronous. */
   handlersSync?(transaction: unknown): readonly HandlerRecord[] | undefined;
   /**
-   * Converts the counted starts to a changed rate limit atomically. Notifies "changes",
-   * so that the owner of a record notices if it was overwritten.
+   * Stores the records, and atomically converts the counted starts if a rate limit has changed. It
+   * notifies "changes", so that a worker notices if its record was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
-  /** The same for the override of a queue's limits. A store without it has no shared queues. */
+  /**
+   * Like `saveHandlers`, but sets or clears the override of a queue's limits. A store without this
+   * method supports no shared queues.
+   */
   saveOverride?(queue: string, limits: string | undefined): Promise<void>;
-  /** Ends the pause in the whole queue, or stores one unless the current one lasts longer. */
+  /**
+   * Stores a pause, unless the scope's current one lasts longer. With `undefined`, it ends the
+   * scope's pause for every handler of the queue.
+   */
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
   /** The pauses that have not ended. */
   pauses(): Promise<readonly (Scope & WorkPause)[]>;
   /** The starts that count against the handler's rate limit now. */
   starts(work: string): Promise<readonly RateStarts[]>;
-  /** The same for many queues in one statement. */
+  /** Like `starts`, for many queues in one statement. */
   startsOfQueues?(queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]>;
-  /** `FlowTransaction.stalledGroups` for many queues of one kind, outside a transaction. */
+  /**
+   * `FlowTransaction.stalledGroups` outside a transaction, for many queues at once. They must be
+   * all shared or all unshared.
+   */
   stalledGroups?(groups: readonly Scope[], isShared: boolean): Promise<readonly Scope[]>;
   leases(): Promise<readonly LeasedJob[]>;
   /** The workers whose heartbeat has not expired, the oldest first. */
   workers(): Promise<readonly WorkerRecord[]>;
-  /** A worker leaves with an entry that has expired, which notifies "changes". */
+  /** Stores a heartbeat. A worker that stops saves an expired one, which notifies "changes". */
   saveWorker(worker: WorkerRecord): Promise<void>;
   /** Deletes expired workers, pauses and starts. A store may keep them a few minutes longer. */
   prune(): Promise<void>;

@@ -1,6 +1,6 @@
-// `Store` is public, so each of its members must be supported for ever, and it gains no more. What
-// the scheduler needs beyond it is declared here, and kept under a key that no entry point exports.
-// `{ ...store }` copies that key. A caller's own store lacks it: see `compat/`.
+// `Store` is public, so each of its methods must be supported for ever, and it gains no more. What
+// the scheduler needs beyond it is declared here, and kept under a symbol that no entry point
+// exports. `{ ...store }` copies that key. A caller's own store lacks it: see `compat/`.
 
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
@@ -30,30 +30,34 @@ export interface InternalStore {
   readonly waits: InternalWaits;
   readonly pauses: InternalPauses;
   /**
-   * The Jobs that a claim would take now, without taking them. They then go before other Jobs of
-   * their priority and due time: a virtual clock cannot tell that a retry became due after them.
+   * For tests on a virtual clock: returns the Jobs that a claim would take now, without claiming
+   * them. They are then claimed before other Jobs of the same priority and due time, because a
+   * clock that stands still cannot show that a retry became due after them.
    */
   readonly beginRound?: ((request: ExchangeRequest) => Promise<readonly JobKey[]>) | undefined;
-  /** The Jobs that have refusals, among those in each window of `MonitorStore.countRequeued`. */
+  /**
+   * The queued Jobs whose last attempts were refused with a `RateLimitError`. Only each handler's
+   * window of requeued Jobs is searched: see `MonitorStore.countRequeued`.
+   */
   listRefused(handlers: readonly RetryWindow[]): Promise<readonly RefusedJob[]>;
   /**
    * The schedules whose wake time had come by `until`, the earliest first. A store may omit those
    * that are removed or suspended, have a problem, or wait for a run.
    */
   dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
-  /** Those of the Jobs that an open transaction has locked. Absent where no row is ever locked. */
+  /** The `keys` whose row an open transaction has locked. Absent where rows are never locked. */
   readonly lockedJobs?: ((keys: readonly JobKey[]) => Promise<readonly JobKey[]>) | undefined;
-  /** Those of the Jobs that are too large for a list's statement, with their `bytesOf`. */
+  /** The `keys` whose Job is too large to be returned by a list query, each with its size. */
   largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
   readonly progress: InternalProgress;
   /** Present where Jobs can be enqueued from SQL. */
   readonly requests?: RequestStore | undefined;
   readonly sweeps: SweepStore;
-  /** Those of the Jobs that are among the latest runs of their schedules. */
+  /** The `keys` whose Job is among the latest runs of its schedule. */
   latestRuns(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
   /**
-   * The groups with a failed Job that was created since an instant, the most recent first. It
-   * examines `limit` groups at most, those of handlers before those of schedules.
+   * The schedules and handlers that have a failed Job created at or after `since`, the most recent
+   * first. It examines at most `limit` of these groups, handlers before schedules.
    */
   failureGroups(since: Instant, limit: number): Promise<readonly IndexedFailureGroup[]>;
   /** Up to `limit` failed Jobs before each cursor, newest first and without their attempts. */
@@ -64,22 +68,24 @@ export interface InternalStore {
   ): Promise<readonly JobRecord[]>;
 }
 
-/** What `FlowStore` lacks. Call it through `compat/`. */
+/** Pause operations that the public `FlowStore` lacks. Call them through `compat/pauses.ts`. */
 export interface InternalPauses {
   /**
    * Stores the pause unless the scope has one that lasts as long, and notifies with `pauseNotice`.
-   * True if it had none: of concurrent calls, that is only one.
+   * Returns true if the scope was not paused before. Of concurrent calls, only one gets true.
    */
   extend(scope: Scope, pause: WorkPause): Promise<boolean>;
-  /** The public method that this stands in for, unless a wrapper has replaced it. */
+  /** The original public method. If a wrapper has overridden it, the override is called instead. */
   readonly replaces: FlowStore["setPause"];
 }
 
-/** What `JobDataStore` lacks. Call it through `compat/`. */
+/** A batch read that the public `JobDataStore` lacks. Call it through `compat/progress.ts`. */
 export interface InternalProgress {
-  /** The stored progress of those of the Jobs that have any, by `keyText`, in one statement. */
+  /**
+   * Reads the progress of many Jobs in one statement, by `keyText`. Jobs without any are omitted.
+   */
   read(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
-  /** The public method that this stands in for, unless a wrapper has replaced it. */
+  /** The original public method. If a wrapper has overridden it, the override is called instead. */
   readonly replaces: JobDataStore["read"];
 }
 
@@ -88,19 +94,26 @@ export interface WaitParts {
   readonly internal: InternalWaits;
 }
 
-/** What `WaitStore` lacks. Call it through `compat/`. */
+/**
+ * Operations on children and messages that the public `WaitStore` lacks. Call them via `compat/`.
+ */
 export interface InternalWaits {
   readonly mailbox: Mailbox;
-  /** `WaitStore.children` without the attempts. */
+  /** Like `WaitStore.children`, but returns summaries without the children's attempts. */
   children(parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries>;
-  /** Those of the Jobs that have a child, or the outcome of a deleted one. */
+  /** The `jobs` that have a child, or keep the outcome of a deleted child. */
   withChildren?(jobs: readonly JobKey[], transaction: unknown): Promise<readonly JobKey[]>;
-  /** The public methods that these stand in for, unless a wrapper has replaced them. */
+  /**
+   * The original public methods. If a wrapper has overridden one, the override is called instead.
+   */
   readonly replaces: Pick<Store, "loadJobs"> & Pick<WaitStore, "send" | "children">;
 }
 
 export interface Mailbox {
-  /** A message is late if it is unread, and was not sent before its `deadlineNameOf` entry. */
+  /**
+   * Stores a message for a Job. `isLate` says that it is unread, and was sent only when the Job had
+   * stopped waiting for its name: see `deadlineNameOf`.
+   */
   send(
     job: JobKey,
     message: Message,
@@ -110,28 +123,46 @@ export interface Mailbox {
     readonly status: Awaited<ReturnType<WaitStore["send"]>>;
     readonly isLate?: boolean;
   }>;
-  /** Oldest first. Only `awaitsRequests` waits for a request that a transaction has locked. */
+  /**
+   * The Job's unread messages, oldest first. A message sent from SQL is skipped while another
+   * transaction has locked its request, unless `awaitsRequests` asks to wait for that lock.
+   */
   unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
-  /** `Store.loadJobs`, in as many statements. `awaitsRequests` is that of `unread`. */
+  /**
+   * Like `Store.loadJobs`, with facts about each Job's messages and no additional statement.
+   * `awaitsRequests` has the same meaning as for `unread`.
+   */
   loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;
-  /** Up to `limit` Jobs that have a notice. It locks nothing, so a read-only role may call it. */
+  /**
+   * Up to `limit` Jobs that have a `Notice`, which is a stored request to check the Job. It locks
+   * nothing, so a read-only role may call it.
+   */
   noticed(limit: number): Promise<readonly NoticedJob[]>;
-  /** `WaitStore.watch` for those of the Jobs that are unfinished and unlocked. Returns those. */
+  /**
+   * Makes the store add a `Notice` when one of these Jobs ends, as `WaitStore.watch` does. It skips
+   * finished and locked Jobs, and returns the keys of the others.
+   */
   watchEnds(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
-  /** Adds an empty entry of the kind `outcome`. False if it exists, or the Job does not. */
+  /**
+   * Stores a named flag on a Job, as an empty entry of the kind `outcome`, so that something is
+   * done only once. Returns false if the flag exists already, or the Job does not exist.
+   */
   addMark(job: JobRecord, name: string): Promise<boolean>;
 }
 
 export interface NoticedJob extends JobKey {
-  /** Its unread messages in any order, or undefined if the store has not read them. */
+  /** The Job's unread messages in any order, or undefined if the store has not read them. */
   readonly unread?: readonly UnreadMessage[];
 }
 
 export interface JobWithMail {
   readonly record: JobRecord;
-  /** False if it is known to have no unread message. */
+  /** False only if the Job is known to have no unread message. */
   readonly mayHaveUnread: boolean;
-  /** True if its end is known to add a notice. */
+  /**
+   * True if the store will add a `Notice` (a request to check the Job) when the Job ends. False if
+   * it will not, or cannot tell.
+   */
   readonly isWatched: boolean;
 }
 
@@ -143,24 +174,34 @@ export type RefusedJob = Pick<JobRecord, "namespace" | "id" | "work" | "history"
 export interface TimedQueuedCount extends QueuedCount {
   /** The earliest `dueSince` of these Jobs, if they are due. */
   readonly dueSince?: Instant | undefined;
-  /** Set for Jobs that are still requests from SQL. They do not count against the limit. */
+  /**
+   * Set if these Jobs were enqueued from SQL and are not converted yet, and says whether their
+   * count is exact. They do not count against the `limit` of `countQueued`.
+   */
   readonly requested?: "counted" | "estimated" | undefined;
 }
 
-/** The failed Jobs of a schedule, or the other ones of a handler in one namespace. */
+/**
+ * A group of failed Jobs: those of one schedule, or a handler's unscheduled ones in a namespace.
+ */
 export interface IndexedFailureGroup {
-  /** The `failureGroupOf` of its Jobs. */
+  /** What `failureGroupOf` returns for the Jobs of this group. */
   readonly storeKey: string;
-  /** Only the store interprets it. */
+  /** The group's key in the store's index. It is opaque to callers. */
   readonly indexKey: string;
 }
 
-/** What the retention sweep needs. Processes with the same `settings` share its positions. */
+/**
+ * Storage for the retention sweep, which finds Jobs that were stored under a longer retention than
+ * the current one. Processes with the same retention `settings` share the sweep's positions.
+ */
 export interface SweepStore {
-  /** Examines the next Jobs by creation time. Undefined if there are none. */
+  /** Examines the next page of finished Jobs by creation time. Undefined if none are left. */
   examine(query: SweepQuery): Promise<SweepPage | undefined>;
   positions(settings: string): Promise<readonly SweepPosition[]>;
-  /** Also deletes the positions of any settings whose sweep began before `keptSince`. */
+  /**
+   * Stores the position, and deletes those of any settings whose sweep began before `keptSince`.
+   */
   save(settings: string, position: SweepPosition, keptSince: Instant): Promise<void>;
 }
 
@@ -168,9 +209,9 @@ export interface SweepQuery {
   readonly status: "succeeded" | "failed" | "cancelled";
   /** The retention of that status. Only older Jobs are examined. */
   readonly keepMs: number;
-  /** A creation time, exclusive. */
+  /** Only Jobs that were created after this time are examined. */
   readonly after: Instant;
-  /** A page ends with all Jobs of one creation time, so it can exceed this. */
+  /** The page size. A page can exceed it, because Jobs with one creation time are never split. */
   readonly limit: number;
 }
 
@@ -183,23 +224,26 @@ export interface SweepPage {
 }
 
 export interface SweepPosition {
-  /** The Jobs of one status, or the history of schedules. */
+  /** What is being swept: the Jobs of one status, or the history of schedules. */
   readonly subject: SweepQuery["status"] | "history";
   readonly startedAt: Instant;
-  /** What was created up to then has been examined. */
+  /** Everything that was created up to this time has been examined. */
   readonly throughAt: Instant;
 }
 
 /**
- * Each entry point of the CommonJS build has its own copy of this module, so the symbol is global.
- * Raise its number when a released member changes, because a store can come from another version.
+ * The key of a store's `InternalStore`. The symbol is global, because each entry point of the
+ * CommonJS build has its own copy of this module. Raise its number when a released method changes,
+ * because a store can come from another version.
  */
 export const INTERNAL: unique symbol = Symbol.for("@mesh/scheduler/internal.1");
 
 export const internalOf = (store: Store): Partial<InternalStore> =>
   Reflect.get(store, INTERNAL) ?? {};
 
-/** Those of the Jobs that background work can write without waiting for a transaction. */
+/**
+ * Filters out the Jobs that an open transaction has locked, so background work never waits on one.
+ */
 export async function unlockedOf(
   store: Store,
   jobs: readonly JobRecord[],
@@ -211,7 +255,7 @@ export async function unlockedOf(
 }
 
 /**
- * The items in batches whose Jobs can be loaded together, however large they are. Without
+ * Splits the items into batches whose Jobs are small enough in total to be loaded together. Without
  * `maxItems`, the items of one Job stay in one batch.
  */
 export async function loadableBatches<T extends JobKey>(
@@ -237,11 +281,16 @@ export async function loadableBatches<T extends JobKey>(
 }
 
 export interface ClaimOptions extends Pick<Store, "now" | "waitingWorks"> {
-  /** How soon a blocked queue is due again, where the end of an attempt sends no notification. */
+  /**
+   * How often to poll a blocked queue, for stores that send no notification when an attempt ends.
+   */
   readonly pollMs: number;
 }
 
 export interface ClaimMethods extends Required<Pick<Store, "claimJobs" | "reserveJobs">> {
-  /** When the next Job of these handlers is due, and not blocked as far as the last claim saw. */
+  /**
+   * When to claim next for these handlers. Due Jobs that the last claim found blocked are ignored
+   * until they may be free.
+   */
   nextDueAt(works: readonly string[]): Promise<Instant | undefined>;
 }

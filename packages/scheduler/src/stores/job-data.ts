@@ -3,9 +3,13 @@ import type { Dependency } from "@mesh/jobs";
 import { sumOf } from "../model/collections.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 
-// The part of a store that keeps what belongs to a Job beside its row. It is deleted with the Job.
+// The part of a store that keeps a Job's data outside its row: steps, progress, logs and
+// dependencies. That data is deleted with the Job.
 
-/** A finished step or archived attempts by name, or with an empty name the progress or the log. */
+/**
+ * One stored item of a Job, such as a finished step or archived attempts. The entries for the
+ * progress and for the handler's log have an empty name.
+ */
 export interface JobDataEntry {
   readonly kind: "step" | "progress" | "log" | "attempts" | "outcome" | "message" | "dependent";
   readonly name: string;
@@ -21,13 +25,13 @@ export interface StoredLine {
   readonly text: string;
 }
 
-/** The newest lines, and how many came before them. */
+/** The newest lines of a Job's log, and the number of older lines that were dropped. */
 export interface StoredLog {
   readonly lines: StoredLine[];
   dropped: number;
 }
 
-/** The handler's own lines, and those about refused messages, which have an entry of their own. */
+/** Merges a Job's log entries by time: the handler's lines, and those about refused messages. */
 export function logOf(entries: readonly JobDataEntry[]): StoredLog {
   const logs = entries.flatMap(({ kind, value }): StoredLog[] =>
     kind === "log" ? [JSON.parse(value)] : [],
@@ -37,17 +41,23 @@ export function logOf(entries: readonly JobDataEntry[]): StoredLog {
   return { lines, dropped: sumOf(logs, ({ dropped }) => dropped) };
 }
 
-/** The Job with this key waits for the Job `afterId` of its namespace. */
+/** A dependency: the Job with this key waits for the Job `afterId` of the same namespace. */
 export interface Edge extends JobKey {
   readonly afterId: string;
 }
 
-/** An edge to store. Its dependency may have been deleted since it was read as succeeded. */
+/**
+ * A dependency edge to store. `hasSucceeded` says that the Job `afterId` was read as succeeded,
+ * which still holds if that Job has been deleted since.
+ */
 export interface NewEdge extends Edge {
   readonly hasSucceeded?: boolean;
 }
 
-/** An edge to delete. A blocked Job with this creation time and version does not need it. */
+/**
+ * A dependency edge to delete. If its Job is still blocked, the edge is deleted only if the Job has
+ * this creation time and version, for which the edge was found to be unnecessary.
+ */
 export interface SpentEdge extends Edge, Partial<Pick<JobRecord, "createdAt" | "version">> {}
 
 export interface EdgeState extends Edge {
@@ -55,23 +65,34 @@ export interface EdgeState extends Edge {
 }
 
 export interface JobDataStore {
-  /** In the order of their first writes. Outcomes, messages and dependents are left out. */
+  /**
+   * A Job's entries in the order of their first writes, without outcomes, messages and dependents.
+   */
   read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
   /** The steps and progress of many Jobs. */
   values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
-  /** False if the Job has changed. A takeover either precedes this write or sees it. */
+  /**
+   * Stores a step. Returns false if the Job has changed since it was read. A worker that takes over
+   * the Job either makes this write fail or sees the step.
+   */
   writeStep(job: JobRecord, entry: JobDataEntry): Promise<boolean>;
-  /** Does nothing if the Job has changed, other than by succeeding. It waits for no lock. */
+  /**
+   * Stores a Job's progress or log, without waiting for a lock. It does nothing if the Job has
+   * changed since it was read, other than by succeeding.
+   */
   writeReport(job: JobRecord, entry: JobDataEntry): Promise<void>;
   /** Updates a Job in a caller's open transaction. False after a version conflict. */
   saveWithin(transaction: unknown, write: JobWrite): Promise<boolean>;
-  /** Those of the Jobs that are pending or running. */
+  /** The `keys` whose Job is pending or running. */
   unfinished(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
 
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
-  /** Up to `limit` edges to each of the Jobs, from Jobs that still wait. */
+  /** For each of the `jobs`, up to `limit` edges from the Jobs that still wait for it. */
   dependents?(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
-  /** Finds edges whose dependency succeeded or never will. Undefined without any, or a notice. */
+  /**
+   * Finds up to `limit` edges whose dependency has succeeded or never will, and says whether any
+   * `Notice` is stored. Returns undefined if there is neither an edge to process nor a notice.
+   */
   settle(limit: number): Promise<
     | {
         readonly settled: readonly Edge[];
@@ -84,6 +105,9 @@ export interface JobDataStore {
   forget(edges: readonly SpentEdge[]): Promise<void>;
 }
 
-/** What a removed Job is to those that still wait for it. */
+/**
+ * The status that dependents see for a deleted Job: `expired`, unless it succeeded or was
+ * cancelled.
+ */
 export const statusAfterRemoval = ({ status }: JobRecord): EdgeState["status"] =>
   status === "succeeded" || status === "cancelled" ? status : "expired";

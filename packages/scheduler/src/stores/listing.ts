@@ -8,17 +8,20 @@ import { isDue } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
 
-// What a store can be asked for, and what it lists.
+// The filters and results of a store's list queries.
 
 export interface JobFilter {
   readonly namespace?: string | undefined;
-  /** Only those that failed, or only those that are on a worker. */
+  /** Only failed Jobs, or only the Jobs that are on a worker. */
   readonly only?: "failed" | "active" | undefined;
-  /** Only those that were created since then. */
+  /** Only Jobs that were created at or after this time. */
   readonly since?: Instant | undefined;
-  /** Only those after this one, in descending order of creation time and id. */
+  /** A page cursor: only Jobs after this one, in descending order of creation time and id. */
   readonly after?: Pick<JobRecord, "createdAt" | "id"> | undefined;
-  /** The store may omit Jobs with one of these schedule uids or, without one, `namespace work`. */
+  /**
+   * Keys from `failureGroupOf` whose Jobs the store may omit: a schedule's uid, or `namespace work`
+   * for Jobs without a schedule.
+   */
   readonly except?: readonly string[] | undefined;
   /**
    * The store may omit each Job's history, result, worker and times other than its creation, and
@@ -28,7 +31,9 @@ export interface JobFilter {
   readonly limit: number;
 }
 
-/** What `JobFilter.except` compares. */
+/**
+ * The key by which failed Jobs are grouped: their schedule, or else their namespace and handler.
+ */
 export const failureGroupOf = ({ scheduleUid, namespace, work }: JobRecord): string =>
   scheduleUid ?? `${namespace} ${work}`;
 
@@ -37,21 +42,21 @@ export interface Occurrence extends Pick<LedgerRecord, "scheduleUid" | "lastAt">
   readonly namespace: string;
 }
 
-/** Equal steps of time from an instant on, and up to another, which is not in them. */
+/** Time buckets of `stepMs` each, from `from` (inclusive) to `to` (exclusive). */
 export interface Steps {
   readonly from: Instant;
   readonly to: Instant;
   readonly stepMs: number;
 }
 
-/** Occurrences of one step that ended in the same way. */
+/** The count of a schedule's occurrences that fall in one time bucket and have the same outcome. */
 export interface RunCount extends Pick<LedgerRecord, "outcome" | "firstAt" | "lastAt" | "count"> {
   readonly scheduleUid: string;
   readonly namespace: string;
   readonly reason: string;
-  /** The status of the runs that were made. */
+  /** The status of the counted runs. Absent if the occurrences created none. */
   readonly status?: string | undefined;
-  /** One of them, and when a plain one began and ended. */
+  /** The id of one of the counted runs. The two times below are set if it had one plain attempt. */
   readonly jobId?: string | undefined;
   readonly startedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;
@@ -61,13 +66,13 @@ export type ScheduleFilter = {
   readonly uid?: string | undefined;
   readonly namespace?: string | undefined;
   readonly name?: string | undefined;
-  /** Only those declared with this name, with any key or none. */
+  /** Only schedules that were declared with this name, with any key or none. */
   readonly declaredName?: string | undefined;
-  /** Only those after this one, in the order of namespace and name. */
+  /** A page cursor: only schedules after this one, in the order of namespace and name. */
   readonly after?: ScheduleKey | undefined;
-  /** Only those that cannot be decided. */
+  /** Only schedules with a `problem` that keeps the scheduler from deciding their runs. */
   readonly hasProblem?: boolean | undefined;
-  /** Those that were removed, as long as something is known of them, and no others. */
+  /** If true, lists the removed schedules that are still stored, instead of the current ones. */
   readonly isRemoved?: boolean | undefined;
   readonly limit: number;
 };
@@ -81,12 +86,15 @@ export type RunFilter = {
   readonly origin?: string | undefined;
   readonly namespace?: string | undefined;
   readonly outcome?: LedgerRecord["outcome"] | undefined;
-  /** Only what went wrong in one of these ways. */
+  /** Only failed runs, only missed occurrences, or both. */
   readonly only?: readonly Trouble[] | undefined;
   /** Only occurrences from `since` on, and up to `until`, both included. */
   readonly since?: Instant | undefined;
   readonly until?: Instant | undefined;
-  /** Rows after this one, in descending order of these fields. Otherwise ties are unsorted. */
+  /**
+   * A page cursor: only rows after this one, in descending order of these fields. Without it, rows
+   * with the same `lastAt` come in any order.
+   */
   readonly after?: Pick<LedgerRecord, "lastAt" | "scheduleUid" | "origin"> | undefined;
   readonly limit: number;
 };
@@ -109,9 +117,9 @@ export interface ListedRun extends Pick<ScheduleKey, "declaredName" | "key"> {
 
 /** The part of a store that lists and counts Jobs. */
 export interface ManageStore {
-  /** The counts, without those of 0. */
+  /** Counts Jobs by handler and status. Counts of 0 are omitted. */
   count(namespace: string | undefined): Promise<readonly StatusCount[]>;
-  /** Jobs in the order of their positions. */
+  /** Reads a page of the matching Jobs, ordered by `JobPosition`. */
   scan(query: JobScan): Promise<ScannedJobs>;
   /** Counts a bounded number of Jobs by status. `next` is set if it has reached that bound. */
   tally(query: Omit<JobScan, "hint" | "limit">): Promise<{
@@ -138,29 +146,39 @@ export interface JobScan {
   readonly parent?:
     | { readonly id: string; readonly call?: string; readonly callPrefix?: string }
     | undefined;
-  /** Both inclusive. */
+  /** The range of creation times. Both bounds are inclusive. */
   readonly createdSince?: Instant | undefined;
   readonly createdUntil?: Instant | undefined;
-  /** Lowercase ASCII. The store may omit Jobs whose id, spec and history all lack it. */
+  /**
+   * Search text in lowercase ASCII. The store may omit Jobs whose id, spec and history all lack it.
+   */
   readonly hint?: string | undefined;
   readonly order: "asc" | "desc";
   readonly after?: JobPosition | undefined;
   readonly limit: number;
 }
 
-/** A scan with the conditions that only the built-in stores know. The caller tests them again. */
+/**
+ * A scan with extra conditions. Only built-in stores apply them, so the caller checks them again.
+ */
 export interface FilterScan extends JobScan {
   /** Only the Jobs of these handlers. */
   readonly works?: readonly string[] | undefined;
   /** Only the Jobs that were, or were not, queued and due at that time. */
   readonly due?: { readonly isDue: boolean; readonly at: Instant } | undefined;
-  /** The caller goes on to the last Job, so a search may return large Jobs unsearched. */
+  /**
+   * Set by a bulk read, whose caller checks each Job itself and continues after a short page. The
+   * store may then return large Jobs without searching them for `hint`.
+   */
   readonly isBulk?: boolean | undefined;
 }
 
 export interface ScannedJobs {
   readonly records: readonly JobRecord[];
-  /** Where to continue. Set with fewer than `limit` records if the read has reached a bound. */
+  /**
+   * The cursor of the next page. It can be set with fewer than `limit` records, if the read stopped
+   * at a bound on its size or cost.
+   */
   readonly next?: JobPosition | undefined;
 }
 
@@ -172,8 +190,8 @@ export const isCutBySize = (records: readonly JobRecord[]): boolean =>
   sumOf(records, bytesOf) >= MAX_LIST_BYTES;
 
 /**
- * The size of a spec that only `maxInputBytes` allows, and 0 for any other. Only these count in a
- * page that a program gets, because it may take a short page for the last.
+ * The byte size of a spec above the default input limit, and 0 for any other. Only such specs may
+ * shorten a page that a program gets, because the program may take a short page for the last.
  */
 export function oversizeOf({ spec }: JobRecord): number {
   const bytes = spec.length * 3 > DEFAULT_INPUT_BYTES ? Buffer.byteLength(spec) : 0;
@@ -193,7 +211,7 @@ export function isInScan(job: JobRecord, query: Partial<FilterScan>): boolean {
   );
 }
 
-/** The conditions of a scan that a custom store may ignore. */
+/** Whether the Job meets those conditions of a scan that a caller's own store may ignore. */
 export const matchesOptional = (
   job: JobRecord,
   { parent, works, due }: Partial<FilterScan>,

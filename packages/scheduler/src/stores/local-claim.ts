@@ -34,14 +34,20 @@ import { readUsage } from "./usage.ts";
 //   4. pick     pickInTurns (local-picks.ts)  which Jobs
 //   5. hold     holdJobs                      their leases or reservations
 //
-// No round trip has to be hidden here, so a queue with limits gets only leases.
+// These stores have no network round trip to hide, so they prefetch no Jobs of a queue with limits.
 
-/** The rounds also bound the blocked groups that one exchange passes. */
+/** The most passes over the queues in one exchange. It also bounds the blocked groups visited. */
 const MAX_ROUNDS = 8;
 const MAX_PROMOTED = 5_000;
-/** A handler starts a little after its claim, so a start outlasts its window by this much. */
+/**
+ * A handler starts a little after its claim, so a start counts against a rate limit for this much
+ * longer than the limit's window.
+ */
 const RATE_MARGIN = { fraction: 0.05, maxMs: 50 };
-/** Starts are rounded up to share at most about this many rows per window. */
+/**
+ * Expiry times of starts are rounded up, so that a rate limit's window needs about this many rows
+ * at most.
+ */
 const RATE_ROWS = 1_000;
 
 type FlowMethods = "handler" | "promote" | "countLeases" | "pauses" | "starts" | "addStarts";
@@ -49,17 +55,19 @@ type FlowMethods = "handler" | "promote" | "countLeases" | "pauses" | "starts" |
 /** What one exchange reads and writes for one queue, while other claims are excluded. */
 export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction, FlowMethods> {
   readonly canReserve: boolean;
-  /** The listed workers that are alive. */
+  /** The workers whose heartbeat has not expired. */
   workers(): Promise<readonly Pick<WorkerRecord, "id" | "works" | "concurrency">[]>;
   /** The leases of all queues. */
   leases(): Promise<readonly Pick<JobRecord, "work" | "worker">[]>;
-  /** Moves turns whose time has come to the back of the ready ones. */
+  /** Moves the blocked groups whose wait has ended to the back of the queue's round-robin. */
   promoteTurns(limit: number): Promise<void>;
-  /** Returns the Jobs by `seq`. Without a worker, it reserves them. */
+  /** Leases the Jobs, or reserves them if `hold` has no worker. Returns them by `seq`. */
   hold(jobs: readonly Candidate[], hold: Hold): Promise<ReadonlyMap<number, ReservedJob>>;
-  /** Moves the groups to the back, in this order, and removes those without due Jobs. */
+  /**
+   * Moves the groups to the back of the round-robin, in this order. Removes those without due Jobs.
+   */
   endTurns(ends: readonly TurnEnd[], isOrdered: boolean): Promise<void>;
-  /** When the next turn or Job of these handlers is due, and whether groups are waiting. */
+  /** When a blocked group or a Job of these handlers is next due, and whether any group waits. */
   outlook(works: readonly string[]): Promise<{ nextAt: Instant; hasGroups: boolean }>;
 }
 
@@ -69,14 +77,14 @@ export interface Hold {
   readonly until: Instant;
 }
 
-/** The progress of an exchange. */
+/** The state of one exchange's claim. `free` counts down the Jobs and bytes it may still take. */
 interface Claim {
   readonly request: ExchangeRequest;
   readonly now: Instant;
   readonly free: { slots: number; ahead: number; bytes: number; leaseBytes: number };
 }
 
-/** The progress of one of its queues. */
+/** The state of a claim for one queue: the Jobs taken so far, and the report for the worker. */
 interface QueueClaim {
   readonly request: QueueRequest;
   readonly tx: QueueTransaction;
@@ -93,7 +101,10 @@ const UNREAD: Omit<QueueReport, "name"> = {
   hasProcessLimit: false,
 };
 
-/** Deals the free slots to the queues. A queue may have less than its part, so the steps repeat. */
+/**
+ * Divides the free slots evenly among the queues, and claims their Jobs. A queue may use less than
+ * its part, so the rest is divided again in further rounds.
+ */
 export async function claimQueues(
   transactionOf: (queue: ServedQueue) => Promise<QueueTransaction>,
   request: ExchangeRequest,
@@ -137,7 +148,7 @@ const reserves = ({ request, tx, report }: QueueClaim): boolean =>
 const bytesFor = ({ free }: Claim, queue: QueueClaim): number =>
   reserves(queue) ? free.bytes : free.leaseBytes;
 
-/** The steps for one queue: takes up to `quota` Jobs. */
+/** Claims up to `quota` Jobs of one queue, and returns what the claim has found. */
 async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promise<Findings> {
   const isQuotaAhead = reserves(queue);
   const found = await inspectQueue(claim, queue);
@@ -165,7 +176,10 @@ async function claimQueue(claim: Claim, queue: QueueClaim, quota: number): Promi
   return { hasLeftRoom: queue.leftFor.size > 0, mayHaveBlockedJobs, nextAt };
 }
 
-/** Undefined if the worker has yet to learn that its handlers have moved to another queue. */
+/**
+ * Promotes a queue's delayed Jobs that are now due, and reads its limits and usage. Returns
+ * undefined if the worker does not know yet that its handlers have moved to another queue.
+ */
 async function inspectQueue({ now }: Claim, queue: QueueClaim): Promise<Inspected | undefined> {
   const { tx, request, report } = queue;
   const { name } = request;
@@ -186,11 +200,11 @@ async function inspectQueue({ now }: Claim, queue: QueueClaim): Promise<Inspecte
   return { tx, works, state, usage, isOrdered: usage.limits.ordered === true, now };
 }
 
-/** What each limit allows this worker, and the room of all workers. */
+/** How many Jobs each limit lets this worker start. `room` is the capacity of all workers. */
 interface Allowance {
   readonly slots: number;
   readonly rate: StartDecision;
-  /** The rest of its share of a global limit. */
+  /** The unused part of this worker's share of a global limit. */
   readonly share: number;
   readonly room: Room;
 }
@@ -233,8 +247,8 @@ async function countRoom(
 }
 
 /**
- * The workers that have free slots for the queue. A full one counts as one slot if it runs nothing
- * of this queue, so that it finds room when one of its other attempts ends.
+ * The other workers that have free slots for the queue. A full worker counts as one slot if it runs
+ * nothing of this queue, so that capacity is left for it when one of its attempts ends.
  */
 async function countOtherSlots(
   tx: QueueTransaction,
@@ -273,7 +287,7 @@ async function holdJobs(
   const marginMs = startsAtOnce ? 0 : Math.min(windowMs * RATE_MARGIN.fraction, RATE_MARGIN.maxMs);
   const stepMs = startsAtOnce ? 1 : Math.ceil(windowMs / RATE_ROWS);
   const expiresAt = Math.ceil((now + windowMs + marginMs) / stepMs) * stepMs;
-  // The worker fails a Job that is past its deadline, and does not start it.
+  // A Job past its deadline uses none of the rate limit: the worker fails it without a start.
   const starting = jobs.filter(({ seq }) => (held.get(seq)?.record.wakeAt ?? Infinity) > now);
   const starts = [...groupBy(starting, ({ groupKey }) => (perGroup ? groupKey : NO_GROUP))]
     .filter(([groupKey]) => !perGroup || groupKey !== NO_GROUP)

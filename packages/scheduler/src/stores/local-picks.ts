@@ -10,22 +10,25 @@ import { NO_GROUP } from "../model/flow-keys.ts";
 import type { HandlerState, Scope } from "./flow.ts";
 import type { Usage } from "./usage.ts";
 
-// Step 4 of `local-claim.ts`: which Jobs. The groups of a queue take turns, and the Jobs without a
-// group count as one more. A blocked group leaves the turns until a time or a change wakes it.
+// Step 4 of `local-claim.ts`: choosing the Jobs. The groups of a queue take turns (round-robin),
+// and the Jobs without a group count as one more group. A blocked group leaves the round-robin
+// until a set time, or until a write wakes it.
 
-/** The turns that are read beyond the quota, for groups that turn out to be blocked. */
+/** How many groups are read beyond the quota, in case some turn out to be blocked. */
 const SPARE_TURNS = 32;
 
 export interface PickTransaction {
   /** All handlers of the queue. */
   readonly members: readonly string[];
-  /** The groups whose turn it is, except those in which only other handlers can start a Job. */
+  /**
+   * The next groups in the round-robin, except those in which only other handlers can start a Job.
+   */
   turns(search: Search): Promise<TurnPage>;
-  /** Gives the Jobs without a group a turn, unless they have one. */
+  /** Adds the Jobs without a group to the round-robin, as one group, unless they are in it. */
   addUngroupedTurn(): Promise<void>;
   /**
-   * The first Jobs of a group that are due, unreserved and not behind their debounce key, in start
-   * order. An ordered group offers only its head.
+   * A group's first Jobs that can start, in start order: they are due, not reserved, and not
+   * waiting for a Job with the same debounce key. An ordered group yields at most its oldest Job.
    */
   firstJobs(groupKey: string, search: Search): Promise<readonly Candidate[]>;
 }
@@ -38,7 +41,10 @@ export interface Search {
 
 export interface TurnPage {
   readonly groups: readonly string[];
-  /** The search has stopped among other workers' groups. The next one continues behind them. */
+  /**
+   * The search stopped early, after passing many groups that only other workers can serve. The next
+   * search continues after those groups.
+   */
   readonly isPartial: boolean;
 }
 
@@ -48,11 +54,14 @@ export interface Candidate extends QueuePosition, Scope {
 
 export interface TurnEnd {
   readonly groupKey: string;
-  /** 0 at once, `Infinity` when a change wakes it, undefined when its next Job is free. */
+  /**
+   * When the group gets its next turn: 0 for at once, `Infinity` for only after a write wakes it,
+   * and undefined for when its next Job becomes claimable.
+   */
   readonly readyAt: Instant | undefined;
 }
 
-/** What `inspectQueue` finds. */
+/** A queue's state, limits and usage, as `inspectQueue` has read them for one claim. */
 export interface Inspected {
   readonly tx: PickTransaction;
   /** The handlers of the queue that this worker has. */
@@ -63,7 +72,7 @@ export interface Inspected {
   readonly now: Instant;
 }
 
-/** What `countRoom` finds, and the picks use up. */
+/** The capacity that a queue's limits leave. `countRoom` computes it, and each pick reduces it. */
 export interface Room {
   /** How many Jobs may start in all workers together. */
   count: number;
@@ -71,20 +80,20 @@ export interface Room {
   /** The handlers that only other live workers have, and the slots of those workers. */
   readonly otherWorks: readonly string[];
   otherSlots: number;
-  /** By handler, the `seq` of the first Job for which room was left. */
+  /** By handler, the `seq` of the first Job that this claim left for another worker. */
   readonly leftFor: Map<string, number>;
 }
 
 interface Contenders extends TurnPage {
-  /** Those of the groups that have no Job for this worker. */
+  /** The `groups` in which only other workers can start a Job. */
   readonly ofOthers: ReadonlySet<string>;
 }
 
 interface Picks {
-  /** The Jobs of each group. */
+  /** The picked Jobs, as one list for each group. */
   readonly picked: readonly (readonly Candidate[])[];
   readonly ends: readonly TurnEnd[];
-  /** Another round may find more. */
+  /** Another round of the claim may find more Jobs. */
   readonly hasBacklog: boolean;
 }
 
@@ -92,13 +101,13 @@ interface Turn {
   readonly jobs: readonly Candidate[];
   /** The group has another Job for this worker. */
   readonly hasMore: boolean;
-  /** Absent if the group keeps its place. */
+  /** How the group's turn has ended. Absent if the group keeps its position in the round-robin. */
   readonly end?: TurnEnd;
 }
 
 const SKIPPED: Turn = { jobs: [], hasMore: false };
 
-/** Deals `quota` to the groups whose turn it is. */
+/** Picks up to `quota` Jobs, divided evenly among the next groups in the round-robin. */
 export async function pickInTurns(queue: Inspected, room: Room, quota: number): Promise<Picks> {
   const pageSize = quota + room.otherSlots + SPARE_TURNS;
   const { groups, ofOthers, isPartial } = await readTurns(queue, room, pageSize);
@@ -119,7 +128,7 @@ export async function pickInTurns(queue: Inspected, room: Room, quota: number): 
     turns.push(turn);
     left -= turn.jobs.length;
   }
-  // The groups that got the remainder of an uneven deal go last.
+  // Groups that got more Jobs than others move furthest back in the round-robin.
   const ends = turns
     .toSorted((a, b) => a.jobs.length - b.jobs.length)
     .flatMap(({ end }) => end ?? []);
@@ -130,7 +139,7 @@ export async function pickInTurns(queue: Inspected, room: Room, quota: number): 
   return { picked: turns.map(({ jobs }) => jobs), ends, hasBacklog };
 }
 
-/** Whether a pick may find a turn or a Job. */
+/** Whether the queue may have a due Job for this worker, with or without a group. */
 export async function hasDueJobs(queue: Inspected): Promise<boolean> {
   const { tx, works, isOrdered } = queue;
   const { groups, isPartial } = await tx.turns({ works, isOrdered, limit: 2 });
@@ -143,17 +152,20 @@ export async function deservesTurn(queue: Inspected, groupKey: string): Promise<
   return groupRoom(queue, group).count > 0 && hasJob(queue, groupKey, queue.works);
 }
 
-/** This worker's groups, and those for which a limit of the whole queue must leave room. */
+/**
+ * Reads the next groups in the round-robin that this worker can serve. Under a limit on the whole
+ * queue it also reads other workers' groups, so that the claim can leave capacity for them.
+ */
 async function readTurns(queue: Inspected, room: Room, limit: number): Promise<Contenders> {
   const { tx, works, isOrdered, state } = queue;
   const leavesRoom = room.otherSlots > 0 && room.count < Infinity;
   const contenders = leavesRoom ? [...works, ...room.otherWorks] : works;
   const front = leavesRoom ? await tx.turns({ works: contenders, isOrdered, limit }) : undefined;
-  // Own groups beyond a partial page could overtake those of the other workers.
+  // After a partial page, reading on for this worker's groups could overtake other workers' groups.
   const own = front?.isPartial ? front : await tx.turns({ works, isOrdered, limit });
   const { isPartial } = own;
   const groups = new Set([...(front?.groups ?? []), ...own.groups]);
-  // No trigger gives a turn to the Jobs without a group.
+  // Triggers add only real groups to the round-robin, so the claim adds the ungrouped Jobs itself.
   const lacksTurn =
     state.hasUngroupedJobs && (groups.size > 0 || isPartial) && !groups.has(NO_GROUP);
   if (lacksTurn && (await hasJob(queue, NO_GROUP, contenders))) {
@@ -177,27 +189,28 @@ async function takeTurn(
   if (allowed === 0) return { jobs: [], hasMore: false, end: { groupKey, readyAt: until } };
 
   const { jobs, hasMore, hasLeftHead } = await pickJobs(queue, room, groupKey, { wanted, allowed });
-  // The other worker must find the group ahead too, or it would leave the room in return.
+  // The group's first Job was left for another worker, so the group keeps its position. Otherwise
+  // that worker would see other groups ahead, and leave the capacity to this one in turn.
   if (hasLeftHead) return { jobs, hasMore: hasMore && jobs.length > 0 };
   if (group && groupRoom(queue, { running: group.running + jobs.length }).count === 0) {
     return { jobs, hasMore: false, end: { groupKey, readyAt: Infinity } };
   }
   const lacked = queue.tx.members.filter((work) => !queue.works.includes(work));
   const isReady = hasMore || (await hasJob(queue, groupKey, lacked));
-  // Its first Jobs are for other workers.
+  // The group's first Jobs are for other workers, so it keeps its position.
   if (isReady && jobs.length === 0) return { jobs, hasMore: false };
   return { jobs, hasMore, end: { groupKey, readyAt: isReady ? 0 : undefined } };
 }
 
-/** How many Jobs the limits of a group allow, whatever those of its queue do. */
+/** How many Jobs a group's own limits allow to start, ignoring the limits of the whole queue. */
 function groupRoom({ usage, now }: Inspected, group: FlowUsage | undefined): StartDecision {
   const limits = { ...usage.limits, concurrency: { perGroup: usage.limits.concurrency?.perGroup } };
   return decideStarts({ limits, handler: { running: 0 }, group, now });
 }
 
 /**
- * Picks the first Jobs of a group. A Job that only another worker can run uses up room too, so that
- * a limit does not let one handler overtake another.
+ * Picks the first Jobs of a group. A Job that only another worker can run uses up capacity too, so
+ * that under a limit one handler's Jobs do not overtake another's.
  */
 async function pickJobs(
   { tx, works, isOrdered }: Inspected,
@@ -206,7 +219,7 @@ async function pickJobs(
   { wanted, allowed = Infinity }: { readonly wanted: number; readonly allowed?: number },
 ): Promise<Turn & { readonly hasLeftHead: boolean }> {
   const most = Math.min(room.count, allowed);
-  // One more than it can take shows whether the group is drained.
+  // Reads one Job more than can be taken, to learn whether the group has any left.
   const own = await tx.firstJobs(groupKey, { works, isOrdered, limit: Math.min(wanted, most) + 1 });
   const limit = most < Infinity ? Math.min(most, room.otherSlots) : 0;
   const others =

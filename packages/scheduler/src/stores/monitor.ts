@@ -11,17 +11,24 @@ export interface MonitorStore {
   sampleQueued(): Promise<readonly QueuedCount[]>;
   /**
    * Counts each handler's Jobs that are queued again after a failed attempt or a snooze. A store
-   * may stop at the `window` that are due next, and as many that became due last.
+   * may count only a window of them: the `window` Jobs that are due next, and the `window` Jobs
+   * that became due last.
    */
   countRequeued?(works: readonly string[], window: number): Promise<readonly RequeuedCount[]>;
-  /** The retrying Jobs in each handler's window, or an even sample of `limit` for each. */
+  /**
+   * The Jobs that await a retry, within each handler's window (see `countRequeued`). If a handler
+   * has more than `limit`, it gets an even sample of that size.
+   */
   listRetries?(handlers: readonly RetryWindow[], limit: number): Promise<readonly JobRecord[]>;
-  /** Those of all handlers unless `work` is given. A store may omit those from `until` on. */
+  /**
+   * Reads the roll-ups (statistics per time bucket) of a span, for all handlers unless `work` is
+   * given. A store may omit those from `until` on.
+   */
   rollups(
     span: RollupSpan & { readonly until?: Instant },
     work?: string,
   ): Promise<readonly Rollup[]>;
-  /** Adds to the stored roll-ups, and deletes those before each kept span, atomically. */
+  /** Atomically merges `added` into the stored roll-ups, and deletes those older than `kept`. */
   addRollups(
     added: readonly Rollup[],
     merge: (stored: string, added: string) => string,
@@ -30,13 +37,16 @@ export interface MonitorStore {
 }
 
 /**
- * Sorted by `n * step % period`, any prefix of consecutive numbers is spread evenly over all of
- * them, because the two are in the golden ratio.
+ * Constants for an even sample: sort row numbers by `n * step % period`, and take the first few.
+ * These are spread evenly over all rows, because `step` and `period` are in the golden ratio.
  */
 export const SHUFFLE = { step: 46_368, period: 75_025 } as const;
 
 export interface QueuedCount extends Scope {
-  /** What the Jobs' own rows tell. `ordered` is a run behind an earlier run of its schedule. */
+  /**
+   * Why the Jobs wait, judged by their rows and not by limits. `ordered` is a run that waits for an
+   * earlier run of its schedule.
+   */
   readonly state:
     | "due"
     | "delayed"
@@ -45,7 +55,7 @@ export interface QueuedCount extends Scope {
     | "debounced"
     | "dependency"
     | "ordered";
-  /** They wait for a failed Job. A store may examine only a few of a Job's open dependencies. */
+  /** The Jobs depend on a failed Job. A store may check only a few dependencies of each. */
   readonly hasFailedDependency?: boolean | undefined;
   readonly count: number;
 }
@@ -57,11 +67,11 @@ export interface RetryWindow {
 
 export interface RequeuedCount {
   readonly work: string;
-  /** If it is less than the window, these are all. */
+  /** The number of requeued Jobs found. It is exact if it is less than the requested window. */
   readonly count: number;
 }
 
-/** What one handler, or with an empty `work` all of them, did in the step that starts `at`. */
+/** The statistics of one handler, or of all if `work` is empty, for the time bucket from `at`. */
 export interface Rollup {
   readonly stepMs: number;
   readonly at: Instant;

@@ -1,6 +1,6 @@
-// Which outcomes a retry still needs: those of the children of each Job that may run again.
-// Retention keeps such a child. A deletion leaves the outcome of a succeeded one with its parent,
-// and spares any other that has children itself, because it is the only link to them.
+// A Job that may run again still needs the outcomes of its children, so retention keeps those
+// children. Deleting such a child explicitly stores its outcome with the parent if it succeeded.
+// Any other child is not deleted if it has children itself, because it is the only link to them.
 
 import type { Instant } from "@mesh/input";
 import { parentOf, storedState } from "../model/job-state.ts";
@@ -8,7 +8,7 @@ import type { JobKey, JobRecord } from "../model/records.ts";
 import type { JobDataEntry } from "./job-data.ts";
 import type { ChildRow } from "./waits.ts";
 
-/** The maximum depth of a tree. It also stops a cycle that reused ids can form. */
+/** The most ancestors of a Job that are followed. It also ends a cycle that reused ids can form. */
 export const MAX_ANCESTORS = 33;
 
 /**
@@ -53,12 +53,14 @@ export function parentMayRunSql(row: string, jobs: string, asId: string): string
     ${of(`${row}.parent_id`)})`;
 }
 
-/** How the names of the entries with the outcomes of deleted children begin. */
+/** The name prefix of the entries in which a parent keeps the outcomes of its deleted children. */
 export const DELETED_CHILD = "deleted child\n";
 
 export const deletedChildrenOf = (call: string): string => `${DELETED_CHILD}${call}\n`;
 
-/** The entry for its parent that stands for a deleted child, if that has succeeded. */
+/**
+ * The entry in which a parent keeps a deleted child's result. Undefined unless the child succeeded.
+ */
 export function entryOfDeleted(child: JobRecord): JobDataEntry | undefined {
   const parent = child.status === "succeeded" ? parentOf(child) : undefined;
   if (parent === undefined) return undefined;
@@ -67,7 +69,7 @@ export function entryOfDeleted(child: JobRecord): JobDataEntry | undefined {
   return { kind: "outcome", name, value: child.result ?? "", at };
 }
 
-/** The deleted child of such an entry, as far as its parent reads it. */
+/** Rebuilds the fields that a parent reads of a deleted child, from its `entryOfDeleted`. */
 export function rowOfDeleted(entry: Omit<JobDataEntry, "kind">): ChildRow & { endedAt: Instant } {
   const [, , index, id = ""] = entry.name.split("\n");
   const run = `{"parent":{"index":${index}}}`;

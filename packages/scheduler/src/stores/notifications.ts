@@ -3,42 +3,46 @@ import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
 
-/** The released name of `Topic`. `changes` concerns claimed Jobs and the definitions of workers. */
+/**
+ * The topic of a notification; `Topic` is the same type under its internal name. `changes` says
+ * that a claimed Job or a worker's definitions have changed.
+ */
 export type News = "jobs" | "schedules" | "changes" | "events" | "output";
 
 /**
- * `works` are the handlers whose Jobs are concerned, if the sender knows them. All listeners get
- * the same `ticket`, from which workers compute whose turn it is.
+ * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows
+ * them. All listeners get the same `ticket`, a number from which workers compute which one claims.
  */
 export type NewsListener = (news: News, works?: readonly string[], ticket?: number) => void;
 
-/** Among the handlers of a notification, this says that one of the Jobs has dependencies. */
+/** A flag in a notification's list of handlers: one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
 /**
- * Among the handlers of a notification, this says that there may be a new `Notice`, or that a Job
- * with dependents has ended. Only PostgreSQL tells the latter, and only a rotation relies on it.
+ * A flag in a notification's list of handlers: there may be a new `Notice`, or a Job with
+ * dependents has ended. Only PostgreSQL reports the latter, and only workers that take turns at
+ * background work rely on it.
  */
 export const HAS_NOTICES = "\t";
-/** Among the handlers of a notification, this says that there is a new request from SQL. */
+/** A flag in a notification's list of handlers: `enqueue` or `send` was called from SQL. */
 export const HAS_REQUESTS = "\r";
-/** Among the handlers of a notification, this says that it is the turn of every worker. */
+/** A flag in a notification's list of handlers: every worker should claim, not only one. */
 export const EVERY_WORKER = "\n";
 
-/** Among the handlers of a notification, this says that a queue or group was paused. */
+/** Encodes, for a notification's list of handlers, that this queue or group was paused. */
 export const pauseNotice = ({ work, groupKey }: Scope): string => `\r${work}\r${groupKey}`;
 
-/** The scopes of the `pauseNotice` entries. */
+/** Decodes the paused queues and groups from a notification's list of handlers. */
 export const pausesIn = (works: readonly string[] = []): readonly Scope[] =>
   works.flatMap((name) => {
     const [, work, groupKey] = /^\r([^\r]+)\r(.*)$/s.exec(name) ?? [];
     return work === undefined || groupKey === undefined ? [] : { work, groupKey };
   });
 
-/** Messages between workers. They arrive in one order everywhere, also at their sender. */
+/** Broadcasts messages between workers. All get them in the same order, including the sender. */
 export interface PeerChannel {
-  /** Whether messages arrive at the moment. That needs a listener of `onNews`. */
+  /** Whether messages are being delivered now, which requires a subscription through `onNews`. */
   isConnected(): boolean;
-  /** Never rejects: a message can be lost. */
+  /** Sends a message to all workers. It never rejects, so a message can be lost silently. */
   send(message: readonly string[]): Promise<void>;
   listen(listener: (message: readonly string[]) => void): () => void;
 }
@@ -48,10 +52,13 @@ export const worksOf = (jobs: readonly JobRecord[]): readonly string[] => [
   ...new Set(jobs.map(({ work }) => work)),
 ];
 
-/** The notifications for writes: a Job became claimable, or a running one may have to stop. */
+/**
+ * The topics to notify after these writes: `jobs` if a Job may have become claimable, and `changes`
+ * if a running Job may have to stop.
+ */
 export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
   const topics: Topic[] = [];
-  // A waiting Job that ends may have been the first of an ordered group.
+  // Ending a waiting Job notifies too, because it may have been blocking an ordered group.
   if (
     writes.some(
       ({ before, next, followUp }) =>
@@ -64,16 +71,19 @@ export function notificationsOf(writes: readonly JobWrite[]): readonly Topic[] {
   return topics;
 }
 
-/** Whether the write is of a child, or of a Job that has waited. A poll finds any other notice. */
+/**
+ * Whether the write may add a `Notice`, because its Job is a child or has waited. Notices from
+ * other writes are found by polling.
+ */
 export const mayAddNotice = ({ before, next = before }: JobWrite): boolean =>
   isChild(before) || next.history?.includes(',"waits":[') === true;
 
-/** Whether a worker has the Job and must learn of a change. */
+/** Whether a worker is running the Job, and so must be notified when it changes. */
 const needsNotice = (job: JobRecord): boolean => isLeased(job) || phaseOf(job) === "stopping";
 
 /** A condition that slows or delays the store without making a call fail. */
 export interface StoreWarning {
-  /** Stable, unlike the message. */
+  /** Identifies the kind of warning. It is stable across releases, unlike `message`. */
   readonly code: string;
   readonly message: string;
 }

@@ -2,8 +2,9 @@ import type { FlowLimits, RateChange } from "@mesh/concurrency";
 import { groupBy } from "../model/collections.ts";
 import type { HandlerRecord } from "./flow.ts";
 
-// Which handlers form a queue, and the limits in force, as the stored records say. The record with
-// a queue's name has its limits. A handler that shares no queue is a queue of its own.
+// Derives from the stored handler records which handlers form each queue, and which limits apply. A
+// queue's limits are in the record with the queue's name. A handler that shares no queue is a queue
+// of its own.
 
 /** The override that lifts all limits. */
 export const NO_LIMITS = "{}";
@@ -11,11 +12,11 @@ export const NO_LIMITS = "{}";
 export interface QueueEntry {
   readonly name: string;
   readonly handlers: readonly string[];
-  /** Whether it is read as a shared queue, which it can be with a single handler. */
+  /** Whether the queue was declared as a shared queue. It may still have only one handler. */
   readonly isShared: boolean;
-  /** Those in force, as JSON; undefined for none. */
+  /** The limits in force, as JSON: the override, or else the declared ones. Undefined for none. */
   readonly limits: string | undefined;
-  /** Those of the code, in the same form. */
+  /** The limits that the code declares, as JSON, whether or not they are overridden. */
   readonly declaredLimits: string | undefined;
   readonly hasOverride: boolean;
 }
@@ -58,7 +59,7 @@ export function queueDirectory(records: readonly HandlerRecord[]): QueueDirector
   };
 }
 
-/** Those of the pauses or leases that belong to the queue. A pause can have the queue's name. */
+/** Selects the pauses or leases that are stored under the queue's name or one of its handlers. */
 export function ofQueue<T extends { readonly work: string }>(
   { name, handlers }: QueueEntry,
   byWork: ReadonlyMap<string, readonly T[]>,
@@ -66,7 +67,9 @@ export function ofQueue<T extends { readonly work: string }>(
   return [...new Set([name, ...handlers])].flatMap((work) => byWork.get(work) ?? []);
 }
 
-/** The records to store for `saveHandlers`: an override outlasts a declaration. */
+/**
+ * The records to store for `saveHandlers`: the newly declared ones, with their stored overrides.
+ */
 export const keepingOverrides =
   (records: readonly HandlerRecord[]) =>
   (stored: ReadonlyMap<string, HandlerRecord>): readonly HandlerRecord[] =>
@@ -75,7 +78,10 @@ export const keepingOverrides =
       override: overrideFor(record, stored.get(record.work)),
     }));
 
-/** Handlers rely on `ordered` to be correct, so a change of it also reaches the override. */
+/**
+ * The override to keep with a newly declared record. A change of `ordered` in the declaration is
+ * copied into the override, because handlers depend on ordering for correctness.
+ */
 function overrideFor(record: HandlerRecord, before: HandlerRecord | undefined): string | undefined {
   if (before?.override === undefined || isUndeclared(before)) return before?.override;
   const { ordered } = limitsOf(record.limits);
@@ -86,7 +92,7 @@ function overrideFor(record: HandlerRecord, before: HandlerRecord | undefined): 
   return JSON.stringify({ concurrency: ordered ? compatible : concurrency, rateLimit, ordered });
 }
 
-/** The record holds nothing but an override. */
+/** Whether the record holds only an override, for a name that no worker has declared. */
 export const isUndeclared = ({ isQueueOnly, queue }: HandlerRecord): boolean =>
   isQueueOnly === true && queue === undefined;
 
@@ -97,12 +103,13 @@ export const withOverride =
     { ...(stored.get(queue) ?? { work: queue, isQueueOnly: true }), override },
   ];
 
-/** Makes the records to store from the stored ones. */
+/** A function that computes the handler records to store from the currently stored ones. */
 export type RecordChange = ReturnType<typeof keepingOverrides>;
 
 /**
- * The queues whose counted starts must be converted when `after` replaces their records. Those of
- * a removed limit are left to expire, and count again if it returns before that.
+ * The queues whose rate limit changes when `after` replaces their records, so that their counted
+ * starts must be converted. The starts of a removed limit are left to expire, and count again if
+ * the limit returns before then.
  */
 export function rateChanges({
   before,

@@ -2,22 +2,22 @@ import type { FlowLimits } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { QueueReport, QueueState } from "./exchange.ts";
 
-// A claim only says what it has found. What that means for the worker is decided here, once for all
-// stores.
+// Each store's claim reports raw `Findings`. This file turns them into the state that the worker
+// acts on, so that all stores use the same rules.
 
 /** What a claim has found in one queue. An absent field is false. */
 export interface Findings {
   readonly isPaused?: boolean | undefined;
-  /** Due Jobs may be left. The next four fields say what has left them, if not the quota. */
+  /** Due Jobs may be left. The next four fields say why; if none is set, the quota was used up. */
   readonly hasMore?: boolean | undefined;
   /** Another process was claiming from the queue. */
   readonly isLocked?: boolean | undefined;
-  /** It is at a concurrency limit, or the worker has its share of one. */
+  /** The queue is at a concurrency limit, or the worker has used up its share of one. */
   readonly isFull?: boolean | undefined;
   readonly isRateLimited?: boolean | undefined;
-  /** The claim had no slot for it. */
+  /** The claim had no free slot for this queue. */
   readonly isSkipped?: boolean | undefined;
-  /** Room was left for the Jobs of another worker. */
+  /** The claim left capacity under a limit unused, for Jobs that another worker should run. */
   readonly hasLeftRoom?: boolean | undefined;
   /** A Job may be waiting for its group or its debounce key. */
   readonly mayHaveBlockedJobs?: boolean | undefined;
@@ -36,7 +36,7 @@ export function stateOf(found: Findings, now: Instant): Pick<QueueReport, "state
     if (found.isRateLimited) return until("paused", nextAt);
     return until(found.isSkipped ? "skipped" : "backlog", now);
   }
-  // The Jobs that are due already are the ones that were left.
+  // A `nextAt` in the past belongs to the Jobs that were left for other workers, so it is ignored.
   if (found.hasLeftRoom) return until("waiting", nextAt > now ? nextAt : Infinity);
   return until(found.mayHaveBlockedJobs ? "waiting" : "drained", nextAt);
 }

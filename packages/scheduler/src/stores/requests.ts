@@ -1,26 +1,28 @@
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord } from "../model/records.ts";
 
-// The part of a store that holds the calls of `enqueue` and `send` in SQL until they are
-// converted into Jobs and messages: by a worker, or by the first lookup that needs them.
+// The part of a store that holds requests: calls of the SQL functions `enqueue` and `send`. A
+// worker, or the first lookup that needs a request, converts it into a Job or a message.
 
-/** One call. Its key is that of the new Job, or of the Job that is to get the message. */
+/**
+ * One call of `enqueue` or `send` from SQL. Its key is that of the new Job, or of the recipient.
+ */
 export interface StoredRequest extends JobKey {
   readonly kind: "job" | "message";
   /** Ascends in the order of the calls. */
   readonly seq: number;
-  /** Of the handler or the message. */
+  /** The name of the Job's handler, or of the message. */
   readonly name: string;
-  /** The input or the value, as plain JSON. */
+  /** The Job's input or the message's value, as plain JSON. */
   readonly value: string | null;
-  /** JSON, without the namespace. `startAt` is in epoch milliseconds. */
+  /** The call's options as JSON, without the namespace. `startAt` is in epoch milliseconds. */
   readonly options: string;
   readonly calledAt: Instant;
 }
 
 /**
- * What is left: `more` for another page, `waiting` if only postponed requests are, and `busy` if
- * another process is converting.
+ * Which SQL requests remain after a page was converted: `more` means another page, `waiting` only
+ * postponed requests, and `busy` that another process is converting them.
  */
 export type RequestsLeft = "none" | "more" | "waiting" | "busy";
 
@@ -39,26 +41,26 @@ export interface RequestScope {
   readonly keys?: readonly { readonly work: string; readonly uniqueKey: string }[];
 }
 
-/** What a store calls when a lookup meets a request. */
+/** Converts requests from SQL into Jobs and messages. A store calls it when a lookup finds one. */
 export interface Converter {
-  /** Stores the Jobs and messages of these requests. It may be called again. */
+  /** Stores the Jobs and messages of these requests. It may be repeated for the same requests. */
   convert(requests: readonly StoredRequest[], transaction: unknown): Promise<void>;
   /** Converts or postpones all requests that exist now. */
   convertAll(): Promise<void>;
 }
 
-/** A store of release 531be66c lacks the optional members. */
+/** Holds the requests from SQL. A store of release 531be66c lacks the optional methods. */
 export interface RequestStore {
-  /** From now on, the store's lookups convert the requests that they meet. */
+  /** Registers the converter with which the store's lookups convert the requests that they find. */
   convertWith?(converter: Converter): void;
-  /** Whether the last `JobDataStore.settle` saw a request. It costs no statement. */
+  /** Whether the last `JobDataStore.settle` found a request from SQL. This runs no statement. */
   wereSeen(): boolean;
   /**
-   * Deletes the next requests, if there are any, and calls `convert` in the same transaction.
-   * `convert` may be called again.
+   * Deletes the next requests, if there are any, and passes them to `convert` in the same
+   * transaction. `convert` is called again if the transaction is retried.
    */
   take(limit: number, convert: Converter["convert"]): Promise<RequestPage>;
-  /** Skips the requests for this Job for a while. False if that is not possible now. */
+  /** Makes `take` skip this Job's requests for `delayMs`. False if that is not possible now. */
   postpone(job: JobKey, delayMs: number): Promise<boolean>;
   /** The lowest and highest `seq` of the requests that were never postponed, if there are any. */
   range?(): Promise<{ readonly first: number; readonly last: number } | undefined>;
@@ -68,14 +70,16 @@ export interface RequestStore {
     line: { readonly at: Instant; readonly attempt: number; readonly text: string },
     transaction: unknown,
   ): Promise<void>;
-  /** Those of the Jobs that are stored or have a request, as of one instant. */
+  /** The `jobs` that exist as a Job or as a request from SQL, read from one snapshot. */
   find(jobs: readonly JobKey[]): Promise<readonly (JobKey & { readonly hasRequest: boolean })[]>;
 }
 
-/** Each entry point of the CommonJS build has its own copy of this module, so it is global. */
+/**
+ * The symbol is global, because each entry point of the CommonJS build has a copy of this module.
+ */
 const YIELDS = /* @__PURE__ */ Symbol.for("@mesh/scheduler/yieldsToRequests");
 
-/** Marks a new Job that the store must not insert while a request has its id or unique key. */
+/** Marks a new Job so that the store skips it while a request from SQL has its id or unique key. */
 export const yieldToRequests = (job: JobRecord): JobRecord =>
   Object.assign(job, { [YIELDS]: true });
 

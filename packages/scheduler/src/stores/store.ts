@@ -37,7 +37,7 @@ export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
 
 /** Finds out how the transactions of callers have ended. */
 export interface TransactionTracker<Handle = unknown> {
-  /** Called inside the transaction, before a write. */
+  /** Returns a handle for `statuses`. Call it inside the transaction, before the first write. */
   track(transaction: unknown): Handle;
   statuses(handles: readonly Handle[]): Promise<readonly TransactionStatus[]>;
 }
@@ -50,50 +50,60 @@ export interface RemoteClock {
 }
 
 /**
- * Durable state. Calls about Jobs take many at once, and need a constant number of statements. A
- * call that rejects has changed nothing, or everything if the connection broke after the commit.
- * Locks are taken in one order: schedules by uid, then Jobs by key.
+ * The durable storage of Jobs and schedules. Methods for Jobs take many at once, and need a
+ * constant number of statements. A call that rejects has changed nothing, or everything if the
+ * connection broke after the commit. Locks are taken in one order: schedules by uid, then Jobs by
+ * key.
  */
 export interface Store {
-  /** For tables of your own, which share the commits; absent where there is no database. */
+  /**
+   * The SQL database, for tables of your own that commit with Mesh's. Absent in the memory store.
+   */
   readonly database?: Database | undefined;
   readonly flow?: FlowStore | undefined;
-  /** Without it a worker calls `saveJobs`, `reserveJobs` and `claimJobs` one after another. */
+  /**
+   * Stores results and claims Jobs in one request. Without it, a worker calls `saveJobs`,
+   * `reserveJobs` and `claimJobs` one after another.
+   */
   readonly queues?: QueueStore | undefined;
   /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
   readonly manage?: ManageStore | undefined;
   readonly monitor?: MonitorStore | undefined;
   readonly jobData?: JobDataStore | undefined;
-  /** Children and messages. It needs `jobData`. */
+  /** Stores child Jobs and messages. A store that has it must have `jobData` too. */
   readonly waits?: WaitStore | undefined;
   /** Whether `saveJobs` stores `JobWrite.followUp`, which `onFailed` needs. */
   readonly storesFollowUps?: boolean | undefined;
-  /** Creates or migrates the tables. Refuses those of a newer release. */
+  /** Creates or migrates the tables. It rejects if a newer release has migrated them. */
   open(): Promise<void>;
   /**
-   * The same within a caller's transaction, which may hold the last connection that there is. Does
-   * nothing where the store is open.
+   * Like `open`, but in a caller's transaction, which may hold the pool's last connection. It does
+   * nothing if the store is already open.
    */
   openWithin(transaction: unknown): Promise<void>;
   /**
-   * For a database whose `transaction` is a connection that can commit at any moment. Runs `call`
-   * at once, with the tables ready and a `transaction` that refuses writes after the current one.
+   * For a synchronous driver, whose `transaction` is a connection that can commit at any moment.
+   * Prepares the tables and runs `call` at once. `call` gets a `transaction` that refuses writes
+   * once the caller's current transaction has ended.
    */
   bindCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
-  /** The same for an asynchronous connection. `call` has to wait for `openWithin` itself. */
+  /** Like `bindCall`, for an asynchronous connection. `call` must await `openWithin` itself. */
   guardCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
-  /** Needed for the event of a cancellation in a caller's transaction. */
+  /** Needed to emit the event of a cancellation in a caller's transaction only after its commit. */
   readonly transactions?: TransactionTracker | undefined;
   /** Whether writes take effect at once, even if a call is given a transaction. */
   readonly ignoresTransactions?: boolean | undefined;
   /** Present if `now` extrapolates the clock of another machine. */
   readonly remoteClock?: RemoteClock | undefined;
   close(): Promise<void>;
-  /** The clock that decides: that of the database, where it has one. */
+  /** The time by which the scheduler decides: the database's clock, if it has one. */
   now(): Instant;
   /** The useful number of concurrent write transactions. */
   readonly writers: number;
-  /** Subscribes to notifications of commits by any process. Without `works`, any may be meant. */
+  /**
+   * Subscribes to notifications of commits by any process, and returns the function that
+   * unsubscribes. A notification without `works` may concern any handler.
+   */
   onNews(listener: NewsListener): () => void;
   /** Calls back when the store works with a limitation that an operator should know of. */
   onWarning?(listener: (warning: StoreWarning) => void): () => void;
@@ -111,8 +121,9 @@ export interface Store {
   /** Claims due Jobs, round-robin across handlers and oldest first for each. */
   claimJobs(request: ClaimRequest): Promise<readonly JobRecord[]>;
   /**
-   * Reserves Jobs of short handlers without limits, in the order of `claimJobs`.
-   * They stay pending, and others skip them for `leaseMs`. `keepJobs` turns that into a lease.
+   * Prefetches Jobs of handlers that are fast and have no limits, in the order of `claimJobs`. The
+   * Jobs stay pending, and other workers skip them for `leaseMs`. `keepJobs` turns such a
+   * reservation into a lease.
    */
   reserveJobs?(
     request: ClaimRequest,
@@ -124,22 +135,25 @@ export interface Store {
     limit: number,
     options?: { readonly ofAllHandlers?: boolean | undefined },
   ): Promise<readonly JobRecord[]>;
-  /** When the next Job of these kinds of work is due, or the next lease of one ends. */
+  /** When the next `waiting` Job of these handlers is due, or a `claimed` one's lease ends. */
   nextDueAt(works: readonly string[], of: "waiting" | "claimed"): Promise<Instant | undefined>;
-  /** Updates Jobs, and returns those without a version conflict. Retries notify workers. */
+  /**
+   * Updates Jobs, and returns those without a version conflict. A requeued Job notifies workers.
+   */
   saveJobs(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Renews the leases of unchanged Jobs that are not locked, and returns their keys. */
   keepJobs(jobs: readonly JobRecord[], leaseMs: number): Promise<readonly JobKey[]>;
   /**
-   * Jobs whose `wakeAt` has come, the earliest first. `only` asks for unfinished or for finished
-   * ones; a store may ignore it, here and in `nextWakeAt`.
+   * The Jobs whose `wakeAt` has passed, the earliest first. `deadlines` asks only for unfinished
+   * Jobs, and `expiries` only for finished ones. A store may ignore `only`, here and in
+   * `nextWakeAt`.
    */
   wakingJobs(limit: number, only?: "deadlines" | "expiries"): Promise<readonly JobRecord[]>;
   nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
   /**
-   * Deletes up to `limit` finished Jobs whose `wakeAt` has come, as `saveJobs` would. One that its
-   * own TTL, or else the query, keeps for longer is postponed instead. With `lagMs`, it acts as
-   * it would have that long ago.
+   * Deletes up to `limit` finished Jobs whose `wakeAt` has passed, as `saveJobs` would. If a Job's
+   * own TTL, or else the query's retention, keeps it longer, its `wakeAt` is postponed instead.
+   * With `lagMs`, the store acts as if the time were that much earlier.
    */
   deleteExpired?(
     query: KeptJobs & { readonly limit: number; readonly lagMs?: number | undefined },
@@ -160,7 +174,9 @@ export interface Store {
   pruneHistory?(keep: KeptRecords, limit: number): Promise<boolean>;
   /** Lists the handler names that have waiting Jobs. A store may leave out those in `except`. */
   waitingWorks(except?: readonly string[]): Promise<readonly WaitingWork[]>;
-  /** Locks due Jobs of these kinds of work, and assigns them to remote workers. */
+  /**
+   * Locks due Jobs of these handlers, and assigns them to the remote workers that `choose` picks.
+   */
   placeJobs(
     request: { readonly works: readonly string[]; readonly limit: number },
     choose: (waiting: readonly JobRecord[]) => readonly Placement[],
@@ -170,30 +186,31 @@ export interface Store {
     workers: readonly string[],
     options?: { readonly isToStop?: boolean | undefined },
   ): Promise<readonly JobRecord[]>;
-  /** Counts the Jobs assigned to these remote workers, by kind of work. */
+  /** Counts the Jobs assigned to these remote workers, by worker and handler. */
   placedWorks(workers: readonly string[]): Promise<readonly PlacedWork[]>;
-  /** Renames a finished Job and stores a new one. Returns false on a conflict. */
+  /** Renames the finished Job `before` to `id`, and stores the new `job`. False on a conflict. */
   replaceJob(before: JobRecord, id: string, job: JobRecord): Promise<boolean>;
-  /** Jobs, the newest first. */
+  /** Lists the Jobs that match the filter, the newest first. */
   listJobs(filter: JobFilter): Promise<readonly JobRecord[]>;
 
   /**
-   * Locks due schedules and stores what `decide` makes of them, in one transaction. Also removes
-   * their rows of the ledger and their evidence that are older than `keep` says.
+   * Locks due schedules and stores the changes that `decide` returns, in one transaction. It also
+   * deletes their ledger rows and evidence that are older than `keep` allows.
    */
   decideSchedules(
     options: { readonly limit: number; readonly keep: KeptRecords },
     decide: (due: readonly ScheduleFacts[]) => readonly ScheduleChange[],
   ): Promise<{ readonly count: number; readonly nextAt?: Instant | undefined }>;
-  /** Locks one schedule and stores the result of `edit`, which also runs if it is absent. */
+  /** Locks one schedule and stores the result of `edit`, which gets undefined if there is none. */
   editSchedule<T>(
     key: ScheduleKey,
     edit: (facts: ScheduleFacts | undefined) => EditResult<T>,
     transaction?: unknown,
   ): Promise<T>;
   /**
-   * Locks the owner's current schedules and all with these names, including removed ones, and
-   * stores the result of `edit` atomically. `edit` may first be called without locks and runs.
+   * Locks the owner's current schedules and all schedules with these names, including removed ones,
+   * and stores the result of `edit` atomically. `edit` may first be called as a dry run, with no
+   * locks held and without the schedules' runs.
    */
   editSchedules?<T>(
     scope: {
@@ -214,20 +231,23 @@ export interface Store {
   /** Returns the latest pause, active or not, with its actual start and end. */
   lastPause(): Promise<Pause | undefined>;
 
-  /** After the clock is set back, makes due the schedules and Jobs that it had postponed. */
+  /** Makes due the schedules and Jobs that would wait too long because the clock was set back. */
   wakeAhead(): Promise<void>;
 
   listSchedules(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
   /** The schedules with these uids, except removed ones. */
   loadSchedules?: ((uids: readonly string[]) => Promise<readonly ScheduleRecord[]>) | undefined;
-  /** Runs beyond a history limit that no worker has, by creation time and id, newest first. */
+  /**
+   * A schedule's finished runs beyond its history limit, newest first by creation time and id. Runs
+   * that a worker still has are omitted.
+   */
   listOldRuns?: ((filter: OldRunFilter) => Promise<readonly JobRecord[]>) | undefined;
   /**
-   * Ledger rows of successful runs: at least those of these occurrences, and each schedule's latest
-   * after them that is no rerun or backfill.
+   * The ledger rows of successful runs. The result has at least the rows of these occurrences, and
+   * each schedule's latest success after them that is not a rerun or a backfill.
    */
   listSuccesses?: ((of: readonly Occurrence[]) => Promise<readonly LedgerRecord[]>) | undefined;
-  /** Newest occurrences first, each with its schedule, and its Job where the record is there. */
+  /** Lists occurrences, newest first, each with its schedule and with its Job if that is stored. */
   listRuns(filter: RunFilter): Promise<readonly ListedRun[]>;
   /** Counts the outcomes of these schedules' occurrences in time buckets. */
   countRuns(scheduleUids: readonly string[], steps: Steps): Promise<readonly RunCount[]>;
@@ -243,30 +263,35 @@ export interface Store {
   ): Promise<readonly string[]>;
 }
 
-/** What a worker asks for. */
+/** A worker's request to claim up to `limit` Jobs of its handlers. */
 export interface ClaimRequest {
   readonly works: readonly string[];
-  /** The shared queues of these handlers. Without its queue, a handler in one gets no Job. */
+  /** The shared queues that `works` are in. A handler whose shared queue is missing gets no Job. */
   readonly sharedQueues?: readonly ServedQueue[] | undefined;
   readonly worker: string;
   readonly limit: number;
   readonly leaseMs: number;
-  /** Skips expired reservations too, because an outage may have kept their holders from writing. */
+  /**
+   * Also skips Jobs whose reservation has expired: a database outage may have kept the worker that
+   * prefetched them from writing.
+   */
   readonly keepsReservations?: boolean | undefined;
-  /** The attempts of a queue in this process, for its limit per process. */
+  /** Counts the attempts of a queue that run in this process, for the `perProcess` limit. */
   readonly countRunning?: ((work: string) => number) | undefined;
-  /** Called for a queue under flow control, where the end of one Job can free another. */
+  /** Called for each queue that has limits, in which the end of one Job can unblock another. */
   readonly onControlled?: ((work: string) => void) | undefined;
-  /** No time passes between the claim and the start, as on a virtual clock. */
+  /** True if no time passes between the claim and the start, as on a virtual clock. */
   readonly startsAtOnce?: boolean | undefined;
 }
 
 export interface InsertOptions {
-  /** All Jobs belong to one call, which waits for locks like that of a single Job. */
+  /** All Jobs come from one enqueue call, so the insert may wait for locks as for a single Job. */
   readonly isOneCall?: boolean | undefined;
   /** All ids were just generated, so the store need not check for conflicts. */
   readonly hasNewIds?: boolean | undefined;
-  /** The store may first delete the Jobs with these ids that have expired under this retention. */
+  /**
+   * The retention settings. The store may first delete expired Jobs that have the new Jobs' ids.
+   */
   readonly kept?: KeptJobs | undefined;
 }
 
@@ -276,7 +301,7 @@ export interface Placement {
   readonly worker: string;
 }
 
-/** How many Jobs of a kind of work a remote worker has. */
+/** How many Jobs of one handler are assigned to a remote worker. */
 export type PlacedWork = {
   readonly worker: string;
   readonly work: string;

@@ -11,7 +11,7 @@ const CLOCK_SKEW_MS = 1_000;
 export interface Usage {
   readonly limits: FlowLimits;
   readonly handler: FlowUsage;
-  /** Reads the usage of groups; undefined for `NO_GROUP`. */
+  /** Reads each group's running Jobs, counted starts and pause. `NO_GROUP` gets undefined. */
   groups(keys: readonly string[]): Promise<readonly (FlowUsage | undefined)[]>;
 }
 
@@ -22,8 +22,8 @@ export const readsOf = (
 ): QueueReads => (isShared && tx.ofSharedQueue?.()) || tx;
 
 /**
- * The facts for `decideStarts` at the instant `at`, which a claim and `whyJob` share.
- * Leases are counted only where a limit needs them.
+ * Reads a queue's limits and their usage at the time `at`, as the input of `decideStarts`. Both a
+ * claim and `whyJob` use it. Leases are counted only if a limit needs them.
  */
 export async function readUsage(
   tx: Pick<FlowTransaction, "countLeases" | "pauses" | "starts">,
@@ -33,7 +33,8 @@ export async function readUsage(
 ): Promise<Usage> {
   const limits = JSON.parse(state.limits ?? "{}") as FlowLimits;
   const { rateLimit } = limits;
-  // Starts that expire later were counted under a longer window, or by a clock that was ahead.
+  // Starts that expire after `through` are ignored: they were counted under a longer rate window,
+  // or by a clock that was ahead.
   const through = Math.ceil(at + 2 * (rateLimit?.perSeconds ?? 0) * 1000 + CLOCK_SKEW_MS);
   const all = limits.concurrency?.global === undefined ? undefined : await tx.countLeases(work);
   const isLimitedPerGroup = limits.ordered === true || limits.concurrency?.perGroup !== undefined;

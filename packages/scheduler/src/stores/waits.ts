@@ -6,8 +6,9 @@ import type { JobDataEntry } from "./job-data.ts";
 // The part of a store for Jobs that wait for children or messages: see docs/internals/waits.md.
 
 /**
- * Requests a check of a Job. A store adds one atomically when the Job gets a message, a child of it
- * ends, or a dependency of it fails, and from `watch` on when it is queued again or ends.
+ * A stored request to check a Job. A store adds one atomically when the Job gets a message, one of
+ * its children ends, or one of its dependencies fails. After `WaitStore.watch`, it also adds one
+ * when the Job is queued again or ends.
  */
 export interface Notice extends JobKey {
   readonly token: string;
@@ -21,7 +22,7 @@ export type ChildRow = Pick<JobRecord, "id" | "status" | "run" | "result" | "his
 
 export interface Message {
   readonly name: string;
-  /** Unique among the messages of its Job and name, also after they were read. */
+  /** Identifies the message among those with the same Job and name, even after it was read. */
   readonly key: string;
   /** The JSON of an `Outcome`. */
   readonly value: string;
@@ -33,13 +34,16 @@ export interface UnreadMessage extends Omit<Message, "value"> {
 
 export const MAX_UNREAD = 1_000;
 
-/** A message becomes the result of a step, which has this limit too. */
+/** The size limit of a message. It equals that of a step's result, which a message becomes. */
 export const MAX_MESSAGE_BYTES = 64 * 1024;
 
-/** The entry of the kind `log` with the lines about the messages from SQL that were refused. */
+/** The name of the `log` entry that records which messages from SQL were refused. */
 export const REFUSALS_LOG = "messages";
 
-/** An expired Job that is held is checked again after its age, within these bounds. */
+/**
+ * An expired Job that a parent or dependent still needs is kept, and checked again after a delay.
+ * The delay is the time since the Job ended, clamped to this range.
+ */
 export const HOLD_MS = { min: 60_000, max: 3_600_000 };
 
 export const heldUntil = (endedAt: number, now: number): number =>
@@ -47,24 +51,30 @@ export const heldUntil = (endedAt: number, now: number): number =>
 
 export interface WaitStore {
   /**
-   * Those of the Jobs that retention must keep, because their parent or a dependent is unfinished,
-   * or can run again after a retry.
+   * The `jobs` that retention must keep, because their parent or a dependent is unfinished, or can
+   * run again after a retry.
    */
   held(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
-  /** Turns on the notices of a running Job. */
+  /** From now on, makes the store add a `Notice` when this running Job is queued again or ends. */
   watch(job: JobRecord): Promise<void>;
   /**
-   * Stores the step and the children, and watches the parent, all or nothing. It is safe to repeat.
-   * Returns false if the parent has changed, or else the first child whose id or key is taken.
+   * Atomically stores the step and the children, and calls `watch` for the parent. It is safe to
+   * repeat. Returns true on success, false if the parent has changed, or else the first child whose
+   * id or unique key is taken.
    */
   addChildren(
     parent: JobRecord,
     step: JobDataEntry,
     children: readonly JobRecord[],
   ): Promise<boolean | JobRecord>;
-  /** For each call. The cost does not depend on the number of children. */
+  /**
+   * For each of a parent's `children` calls, whether any child is unfinished and whether any has
+   * failed. The cost does not depend on the number of children.
+   */
   progress(parent: JobKey, calls: readonly string[]): Promise<ReadonlyMap<string, ChildrenFacts>>;
-  /** The children of a call in any order, without results if those have over `maxBytes` in all. */
+  /**
+   * The children of one call, in any order. Results are omitted if their total exceeds `maxBytes`.
+   */
   children(
     parent: JobKey,
     call: string,
@@ -72,7 +82,9 @@ export interface WaitStore {
   ): Promise<{ readonly rows: readonly ChildRow[]; readonly bytes: number }>;
   /** Unfinished children, other than those of calls that begin with `exceptPrefix`. */
   unfinished(parent: JobKey, exceptPrefix: string, limit: number): Promise<readonly JobRecord[]>;
-  /** The entry of the kind `outcome` for a call. `JobDataStore.writeStep` stores it. */
+  /**
+   * Reads the stored outcome of a call: the `outcome` entry that `JobDataStore.writeStep` wrote.
+   */
   outcome(parent: JobRecord, call: string): Promise<string | undefined>;
 
   send(
@@ -87,24 +99,24 @@ export interface WaitStore {
   markRead(job: JobRecord, step: JobDataEntry, message: Message): Promise<boolean>;
 
   notices(limit: number): Promise<readonly Notice[]>;
-  /** Returns those that this call has deleted. */
+  /** Deletes the notices, and returns those that no other call had deleted first. */
   dismiss(notices: readonly Notice[]): Promise<readonly Notice[]>;
 }
 
-/** A message is an entry of its Job under this name, with an empty value once it was read. */
+/** The name of the `JobDataEntry` that stores a message. Reading the message empties its value. */
 export const entryNameOf = ({ name, key }: Omit<Message, "value">): string => `${name}\n${key}`;
 
 export const messageNameOf = ({ name }: Pick<JobDataEntry, "name">): string =>
   name.slice(0, name.indexOf("\n"));
 
-/** What the entry of a message says apart from its value. */
+/** Decodes a message's name, key and sending time from the entry that stores it. */
 export function unreadMessageOf(entry: Pick<JobDataEntry, "name" | "at">): UnreadMessage {
   const name = messageNameOf(entry);
   return { name, key: entry.name.slice(name.length + 1), sentAt: entry.at };
 }
 
 /**
- * The name of an entry of the kind `outcome`, whose `at` is the instant from which its Job no
- * longer waits for messages with this name.
+ * The name of the `outcome` entry that records a Job's deadline for messages with this name. The
+ * entry's `at` is the time at which the Job stops waiting for them.
  */
 export const deadlineNameOf = (name: string): string => `deadline\n${name}`;
