@@ -4,4 +4,6 @@ import { addCronCommand } from "./commands/local/cron.ts";
 import { runCommandLine } from "./runtime/command-line.ts";
 import { runInProcess } from "./runtime/process.ts";
 
-void runInProcess((argv, s) => runCommandLine(argv, s, (program) => addCronCommand(program, s)));
+void runInProcess((argv, surroundings) =>
+  runCommandLine(argv, surroundings, (program) => addCronCommand(program, surroundings)),
+);

@@ -4,7 +4,7 @@ import type { Surroundings } from "./runtime/surroundings.ts";
 
 type AddCommands = (
   program: Command,
-  s: Surroundings,
+  surroundings: Surroundings,
   wholeProgram: () => Promise<Command>,
 ) => void;
 
@@ -88,23 +88,27 @@ const stopsWithReader: ReadonlySet<string> = new Set([
  * Runs one `mesh` command line (without the program's name) and resolves with its exit code: 0 for
  * success, 2 for invalid input (nothing was stored), 1 for any other error.
  */
-export function runMesh(argv: readonly string[], s: Surroundings): Promise<number> {
-  return runCommandLine(argv, s, (program) => {
+export function runMesh(argv: readonly string[], surroundings: Surroundings): Promise<number> {
+  return runCommandLine(argv, surroundings, (program) => {
     const [name = ""] = program.parseOptions([...argv]).operands;
-    if (stopsWithReader.has(name)) s.stopWithReader?.();
-    return addCommands(program, s, name);
+    if (stopsWithReader.has(name)) surroundings.stopWithReader?.();
+    return addCommands(program, surroundings, name);
   });
 }
 
 /** The program with all its commands, for help, completion and tests. */
-export async function wholeProgram(s: Surroundings): Promise<Command> {
-  const program = bareProgram(s);
-  await addCommands(program, s);
+export async function wholeProgram(surroundings: Surroundings): Promise<Command> {
+  const program = bareProgram(surroundings);
+  await addCommands(program, surroundings);
   return program;
 }
 
 /** Adds the command of this name with those of its file, or all of them for any other word. */
-async function addCommands(program: Command, s: Surroundings, asked = ""): Promise<void> {
+async function addCommands(
+  program: Command,
+  surroundings: Surroundings,
+  asked = "",
+): Promise<void> {
   const files = Object.entries(commandFiles).flatMap(([group, byNames]) =>
     Object.entries(byNames).map(([names, load]) => ({ group, names: names.split(" "), load })),
   );
@@ -112,6 +116,6 @@ async function addCommands(program: Command, s: Surroundings, asked = ""): Promi
   for (const { group, load } of found.length === 0 ? files : found) {
     const add = await load();
     program.commandsGroup(group);
-    add(program, s, () => wholeProgram(s));
+    add(program, surroundings, () => wholeProgram(surroundings));
   }
 }

@@ -11,7 +11,7 @@ const RETRY_MS = 1_000;
  * Retries requests while the server is unavailable, as in a restart, and prints one notice per
  * outage. Rethrows the error after `timeoutMs` without a response.
  */
-export function createRetry({ s }: Context, timeoutMs = Number.POSITIVE_INFINITY): Ask {
+export function createRetry({ surroundings }: Context, timeoutMs = Number.POSITIVE_INFINITY): Ask {
   let lostAt: number | undefined;
   return async (request, signal) => {
     for (;;) {
@@ -21,9 +21,9 @@ export function createRetry({ s }: Context, timeoutMs = Number.POSITIVE_INFINITY
         return response;
       } catch (error) {
         if (signal?.aborted || !isUnavailable(error)) throw error;
-        if (lostAt === undefined) s.terminal.err(`${error.message}; waiting for it`);
-        lostAt ??= s.now();
-        if (s.now() - lostAt >= timeoutMs) throw error;
+        if (lostAt === undefined) surroundings.terminal.err(`${error.message}; waiting for it`);
+        lostAt ??= surroundings.now();
+        if (surroundings.now() - lostAt >= timeoutMs) throw error;
         await pause(RETRY_MS, undefined, { signal });
       }
     }

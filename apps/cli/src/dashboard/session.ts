@@ -27,15 +27,18 @@ interface Dashboard {
 const CLOSE_MS = 2_000;
 
 /** Serves the dashboard until a signal arrives. */
-export async function runDashboard(s: Surroundings, options: DashboardOptions): Promise<void> {
-  const stopped = s.stopAsked().then(() => undefined);
+export async function runDashboard(
+  surroundings: Surroundings,
+  options: DashboardOptions,
+): Promise<void> {
+  const stopped = surroundings.stopAsked().then(() => undefined);
   const source = await sourceOf(options.database);
   let dashboard: Dashboard | undefined;
   try {
-    dashboard = await Promise.race([openDashboard(source, s, options), stopped]);
+    dashboard = await Promise.race([openDashboard(source, surroundings, options), stopped]);
     if (dashboard === undefined) return;
     const server = await serveOnLoopback(dashboard.scheduler.handler, options.port);
-    announce(s, { ...source, ...options }, server.url, dashboard);
+    announce(surroundings, { ...source, ...options }, server.url, dashboard);
     await stopped;
     server.close();
   } finally {

@@ -94,7 +94,7 @@ function valueText(value: unknown): string {
 
 /** When a CronJob is due, as it was and as it is now. */
 function timeLines(
-  { paint, s, lineFor }: Context,
+  { paint, surroundings, lineFor }: Context,
   manifest: Manifest,
   { outcome, before, next }: ApplyAnswer,
 ): readonly string[] {
@@ -102,12 +102,15 @@ function timeLines(
   const zoneOf = (one: Manifest | undefined): string =>
     (one?.kind === "CronJob" ? one.timezone : undefined) ?? "UTC";
   const text = (at: number | undefined, timeZone: string): string =>
-    at === undefined ? "-" : localText(at, { timeZone, zones: s.zones });
+    at === undefined ? "-" : localText(at, { timeZone, zones: surroundings.zones });
   const [oldZone, zone] = [zoneOf(before), zoneOf(manifest)];
   const [first] = next.after;
   const whyNone = (ofSuspension: string): readonly string[] => {
     const { schedule } = scheduleFromManifest(manifest);
-    const warnings = checkSchedule(schedule, { now: s.now(), zones: s.zones });
+    const warnings = checkSchedule(schedule, {
+      now: surroundings.now(),
+      zones: surroundings.zones,
+    });
     const ended = warnings.find(({ code }) => code === "timing.never");
     if (ended === undefined) return [`suspended: ${ofSuspension}`];
     if (ended.pointer === "/endAt") return ["ended: no occurrence is left up to endAt"];
@@ -115,7 +118,7 @@ function timeLines(
   };
   if (outcome === "created") {
     if (first === undefined) return whyNone("no runs are scheduled");
-    return [`next ${text(first, zone)} ${zone}, ${fromNow(first, s.now())}`];
+    return [`next ${text(first, zone)} ${zone}, ${fromNow(first, surroundings.now())}`];
   }
   const was = next.before ?? [];
   const rows = Array.from({ length: Math.max(was.length, next.after.length) }, (_, at) => at);

@@ -14,7 +14,9 @@ export function claimLines(
 ): readonly string[] {
   const { paint, reader } = context;
   const timeText = (at: number | undefined): string | undefined =>
-    at === undefined ? undefined : `${fromNow(at, context.s.now())}, ${bothTexts(at, reader)}`;
+    at === undefined
+      ? undefined
+      : `${fromNow(at, context.surroundings.now())}, ${bothTexts(at, reader)}`;
   return [
     ...fieldLines(
       [

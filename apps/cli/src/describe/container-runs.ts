@@ -9,7 +9,7 @@ import type { Context } from "../runtime/command-context.ts";
 
 /** When a scheduled container runs next, what may keep it from that, and its last occurrences. */
 export function scheduledContainerLines(
-  { s, lineFor }: Context,
+  { surroundings, lineFor }: Context,
   { path, module, resource, nodes: assigned }: ModuleContainer,
   {
     runs,
@@ -17,7 +17,7 @@ export function scheduledContainerLines(
   }: { readonly runs: readonly ContainerRunView[]; readonly nodes: readonly NodeView[] },
 ): readonly string[] {
   const spec = scheduleFromContainer(resource);
-  const nextAt = spec && timetable(spec, { zones: s.zones }).first(s.now());
+  const nextAt = spec && timetable(spec, { zones: surroundings.zones }).first(surroundings.now());
   const next = nextAt === undefined ? "" : `; its next occurrence is ${utcText(nextAt)}`;
   const assign = lineFor(`assign ${module} --node NODE`);
   const headline =

@@ -65,7 +65,7 @@ function nextLines(context: Context, view: CronJobView): readonly string[] {
   const { spec } = view.schedule;
   if (view.nextAt === undefined || spec.suspended === true) return [];
   const timeZone = spec.timezone ?? "UTC";
-  const { zones } = context.s;
+  const { zones } = context.surroundings;
   const next = timetable(spec, { zones }).between(view.nextAt - 1, Date.UTC(2500, 0), 3);
   const faces = [...new Set([timeZone, context.reader.timeZone])].filter((zone) => zone !== "UTC");
   const columns = [
@@ -89,7 +89,7 @@ export function decisionLines(
 ): readonly string[] {
   return decisions.flatMap(({ at, decision }) => [
     `${context.paint(utcText(at), "dim")} (${localText(at, context.reader)})`,
-    ...printable(explainDecision(decision, { zones: context.s.zones }))
+    ...printable(explainDecision(decision, { zones: context.surroundings.zones }))
       .split("\n")
       .map((line) => `  ${details.find((more) => more.startsWith(line)) ?? line}`),
   ]);

@@ -49,7 +49,7 @@ export function jobLines(
     ...section("Attempts", tableLines(attempts, attemptColumns(reader), paint), paint),
     ...section(
       "Output of the last attempt",
-      outputLines(details.output, context.s.terminal, "out"),
+      outputLines(details.output, context.surroundings.terminal, "out"),
       paint,
     ),
     ...section("Events", eventLines(context, details.events), paint),

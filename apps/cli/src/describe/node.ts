@@ -20,12 +20,12 @@ export function nodeLines(
   const lease = view.leaseExpiresAt;
   const labels = Object.entries(view.labels).map(([key, value]) => `${key}=${value}`);
   const problems = view.status?.problems ?? [];
-  const unhealthy = lease > context.s.now() ? view.status?.unhealthy : undefined;
+  const unhealthy = lease > context.surroundings.now() ? view.status?.unhealthy : undefined;
   const { folders = [], networks = [], users = [] } = view.offers ?? {};
   const folderNames = folders.map(({ name, writable }) => name + (writable ? "" : " (read-only)"));
   const claimTable: readonly Column<ClaimView>[] = [
     { title: "NAMESPACE", text: ({ namespace }) => namespace },
-    ...claimColumns(context.s.now()).filter(({ title }) => title !== "NODE"),
+    ...claimColumns(context.surroundings.now()).filter(({ title }) => title !== "NODE"),
   ];
   return [
     ...fieldLines(
@@ -46,7 +46,7 @@ export function nodeLines(
         ["cpu", cpuText(view.used, view.capacity)],
         ["memory", memoryText(view.used, view.capacity)],
         ["modules", view.modules.join(", ")],
-        ["lease", `${fromNow(lease, context.s.now())}, ${bothTexts(lease, reader)}`],
+        ["lease", `${fromNow(lease, context.surroundings.now())}, ${bothTexts(lease, reader)}`],
       ],
       paint,
     ),

@@ -30,10 +30,10 @@ const namespace = "default";
 
 /** Runs until a signal or an error, then stops everything that it started. */
 export async function runDev(context: Context, options: DevOptions): Promise<void> {
-  const { s } = context;
+  const { surroundings } = context;
   const cleanup = createCleanup();
   const leaving = new AbortController();
-  const asked = s.stopAsked().then(() => leaving.abort());
+  const asked = surroundings.stopAsked().then(() => leaving.abort());
   try {
     const work = runUntilAsked(context, options, { cleanup, signal: leaving.signal });
     // The result of a startup that the signal interrupts is irrelevant: everything is stopped.
@@ -42,8 +42,10 @@ export async function runDev(context: Context, options: DevOptions): Promise<voi
     leaving.abort();
     await cleanup.close();
   }
-  s.terminal.out("");
-  s.terminal.out("Stopped the node, its Jobs and the server. State is saved in ./.mesh.");
+  surroundings.terminal.out("");
+  surroundings.terminal.out(
+    "Stopped the node, its Jobs and the server. State is saved in ./.mesh.",
+  );
 }
 
 async function runUntilAsked(
@@ -51,21 +53,21 @@ async function runUntilAsked(
   options: DevOptions,
   { cleanup, signal }: { cleanup: Cleanup; signal: AbortSignal },
 ): Promise<undefined> {
-  const { s, paint, reader } = context;
+  const { surroundings, paint, reader } = context;
   const print = (line: string): void => {
-    if (!signal.aborted) s.terminal.out(line);
+    if (!signal.aborted) surroundings.terminal.out(line);
   };
   const manifests = exampleManifests(options.image);
-  const folder = openDevFolder(s.workingDirectory);
+  const folder = openDevFolder(surroundings.workingDirectory);
   const recovery = recoverMovedState(folder);
   if (recovery !== undefined) print(recovery);
   const { url, upgradeMessages = [] } = await startDevServer(cleanup, folder, {
     port: options.port,
-    pid: s.processId,
-    env: s.env,
+    pid: surroundings.processId,
+    env: surroundings.env,
   });
   if (signal.aborted) return;
-  const client = createClient({ baseUrl: url, fetch: s.fetch });
+  const client = createClient({ baseUrl: url, fetch: surroundings.fetch });
   for (const message of upgradeMessages) print(message);
   print(`${paint("mesh dev", "bold")}: a local server and node, with state in ./.mesh`);
   const { agent, description } = await startDevAgent(cleanup, agentBase(url, folder), {
@@ -78,7 +80,7 @@ async function runUntilAsked(
   const fields = [
     ["dashboard", `${url}/`],
     ["node", `${node}, on ${engine}`],
-    ["clock", `${localText(s.now(), reader)} ${reader.timeZone}`],
+    ["clock", `${localText(surroundings.now(), reader)} ${reader.timeZone}`],
   ] as const;
   for (const line of fieldLines(fields, paint)) print(`  ${line}`);
   for (const line of notice) print(`  ${paint(line, "yellow")}`);
@@ -91,10 +93,10 @@ async function runUntilAsked(
   const narrator = createNarrator({
     client,
     print,
-    terminal: s.terminal,
+    terminal: surroundings.terminal,
     paint,
     reader,
-    now: s.now,
+    now: surroundings.now,
   });
   narrator.announce(job);
   const hints = hintsFor(context, client, { url, job });
@@ -128,7 +130,7 @@ const agentBase = (serverUrl: string, folder: DevFolder) => ({
 async function startDevServer(
   cleanup: Cleanup,
   folder: DevFolder,
-  { port, pid, env }: { port: number; pid: number; env: Context["s"]["env"] },
+  { port, pid, env }: { port: number; pid: number; env: Context["surroundings"]["env"] },
 ): Promise<RunningServer> {
   const config = { dataDir: folder.serverDir, port, dev: true, log: "silent" } as const;
   try {
@@ -172,8 +174,8 @@ async function applyExample(
   client: MeshClient,
   { module, cronJob }: ReturnType<typeof exampleManifests>,
 ): Promise<void> {
-  const { s, paint, reader } = context;
-  const print = s.terminal.out;
+  const { surroundings, paint, reader } = context;
+  const print = surroundings.terminal.out;
   const verb = (outcome: ApplyAnswer["outcome"]): string =>
     outcome === "updated" ? "reset to the example" : outcome;
   const applied = await client.applyModule(module);
@@ -184,7 +186,7 @@ async function applyExample(
   print(`cronjob/${exampleCronJob} ${verb(scheduled.outcome)}: ${when}`);
   const { nextAt } = await client.cronJob(namespace, exampleCronJob);
   if (nextAt !== undefined) {
-    print(paint(`  next at ${nextText(nextAt, { reader, now: s.now() })}`, "dim"));
+    print(paint(`  next at ${nextText(nextAt, { reader, now: surroundings.now() })}`, "dim"));
   }
 }
 
@@ -196,7 +198,9 @@ async function createExampleJob(
   const taken = (await client.jobs(namespace)).map(({ state }) => state.job.spec.name);
   const name = nextJobName(taken);
   await client.createJob(namespace, read(jobText(image, name), "Job"));
-  context.s.terminal.out(`job/${name} created: it counts its input, prints a line and ends`);
+  context.surroundings.terminal.out(
+    `job/${name} created: it counts its input, prints a line and ends`,
+  );
   return name;
 }
 
@@ -221,15 +225,15 @@ function hintsFor(
   client: MeshClient,
   { url, job }: { readonly url: string; readonly job: string },
 ): (event: EventView) => Promise<void> {
-  const { s, paint, reader } = context;
-  const mesh = s.env.npm_lifecycle_event === undefined ? "mesh" : "npx mesh";
+  const { surroundings, paint, reader } = context;
+  const mesh = surroundings.env.npm_lifecycle_event === undefined ? "mesh" : "npx mesh";
   let given = false;
   return async ({ type, subject }) => {
     const ended = type === "job.succeeded" || type === "job.failed";
     if (given || !ended || subject.name !== job) return;
     given = true;
     const { nextAt } = await client.cronJob(namespace, exampleCronJob);
-    const print = s.terminal.out;
+    const print = surroundings.terminal.out;
     print("");
     print(paint("That was a Job. Next is the schedule; meanwhile, in another shell:", "bold"));
     if (url !== defaultServer) print(`  export MESH_SERVER=${url}`);
@@ -238,7 +242,9 @@ function hintsFor(
     print(`  ${mesh} why ${exampleCronJob}`);
     print(`  ${mesh} trigger ${exampleCronJob}`);
     const next =
-      nextAt === undefined ? "" : `It fires at ${nextText(nextAt, { reader, now: s.now() })}. `;
+      nextAt === undefined
+        ? ""
+        : `It fires at ${nextText(nextAt, { reader, now: surroundings.now() })}. `;
     print(`${next}Ctrl-C stops everything.`);
     print("");
   };

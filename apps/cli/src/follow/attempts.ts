@@ -21,7 +21,7 @@ export async function followAttempts(
   view: JobView,
   first: number,
 ): Promise<JobView | undefined> {
-  const { s } = following.context;
+  const { surroundings } = following.context;
   let now: JobView | undefined = view;
   for (let attempt = first; ; attempt += 1) {
     const run: string | undefined = now.state.job.taskIds[attempt - 1];
@@ -29,7 +29,7 @@ export async function followAttempts(
     now = await followAttempt(following, now, { attempt, run });
     const [ended, next] = now?.state.tasks.slice(attempt - 1) ?? [];
     if (now === undefined || ended === undefined || next === undefined) return now;
-    const delay = (next.notBefore ?? 0) - s.now();
+    const delay = (next.notBefore ?? 0) - surroundings.now();
     const when = delay > 0 ? ` in ${formatDuration(delay)}` : "";
     await note(
       following,
@@ -68,8 +68,9 @@ async function untilEnd(
   for (let isFirst = true; ; isFirst = false) {
     const task = now.state.tasks[attempt - 1];
     if (task === undefined || isTerminalTask(task.actualStatus)) return now;
-    if (isTerminalJob(now.state.job.status)) stoppingAt ??= context.s.now();
-    if (context.s.now() - (stoppingAt ?? Number.POSITIVE_INFINITY) > STOPPING_MS) return now;
+    if (isTerminalJob(now.state.job.status)) stoppingAt ??= context.surroundings.now();
+    if (context.surroundings.now() - (stoppingAt ?? Number.POSITIVE_INFINITY) > STOPPING_MS)
+      return now;
     const isWaiting = task.startedAt === undefined;
     if (isWaiting && !isFirst && stoppingAt === undefined) {
       const why = await whyWaiting(following, now);
@@ -101,9 +102,9 @@ export async function note(
   text: string,
 ): Promise<void> {
   await pendingPrompt?.();
-  const { s, paint } = context;
+  const { surroundings, paint } = context;
   const line = `job/${view.state.job.spec.name}: ${printableLine(text)}`;
-  s.terminal.err(paint(line, "dim"));
+  surroundings.terminal.err(paint(line, "dim"));
 }
 
 /** `ended with exit code 7`, `failed: the node was lost`. */

@@ -42,21 +42,25 @@ export async function runToEnd(
   start: () => Promise<JobView>,
   { onSignal, announce }: { onSignal: SignalChoice; announce: (job: string) => string },
 ): Promise<void> {
-  const { s, json, paint } = context;
+  const { surroundings, json, paint } = context;
   // Listen from now on, so that a signal during creation does not orphan the Job.
-  const first = s.stopAsked();
+  const first = surroundings.stopAsked();
   const view = await Promise.race([orNoExitCode(start()), secondSignal(context, first)]);
-  s.terminal.err(paint(announce(`job/${view.state.job.spec.name}`), "dim"));
+  surroundings.terminal.err(paint(announce(`job/${view.state.job.spec.name}`), "dim"));
   const { message, help, ...facts } = await followToEnd(context, view, { choice: onSignal, first });
-  if (json) s.terminal.out(JSON.stringify({ ...nameOfJob(view), ...facts }, undefined, 2));
+  if (json)
+    surroundings.terminal.out(JSON.stringify({ ...nameOfJob(view), ...facts }, undefined, 2));
   const { exitCode, status = "left" } = facts;
   if (exitCode !== 0) throw new CommandError({ exitCode, code: `run.${status}`, message, help });
 }
 
 /** Rejects at the second signal, whose sender does not want to wait for the response. */
-async function secondSignal({ s, lineFor }: Context, first: Promise<string>): Promise<never> {
+async function secondSignal(
+  { surroundings, lineFor }: Context,
+  first: Promise<string>,
+): Promise<never> {
   await first;
-  await s.stopAsked();
+  await surroundings.stopAsked();
   const message = "the server has not responded yet: the Job may still start";
   const help = `check with ${lineFor("get jobs")}, and cancel it if needed`;
   throw new CommandError({ exitCode: NO_EXIT_CODE, code: "run.unknown", message, help });
@@ -78,12 +82,12 @@ async function followToEnd(
   view: JobView,
   signals: { readonly choice: SignalChoice; readonly first: Promise<string> },
 ): Promise<End> {
-  const { s, client, json } = context;
+  const { surroundings, client, json } = context;
   const { name } = view.state.job.spec;
   const leaving = new AbortController();
   const ask = createRetry(context, RETRY_TIMEOUT_MS);
   const { left, ...hooks } = handleSignals(context, view, { ...signals, leaving, ask });
-  const destination = destinationOf(s.terminal, json ? "err" : "out");
+  const destination = destinationOf(surroundings.terminal, json ? "err" : "out");
   const following = { context, client, ask, ...destination, ...hooks, signal: leaving.signal };
   try {
     const last = await Promise.race([followAttempts(following, view, 1), left]);

@@ -55,7 +55,7 @@ export async function moduleOutput(context: Context, filter: ModuleFilter): Prom
       over.abort();
     };
     if (run.failedStart !== undefined) {
-      context.s.terminal.err(printable(`${runId} could not start: ${run.failedStart}`));
+      context.surroundings.terminal.err(printable(`${runId} could not start: ${run.failedStart}`));
     }
     const printing = printOutput(following, runId, isFollowed ? over.signal : undefined);
     const [hasPrinted] = await Promise.all([printing, isFollowed ? untilOver() : undefined]);

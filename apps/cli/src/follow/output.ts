@@ -67,7 +67,7 @@ export async function printOutput(
   over?: AbortSignal,
 ): Promise<boolean> {
   const { context, client, ask, signal, onWait, stopWaiting, pendingPrompt } = following;
-  const { s, paint } = context;
+  const { surroundings, paint } = context;
   const lines = linePrinter(following);
   let from = 0;
   let tail: string | undefined;
@@ -96,9 +96,14 @@ export async function printOutput(
   let hasWaited = false;
   do {
     page = await printPage(0);
-    const deadline = s.now() + PENDING_MS;
-    while (page.isPending && over !== undefined && !stopWaiting?.aborted && s.now() < deadline) {
-      if (!hasWaited) s.terminal.err(paint("waiting for the rest of the output", "dim"));
+    const deadline = surroundings.now() + PENDING_MS;
+    while (
+      page.isPending &&
+      over !== undefined &&
+      !stopWaiting?.aborted &&
+      surroundings.now() < deadline
+    ) {
+      if (!hasWaited) surroundings.terminal.err(paint("waiting for the rest of the output", "dim"));
       hasWaited = true;
       onWait?.(true);
       page = await printPage(WAIT_SECONDS, stopWaiting);
@@ -114,19 +119,19 @@ export async function printOutput(
 export function warnOfLostNode({ context, onIncomplete }: Following, task: Task | undefined): void {
   if (task?.failureReason !== "nodeLost") return;
   onIncomplete?.();
-  context.s.terminal.err("warning: the node was lost, so the output may be incomplete");
+  context.surroundings.terminal.err("warning: the node was lost, so the output may be incomplete");
 }
 
 /** The last lines go to standard error, because they may repeat output that was printed. */
 function warnOfPending(
-  { context: { s }, onIncomplete }: Following,
+  { context: { surroundings }, onIncomplete }: Following,
   tail: string | undefined,
 ): void {
   onIncomplete?.();
-  s.terminal.err(INCOMPLETE);
-  const lines = outputLines(tail, s.terminal, "err").slice(-TAIL_LINES);
-  if (lines.length > 0) s.terminal.err("the output ends with:");
-  for (const line of lines) s.terminal.err(`  ${line}`);
+  surroundings.terminal.err(INCOMPLETE);
+  const lines = outputLines(tail, surroundings.terminal, "err").slice(-TAIL_LINES);
+  if (lines.length > 0) surroundings.terminal.err("the output ends with:");
+  for (const line of lines) surroundings.terminal.err(`  ${line}`);
 }
 
 function linePrinter({ context, print, isVerbatim, onIncomplete, since = 0 }: Following): {
@@ -144,7 +149,8 @@ function linePrinter({ context, print, isVerbatim, onIncomplete, since = 0 }: Fo
     if (cut > 0) {
       end();
       onIncomplete?.();
-      if (isVerbatim) context.s.terminal.err(`warning: ${cut} characters of output were truncated`);
+      if (isVerbatim)
+        context.surroundings.terminal.err(`warning: ${cut} characters of output were truncated`);
       else print(`… ${cut} characters truncated …\n`);
     }
     const linesEnd = text.lastIndexOf("\n") + 1;

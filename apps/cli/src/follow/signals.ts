@@ -35,7 +35,7 @@ interface Handled {
  * Without a terminal the Job is cancelled, as a child process would be.
  */
 export function handleSignals(
-  { s, client }: Context,
+  { surroundings, client }: Context,
   view: JobView,
   options: {
     readonly choice: SignalChoice;
@@ -57,14 +57,16 @@ export function handleSignals(
       return "watch";
     }
     if (choice !== "ask") return choice;
-    if (signal !== "SIGINT" || s.ask === undefined) return "cancel";
+    if (signal !== "SIGINT" || surroundings.ask === undefined) return "cancel";
     const over = new AbortController();
     const until = AbortSignal.any([over.signal, leaving.signal]);
     const ended = untilEnded(client, view, ask, until);
-    return askPerson(s, s.ask, { name: spec.name, ended }).finally(() => over.abort());
+    return askPerson(surroundings, surroundings.ask, { name: spec.name, ended }).finally(() =>
+      over.abort(),
+    );
   };
   const heed = async (): Handled["left"] => {
-    for (let signal = await first; ; signal = await s.stopAsked()) {
+    for (let signal = await first; ; signal = await surroundings.stopAsked()) {
       // The work had ended before the signal came.
       if (leaving.signal.aborted) return "left running";
       asking = actionFor(signal).then((action) => {
@@ -77,9 +79,9 @@ export function handleSignals(
       if (action === "leave") return "left running";
       if (action === "cancel") break;
     }
-    s.terminal.err(`cancelling job/${spec.name}, and waiting until it has stopped`);
+    surroundings.terminal.err(`cancelling job/${spec.name}, and waiting until it has stopped`);
     // A signal during the request takes effect once the Job is cancelled.
-    const nextSignal = s.stopAsked();
+    const nextSignal = surroundings.stopAsked();
     await ask(() => client.cancelJob(namespace, id), leaving.signal).catch((error: unknown) => {
       // Its record is gone: it has ended.
       if (!isNotFound(error)) throw error;
@@ -87,7 +89,7 @@ export function handleSignals(
     await nextSignal;
     if (isWaiting && !waiting.signal.aborted) {
       waiting.abort();
-      await s.stopAsked();
+      await surroundings.stopAsked();
     }
     leaving.abort();
     return "being stopped";

@@ -46,10 +46,10 @@ export async function reportImport(
   options: ReportOptions,
   { entries: given, ...source }: Source & { readonly entries: readonly Entry[] },
 ): Promise<void> {
-  const { s, json } = context;
+  const { surroundings, json } = context;
   const entries = given.map(withoutSecrets);
   const limit = parseCount(options.count, { option: "--count", least: 0, most: 1000, usual: 3 });
-  const search = { after: s.now(), limit, zones: s.zones };
+  const search = { after: surroundings.now(), limit, zones: surroundings.zones };
   const next = entries.map((entry) => nextStarts(entry, search));
   const found = entries.flatMap((entry) => entry.faults);
   const manifests = entries.flatMap((entry) =>
@@ -57,7 +57,7 @@ export async function reportImport(
   );
   const documents = manifests.map(({ text }) => text);
   const written =
-    options.into === undefined ? [] : await writeManifests(manifests, options.into, s);
+    options.into === undefined ? [] : await writeManifests(manifests, options.into, surroundings);
   const data = entries.map((entry, at) => ({
     place: entry.place,
     manifests: entry.manifests,
@@ -69,10 +69,11 @@ export async function reportImport(
   }));
   const printed = manifests.length === 0 ? [] : [documents.join("---\n").trimEnd()];
   show(context, data, () => (options.into === undefined ? printed : written));
-  if (!json) for (const line of warningLines(entries)) s.terminal.err(printable(line));
-  if (!json) for (const line of comparison(context, next.flat(), source)) s.terminal.err(line);
-  if (!json) for (const line of secretLines(entries)) s.terminal.err(printable(line));
-  if (!json) for (const line of offerLines(entries)) s.terminal.err(printable(line));
+  if (!json) for (const line of warningLines(entries)) surroundings.terminal.err(printable(line));
+  if (!json)
+    for (const line of comparison(context, next.flat(), source)) surroundings.terminal.err(line);
+  if (!json) for (const line of secretLines(entries)) surroundings.terminal.err(printable(line));
+  if (!json) for (const line of offerLines(entries)) surroundings.terminal.err(printable(line));
   if (found.length > 0) throw leftOut(found, manifests.length, source);
   if (manifests.length === 0) {
     throw badInput("import.empty", `${nameOfGiven(source.file)} contains nothing to import`);
@@ -97,7 +98,7 @@ function warningLines(entries: readonly Entry[]): readonly string[] {
 }
 
 function comparison(
-  { paint, s }: Context,
+  { paint, surroundings }: Context,
   starts: readonly NextStart[],
   { before, timeZone }: Source,
 ): readonly string[] {
@@ -108,7 +109,7 @@ function comparison(
   const matching = unknown === 0 ? "All start times match." : "All compared start times match.";
   const result = moved === 0 ? matching : `Changed: ${moved} of ${compared} start times.`;
   return [
-    ...startLines(starts, { before, paint, reader: { timeZone, zones: s.zones } }),
+    ...startLines(starts, { before, paint, reader: { timeZone, zones: surroundings.zones } }),
     "",
     ...(compared === 0 ? [] : [paint(result, moved === 0 ? "green" : "yellow")]),
     ...(unknown === 0
@@ -190,13 +191,13 @@ const UNSAFE = /[\p{Cc}\p{Cf}\p{Surrogate}\u2028\u2029\ufffe\uffff]/gu;
 async function writeManifests(
   manifests: readonly { readonly manifest: Manifest; readonly text: string }[],
   folder: string,
-  s: Surroundings,
+  surroundings: Surroundings,
 ): Promise<readonly string[]> {
   const files = manifests.map(({ manifest, text }) => {
     const [, name = ""] = manifestName(manifest).split("/");
     return { manifest, text, path: join(folder, `${name}.yaml`) };
   });
-  const place = (path: string): string => resolve(s.workingDirectory, path);
+  const place = (path: string): string => resolve(surroundings.workingDirectory, path);
   const there = files.filter(({ path }) => existsSync(place(path)));
   if (there.length > 0) {
     const names = there.map(({ path }) => path).join(", ");

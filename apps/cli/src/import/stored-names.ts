@@ -11,7 +11,7 @@ type Named = Pick<CronJobManifest, "name" | "jobTemplate">;
  * a CronJob without its machine in the name, and the same import must not double it today.
  */
 export async function withStoredNames(
-  { client, namespace, s }: Context,
+  { client, namespace, surroundings }: Context,
   given: readonly GivenManifest[],
 ): Promise<readonly GivenManifest[]> {
   const cronJobs = given.flatMap(({ manifest }) => (manifest.kind === "CronJob" ? [manifest] : []));
@@ -31,11 +31,13 @@ export async function withStoredNames(
     if (earlier === undefined) {
       // A CronJob that selects no nodes does not say which machine it came from.
       const twin = unpinned.find((one) => machineName(one.name, jobTemplate.placement) === name);
-      if (twin !== undefined) s.terminal.err(twinWarning(name, twin.name));
+      if (twin !== undefined) surroundings.terminal.err(twinWarning(name, twin.name));
       return manifest;
     }
     refuseOtherPlacement(manifest, earlier);
-    s.terminal.err(`note: cronjob/${name} keeps its earlier name, cronjob/${earlier.name}`);
+    surroundings.terminal.err(
+      `note: cronjob/${name} keeps its earlier name, cronjob/${earlier.name}`,
+    );
     return asStored(manifest, earlier, (wanted) =>
       secrets.some((one) => one.name === wanted.name && one.key === wanted.key),
     );

@@ -67,15 +67,15 @@ interface ManifestFile {
  */
 export async function readManifestFiles(
   given: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
   looking: Looking = {},
 ): Promise<readonly ManifestFile[]> {
   const files: string[] = [];
-  for (const file of given) files.push(...(await filesAt(file, s, looking)));
+  for (const file of given) files.push(...(await filesAt(file, surroundings, looking)));
   const read: ManifestFile[] = [];
-  const dates = { now: s.now(), zones: s.zones };
+  const dates = { now: surroundings.now(), zones: surroundings.zones };
   for (const file of files) {
-    const source = await readGivenText(file, s);
+    const source = await readGivenText(file, surroundings);
     read.push({ file: nameOfGiven(file), source, ...parseManifestsYaml(source, dates) });
   }
   return withRepeated(read);
@@ -116,10 +116,10 @@ export interface GivenManifest {
  */
 export async function readGoodManifests(
   files: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
   looking: Looking = {},
 ): Promise<readonly GivenManifest[]> {
-  const read = await readManifestFiles(files, s, looking);
+  const read = await readManifestFiles(files, surroundings, looking);
   const errors = read.flatMap((one) => framesOf(one, "error"));
   if (errors.length > 0) {
     const diagnostics = read.flatMap((one) => one.diagnostics);
@@ -128,7 +128,8 @@ export async function readGoodManifests(
     });
   }
   const warnings = read.flatMap((one) => framesOf(one, "warning"));
-  for (const line of frameLines(warnings, paintFor(s.terminal))) s.terminal.err(line);
+  for (const line of frameLines(warnings, paintFor(surroundings.terminal)))
+    surroundings.terminal.err(line);
   return read.flatMap(({ file, manifests }) => manifests.map((manifest) => ({ file, manifest })));
 }
 
@@ -181,46 +182,47 @@ export function unpinnedFrames(manifests: readonly Manifest[]): readonly string[
 /** The files that a name stands for: itself, or the manifests of a folder. */
 async function filesAt(
   file: string,
-  s: Surroundings,
+  surroundings: Surroundings,
   { recursive = false }: Looking,
 ): Promise<readonly string[]> {
   if (file === "-") return [file];
-  if (!(await isFolder(file, s))) return [file];
-  const found = await manifestsIn(file, s, recursive);
+  if (!(await isFolder(file, surroundings))) return [file];
+  const found = await manifestsIn(file, surroundings, recursive);
   if (found.length > 0) return found;
-  const deeper = recursive ? [] : await manifestsIn(file, s, true);
+  const deeper = recursive ? [] : await manifestsIn(file, surroundings, true);
   const help =
     deeper.length === 0 ? undefined : `add -R to include subfolders, such as ${deeper[0]}`;
   throw badInput("usage.file", `${file} has no file *.yaml, *.yml or *.json`, help);
 }
 
-const isFolder = (path: string, s: Surroundings): Promise<boolean> =>
-  stat(resolve(s.workingDirectory, path)).then(
+const isFolder = (path: string, surroundings: Surroundings): Promise<boolean> =>
+  stat(resolve(surroundings.workingDirectory, path)).then(
     (found) => found.isDirectory(),
     () => false,
   );
 
 const isHidden = ({ name }: Dirent): boolean => name.startsWith(".") || name === "node_modules";
 
-async function entriesOf(folder: string, s: Surroundings): Promise<readonly Dirent[]> {
-  const entries = await readdir(resolve(s.workingDirectory, folder), { withFileTypes: true }).catch(
-    (error: Error) => {
-      throw cannot("file", `${folder} cannot be read: ${error.message}`);
-    },
-  );
+async function entriesOf(folder: string, surroundings: Surroundings): Promise<readonly Dirent[]> {
+  const entries = await readdir(resolve(surroundings.workingDirectory, folder), {
+    withFileTypes: true,
+  }).catch((error: Error) => {
+    throw cannot("file", `${folder} cannot be read: ${error.message}`);
+  });
   return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 async function manifestsIn(
   folder: string,
-  s: Surroundings,
+  surroundings: Surroundings,
   recursive: boolean,
 ): Promise<readonly string[]> {
   const found: string[] = [];
-  for (const entry of await entriesOf(folder, s)) {
+  for (const entry of await entriesOf(folder, surroundings)) {
     const path = join(folder, entry.name);
     if (!entry.isDirectory()) found.push(...(/\.(ya?ml|json)$/.test(entry.name) ? [path] : []));
-    else if (recursive && !isHidden(entry)) found.push(...(await manifestsIn(path, s, true)));
+    else if (recursive && !isHidden(entry))
+      found.push(...(await manifestsIn(path, surroundings, true)));
   }
   return found;
 }
@@ -231,21 +233,21 @@ async function manifestsIn(
  */
 export async function unreadFolders(
   given: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
   { recursive = false }: Looking,
 ): Promise<readonly { readonly folder: string; readonly isLink: boolean }[]> {
   const real = (file: string): Promise<string> =>
-    realpath(resolve(s.workingDirectory, file)).catch(() => file);
-  const files = await Promise.all(given.map((file) => filesAt(file, s, { recursive })));
+    realpath(resolve(surroundings.workingDirectory, file)).catch(() => file);
+  const files = await Promise.all(given.map((file) => filesAt(file, surroundings, { recursive })));
   const read = new Set(await Promise.all(files.flat().map(real)));
   const unread: { folder: string; isLink: boolean }[] = [];
   const visit = async (folder: string): Promise<void> => {
-    for (const entry of await entriesOf(folder, s).catch(() => [])) {
+    for (const entry of await entriesOf(folder, surroundings).catch(() => [])) {
       const path = join(folder, entry.name);
-      if (isHidden(entry) || !(await isFolder(path, s))) continue;
+      if (isHidden(entry) || !(await isFolder(path, surroundings))) continue;
       if (recursive && entry.isDirectory()) await visit(path);
       else {
-        const found = await manifestsIn(path, s, true).catch(() => [path]);
+        const found = await manifestsIn(path, surroundings, true).catch(() => [path]);
         const isRead = (await Promise.all(found.map(real))).every((one) => read.has(one));
         if (!isRead) unread.push({ folder: path, isLink: !entry.isDirectory() });
       }

@@ -8,8 +8,8 @@ import type { Surroundings } from "../runtime/surroundings.ts";
  * The text of a file, without a byte order mark; `-` is standard input. Reads UTF-8 and UTF-16.
  * Any other encoding is refused by name, since a guess could change a command or a path.
  */
-export async function readGivenText(file: string, s: Surroundings): Promise<string> {
-  const bytes = await readGivenFile(file, s);
+export async function readGivenText(file: string, surroundings: Surroundings): Promise<string> {
+  const bytes = await readGivenFile(file, surroundings);
   const encoding = encodingOf(bytes);
   const refuse = (problem: string, help: string) =>
     badInput("usage.encoding", `${nameOfGiven(file)} ${problem}`, help);
@@ -51,10 +51,10 @@ export function encodingOf(bytes: Buffer): string | undefined {
 export const nameOfGiven = (file: string): string => (file === "-" ? "<stdin>" : file);
 
 /** The bytes of a file; `-` is standard input. */
-export async function readGivenFile(file: string, s: Surroundings): Promise<Buffer> {
-  if (file === "-") return Buffer.from(await s.readStdin());
+export async function readGivenFile(file: string, surroundings: Surroundings): Promise<Buffer> {
+  if (file === "-") return Buffer.from(await surroundings.readStdin());
   try {
-    return await readFile(resolve(s.workingDirectory, file));
+    return await readFile(resolve(surroundings.workingDirectory, file));
   } catch (error) {
     const { code, message } = error as { code?: string; message: string };
     if (code === "ENOENT") throw badInput("usage.file", `${file}: no such file`);

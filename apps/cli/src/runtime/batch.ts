@@ -28,17 +28,17 @@ export async function oneByOne(
   done: string,
   finish?: () => Promise<readonly StepResult[]>,
 ): Promise<void> {
-  const { json, paint, s } = context;
+  const { json, paint, surroundings } = context;
   const results: object[] = [];
   const failures: CommandError[] = [];
   const printData = (): void => {
-    if (json) s.terminal.out(JSON.stringify(results, undefined, 2));
+    if (json) surroundings.terminal.out(JSON.stringify(results, undefined, 2));
   };
   for (const [at, { name, run }] of steps.entries()) {
     try {
       const { data, lines } = await run();
       results.push({ name, ...data });
-      if (!json) for (const line of lines) s.terminal.out(line);
+      if (!json) for (const line of lines) surroundings.terminal.out(line);
     } catch (error) {
       // A not-found error already names its subject.
       const about = isApiError(error) && error.status === 404 ? undefined : name;
@@ -49,18 +49,19 @@ export async function oneByOne(
         printData();
         const others = steps.slice(at + 1).map((step) => step.name);
         const untried = others.length === 0 ? "" : `; not tried: ${others.join(", ")}`;
-        if (!json) s.terminal.err(`stopped at ${name}${untried}`);
+        if (!json) surroundings.terminal.err(`stopped at ${name}${untried}`);
         throw failure;
       }
       failures.push(failure);
       results.push({ name, outcome: "refused", ...failure.toJSON() });
-      if (!json) for (const line of formatFailure(failure, paint).lines) s.terminal.err(line);
+      if (!json)
+        for (const line of formatFailure(failure, paint).lines) surroundings.terminal.err(line);
     }
   }
   try {
     for (const { data, lines } of (failures.length === 0 && (await finish?.())) || []) {
       results.push(data);
-      if (!json) for (const line of lines) s.terminal.out(line);
+      if (!json) for (const line of lines) surroundings.terminal.out(line);
     }
   } finally {
     printData();

@@ -12,7 +12,7 @@ export const defaultServer = "http://127.0.0.1:7373";
 
 /** What a command needs to print its result. An offline command needs nothing else. */
 export interface Output {
-  readonly s: Surroundings;
+  readonly surroundings: Surroundings;
   readonly json: boolean;
   readonly paint: Paint;
   /** The user's time zone. */
@@ -42,23 +42,23 @@ interface SharedOptions {
   readonly output?: string;
 }
 
-export function outputOf(command: Command, s: Surroundings): Output {
+export function outputOf(command: Command, surroundings: Surroundings): Output {
   return {
-    s,
+    surroundings,
     json: command.optsWithGlobals<SharedOptions>().output === "json",
-    paint: paintFor(s.terminal),
-    reader: { timeZone: s.localZone, zones: s.zones },
+    paint: paintFor(surroundings.terminal),
+    reader: { timeZone: surroundings.localZone, zones: surroundings.zones },
   };
 }
 
 /** Reads the global options, with the environment as a fallback. */
-export function contextOf(command: Command, s: Surroundings): Context {
+export function contextOf(command: Command, surroundings: Surroundings): Context {
   const options = command.optsWithGlobals<SharedOptions>();
-  const { name, server, ...kept } = serverOf(options, s);
+  const { name, server, ...kept } = serverOf(options, surroundings);
   const serverUrl = checkedUrl(server);
   const inEnvironment = {
-    token: nonEmpty(s.env.MESH_TOKEN),
-    namespace: nonEmpty(s.env.MESH_NAMESPACE),
+    token: nonEmpty(surroundings.env.MESH_TOKEN),
+    namespace: nonEmpty(surroundings.env.MESH_NAMESPACE),
   };
   // `--context` takes precedence over the environment, and the environment over the current
   // context.
@@ -69,14 +69,14 @@ export function contextOf(command: Command, s: Surroundings): Context {
   const given = checkedNamespace(asked?.replace(/^namespace\//, ""));
   const namespace = given ?? "default";
   return {
-    ...outputOf(command, s),
+    ...outputOf(command, surroundings),
     namespace,
     namespaceGiven: given !== undefined,
     serverUrl,
     contextName: name,
     client: createClient({
       baseUrl: serverUrl,
-      fetch: s.fetch,
+      fetch: surroundings.fetch,
       ...(token === undefined ? {} : { token }),
     }),
     headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
@@ -93,19 +93,22 @@ export function contextOf(command: Command, s: Surroundings): Context {
  * Options take precedence over the environment, and the environment over the current context. A
  * context's token is sent only to its own server.
  */
-function serverOf(options: SharedOptions, s: Surroundings): NamedServer & { name?: string } {
+function serverOf(
+  options: SharedOptions,
+  surroundings: Surroundings,
+): NamedServer & { name?: string } {
   const { server, context } = options;
   if (server !== undefined) return { server };
-  const inEnvironment = nonEmpty(s.env.MESH_SERVER);
+  const inEnvironment = nonEmpty(surroundings.env.MESH_SERVER);
   if (context === undefined && inEnvironment !== undefined) return { server: inEnvironment };
-  const known = readContexts(s);
-  const name = context ?? nonEmpty(s.env.MESH_CONTEXT) ?? known.current;
+  const known = readContexts(surroundings);
+  const name = context ?? nonEmpty(surroundings.env.MESH_CONTEXT) ?? known.current;
   return name === undefined ? { server: defaultServer } : { name, ...namedContext(known, name) };
 }
 
 /** Prints a result: `data` with `-o json`, otherwise the lines. */
 export function show(context: Output, data: unknown, lines: () => readonly string[]): void {
-  const { out } = context.s.terminal;
+  const { out } = context.surroundings.terminal;
   if (context.json) out(jsonText(data ?? null, 2));
   else for (const line of lines()) out(line);
 }

@@ -10,27 +10,27 @@ export const version = packageFile.version;
 /** Runs `argv` on the commands of `addCommands`, prints any error, and returns the exit code. */
 export async function runCommandLine(
   argv: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
   addCommands: (program: Command) => Promise<void> | void,
 ): Promise<number> {
-  const program = bareProgram(s);
+  const program = bareProgram(surroundings);
   try {
     await addCommands(program);
     if (argv.length === 0) program.outputHelp();
     else await program.parseAsync([...argv], { from: "user" });
     return 0;
   } catch (error) {
-    const formatted = formatFailure(error, paintFor(s.terminal));
+    const formatted = formatFailure(error, paintFor(surroundings.terminal));
     const json = program.opts<{ output?: string }>().output === "json";
     if (json && formatted.data !== undefined)
-      s.terminal.err(JSON.stringify(formatted.data, undefined, 2));
-    else for (const line of formatted.lines) s.terminal.err(line);
+      surroundings.terminal.err(JSON.stringify(formatted.data, undefined, 2));
+    else for (const line of formatted.lines) surroundings.terminal.err(line);
     return formatted.exitCode;
   }
 }
 
 /** The program with its global options, and no commands. */
-export function bareProgram(s: Surroundings): Command {
+export function bareProgram(surroundings: Surroundings): Command {
   return new Command("mesh")
     .description("Run and schedule Jobs on a fleet of machines")
     .version(version, "-V, --version")
@@ -50,11 +50,12 @@ export function bareProgram(s: Surroundings): Command {
         new Help().optionDescription(option).replace(/ \(default: (?:false|\[\])\)$/, ""),
     })
     .configureOutput({
-      writeOut: (text) => s.terminal.out(text.replace(/\n$/, "")),
-      writeErr: (text) => s.terminal.err(text.replace(/\n$/, "")),
+      writeOut: (text) => surroundings.terminal.out(text.replace(/\n$/, "")),
+      writeErr: (text) => surroundings.terminal.err(text.replace(/\n$/, "")),
       outputError: (text, write) => {
         const message = hideDatabaseUrl(text.trim().replace(/^error: /, ""));
-        for (const line of failureLines(message, undefined, paintFor(s.terminal))) write(line);
+        for (const line of failureLines(message, undefined, paintFor(surroundings.terminal)))
+          write(line);
       },
     })
     .showHelpAfterError("help: add --help for usage");

@@ -26,8 +26,8 @@ export function contextsFile({ env }: Env): string | undefined {
   return home ? join(home, ".config/mesh/contexts.json") : undefined;
 }
 
-export function readContexts(s: Env): Contexts {
-  const file = contextsFile(s);
+export function readContexts(surroundings: Env): Contexts {
+  const file = contextsFile(surroundings);
   let text: string;
   try {
     text = file === undefined ? "" : readFileSync(file, "utf8");
@@ -49,8 +49,8 @@ export function readContexts(s: Env): Contexts {
 }
 
 /** Replaces the file atomically. It holds tokens, so only its owner may read it. */
-export function writeContexts(s: Env, contexts: Contexts): void {
-  const file = contextsFile(s);
+export function writeContexts(surroundings: Env, contexts: Contexts): void {
+  const file = contextsFile(surroundings);
   if (file === undefined) {
     throw cannot("context.file", "no home directory to store contexts in", "set HOME");
   }

@@ -6,7 +6,7 @@ import { terminalOf } from "./terminal.ts";
 
 /** Runs this process's command line, and sets its exit code. */
 export async function runInProcess(
-  run: (argv: readonly string[], s: Surroundings) => Promise<number>,
+  run: (argv: readonly string[], surroundings: Surroundings) => Promise<number>,
 ): Promise<void> {
   const zones = systemZones();
   // The user's zone must be read before the process switches to UTC.

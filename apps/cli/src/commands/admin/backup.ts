@@ -11,7 +11,7 @@ import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh backup FILE`: the server's whole state, as it is at one moment, while it works. */
-export function addBackupCommand(program: Command, s: Surroundings): void {
+export function addBackupCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("backup")
     .description("Take an online backup of the server, including secrets")
@@ -19,10 +19,10 @@ export function addBackupCommand(program: Command, s: Surroundings): void {
     .addHelpText("after", "\nTo restore it, stop the server: mesh-server restore FILE")
     .addHelpText("after", examples("mesh backup mesh.db"))
     .action(async (file: string, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { serverUrl, headers } = context;
       const url = `${serverUrl.replace(/\/+$/, "")}/v1/backup`;
-      const response = await s.fetch(url, { headers }).catch((cause: unknown) => {
+      const response = await surroundings.fetch(url, { headers }).catch((cause: unknown) => {
         throw new LinkError(serverUrl, cause);
       });
       if (!response.ok || response.body === null) {
@@ -33,7 +33,7 @@ export function addBackupCommand(program: Command, s: Surroundings): void {
         };
         throw new ApiError(response.status, errorBody?.error ?? none);
       }
-      const path = resolve(s.workingDirectory, file);
+      const path = resolve(surroundings.workingDirectory, file);
       const bytes = await save(response.body, path).catch((error: Error) => {
         throw cannot("backup.failed", `${file} was not written: ${error.message}`);
       });

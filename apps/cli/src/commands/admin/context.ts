@@ -13,7 +13,7 @@ import {
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh context`: servers by name, for those who have more than one. */
-export function addContextCommand(program: Command, s: Surroundings): void {
+export function addContextCommand(program: Command, surroundings: Surroundings): void {
   const context = program
     .command("context")
     .description("Manage named server connections")
@@ -25,17 +25,17 @@ export function addContextCommand(program: Command, s: Surroundings): void {
         "mesh status --context office",
       ),
     );
-  addSet(context, s);
+  addSet(context, surroundings);
   context
     .command("use")
     .description("Set the current context; MESH_SERVER and --server override it")
     .argument("<context>", "context name")
     .addHelpText("after", examples("mesh context use office"))
     .action((name: string, _: unknown, command: Command) => {
-      const known = readContexts(s);
+      const known = readContexts(surroundings);
       const { server } = namedContext(known, name);
-      writeContexts(s, { ...known, current: name });
-      const context = contextOf(command, s);
+      writeContexts(surroundings, { ...known, current: name });
+      const context = contextOf(command, surroundings);
       const isHidden = context.contextName !== name;
       show(context, { current: name, server }, () => [
         `switched to ${name}: ${server}`,
@@ -46,22 +46,25 @@ export function addContextCommand(program: Command, s: Surroundings): void {
     .command("list", { isDefault: true })
     .description("List contexts")
     .addHelpText("after", examples("mesh context list"))
-    .action((_: unknown, command: Command) => list(command, s));
+    .action((_: unknown, command: Command) => list(command, surroundings));
   context
     .command("remove")
     .description("Remove a context")
     .argument("<context>", "context name")
     .addHelpText("after", examples("mesh context remove office"))
     .action((name: string, _: unknown, command: Command) => {
-      const { current, contexts } = readContexts(s);
+      const { current, contexts } = readContexts(surroundings);
       namedContext({ contexts }, name);
       const { [name]: _gone, ...others } = contexts;
-      writeContexts(s, { current: current === name ? undefined : current, contexts: others });
-      show(contextOf(command, s), { removed: name }, () => [`context ${name} removed`]);
+      writeContexts(surroundings, {
+        current: current === name ? undefined : current,
+        contexts: others,
+      });
+      show(contextOf(command, surroundings), { removed: name }, () => [`context ${name} removed`]);
     });
 }
 
-function addSet(context: Command, s: Surroundings): void {
+function addSet(context: Command, surroundings: Surroundings): void {
   context
     .command("set")
     .description("Create or update a context from --server, --token and --namespace")
@@ -76,7 +79,7 @@ function addSet(context: Command, s: Surroundings): void {
     )
     .action(async (name: string, given: { tokenFile?: string }, command: Command) => {
       const options = command.optsWithGlobals<Partial<NamedServer>>();
-      const known = readContexts(s);
+      const known = readContexts(surroundings);
       const before = Object.hasOwn(known.contexts, name) ? known.contexts[name] : undefined;
       const server = options.server ?? before?.server;
       if (server === undefined) {
@@ -85,7 +88,7 @@ function addSet(context: Command, s: Surroundings): void {
       const token =
         given.tokenFile === undefined
           ? options.token
-          : (await readGivenText(given.tokenFile, s)).trim();
+          : (await readGivenText(given.tokenFile, surroundings)).trim();
       const isMoved = server !== before?.server;
       const made: NamedServer = {
         server: checkedUrl(server),
@@ -95,18 +98,18 @@ function addSet(context: Command, s: Surroundings): void {
       };
       const isFirst = Object.keys(known.contexts).length === 0;
       const current = isFirst ? name : known.current;
-      writeContexts(s, { current, contexts: { ...known.contexts, [name]: made } });
+      writeContexts(surroundings, { current, contexts: { ...known.contexts, [name]: made } });
       const next = current === name ? "in use" : `use it with: mesh context use ${name}`;
       const { server: url, namespace } = made;
-      show(contextOf(command, s), { name, server: url, namespace }, () => [
+      show(contextOf(command, surroundings), { name, server: url, namespace }, () => [
         `context ${name} is ${url}; ${next}`,
       ]);
     });
 }
 
-function list(command: Command, s: Surroundings): void {
-  const context = contextOf(command, s);
-  const { contexts } = readContexts(s);
+function list(command: Command, surroundings: Surroundings): void {
+  const context = contextOf(command, surroundings);
+  const { contexts } = readContexts(surroundings);
   const rows = Object.entries(contexts).map(([name, { server, namespace, token }]) => ({
     name,
     server,

@@ -5,7 +5,7 @@ import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh assign`, `mesh unassign`: which nodes have a module. */
-export function addModuleCommands(program: Command, s: Surroundings): void {
+export function addModuleCommands(program: Command, surroundings: Surroundings): void {
   program
     .command("assign")
     .description("Assign a module to a node")
@@ -13,7 +13,7 @@ export function addModuleCommands(program: Command, s: Surroundings): void {
     .requiredOption("--node <node>", "the node's name")
     .addHelpText("after", examples("mesh assign kometa --node web-1"))
     .action(async (word: string, options: { node: string }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const module = nameOf(context, word, "modules");
       const node = nameOf(context, options.node, "nodes");
       const view = await context.client.assignModule(module, node);
@@ -26,7 +26,7 @@ export function addModuleCommands(program: Command, s: Surroundings): void {
     .requiredOption("--node <node>", "the node's name")
     .addHelpText("after", examples("mesh unassign kometa --node web-1"))
     .action(async (word: string, options: { node: string }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const module = nameOf(context, word, "modules");
       const node = nameOf(context, options.node, "nodes");
       const view = await context.client.unassignModule(module, node);

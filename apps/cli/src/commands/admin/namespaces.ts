@@ -5,7 +5,7 @@ import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh namespace`: where Jobs and CronJobs have their names. */
-export function addNamespaceCommands(program: Command, s: Surroundings): void {
+export function addNamespaceCommands(program: Command, surroundings: Surroundings): void {
   const namespace = program.command("namespace").description("Create and list namespaces");
   namespace
     .command("create")
@@ -16,7 +16,7 @@ export function addNamespaceCommands(program: Command, s: Surroundings): void {
       examples("mesh namespace create reports", "mesh get jobs --namespace reports"),
     )
     .action(async (word: string, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "namespaces");
       await context.client.createNamespace(name);
       show(context, { name }, () => [`namespace/${name} is ready`]);
@@ -26,7 +26,7 @@ export function addNamespaceCommands(program: Command, s: Surroundings): void {
     .description("List namespaces")
     .addHelpText("after", examples("mesh namespace list"))
     .action(async (_: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const names = await context.client.namespaces();
       show(context, names, () => names);
     });

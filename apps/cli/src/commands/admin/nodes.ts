@@ -12,13 +12,13 @@ import { type Context, contextOf, show } from "../../runtime/command-context.ts"
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** Commands that add, cordon, drain and remove nodes. */
-export function addNodeCommands(program: Command, s: Surroundings): void {
-  addMembership(program, s);
-  addCordons(program, s);
-  addDrain(program, s);
+export function addNodeCommands(program: Command, surroundings: Surroundings): void {
+  addMembership(program, surroundings);
+  addCordons(program, surroundings);
+  addDrain(program, surroundings);
 }
 
-function addMembership(program: Command, s: Surroundings): void {
+function addMembership(program: Command, surroundings: Surroundings): void {
   const node = program.command("node").description("Add, sync and remove nodes");
   node
     .command("token")
@@ -26,7 +26,7 @@ function addMembership(program: Command, s: Surroundings): void {
     .option("--expires <time>", "lifetime of the token, from 1m to 30d", "1d")
     .addHelpText("after", examples("mesh node token --expires 1h"))
     .action(async ({ expires }: { expires: string }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const expiresSeconds = parseSeconds(expires, { option: "--expires" });
       const made = await context.client.createJoinToken({ expiresSeconds });
       show(context, made, () => joinLines(context, made));
@@ -37,7 +37,7 @@ function addMembership(program: Command, s: Surroundings): void {
     .argument("<node>", "the node's name")
     .addHelpText("after", examples("mesh node revoke web-1"))
     .action(async (word: string, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "nodes");
       await context.client.revokeNode(name);
       show(context, { node: name }, () => [
@@ -51,7 +51,7 @@ function addMembership(program: Command, s: Surroundings): void {
     .addHelpText("after", "\nThis can remove services, and run older run-once steps again.")
     .addHelpText("after", examples("mesh node sync web-1"))
     .action(async (word: string, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "nodes");
       const view = await context.client.syncNode(name);
       const modules = view.modules.join(", ") || "none";
@@ -63,7 +63,7 @@ function addMembership(program: Command, s: Surroundings): void {
     .argument("<node>", "the node's name")
     .addHelpText("after", examples("mesh node remove web-1"))
     .action(async (word: string, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "nodes");
       const claims = await claimsOnNode(context, name);
       await context.client.removeNode(name);
@@ -75,10 +75,11 @@ function addMembership(program: Command, s: Surroundings): void {
 }
 
 function joinLines(
-  { serverUrl, s }: Context,
+  { serverUrl, surroundings }: Context,
   { token, expiresAt }: { readonly token: string; readonly expiresAt: number },
 ): readonly string[] {
   const isLocal = /^https?:\/\/(localhost|127\.|\[::1\])/.test(serverUrl);
+  const expiry = fromNow(expiresAt, surroundings.now());
   return [
     "Run this as root on the new machine, with @mesh/agent installed:",
     "",
@@ -88,16 +89,16 @@ function joinLines(
     "A root agent runs Jobs as an unprivileged user. To run them as a specific user, as cron",
     "does, start the agent as that user and also set MESH_AGENT_DATA_DIR=~/mesh.",
     "Without Docker or Podman, Jobs can run as plain processes: see docs/fleet/import.md.",
-    `Any number of machines can join with it; it expires ${fromNow(expiresAt, s.now())}.`,
+    `Any number of machines can join with it; it expires ${expiry}.`,
     ...(isLocal
       ? [`Another machine cannot reach ${serverUrl}: use the server's network address instead.`]
       : []),
   ];
 }
 
-function addCordons(program: Command, s: Surroundings): void {
+function addCordons(program: Command, surroundings: Surroundings): void {
   const set = async (word: string, cordoned: boolean, command: Command): Promise<void> => {
-    const context = contextOf(command, s);
+    const context = contextOf(command, surroundings);
     const name = nameOf(context, word, "nodes");
     const view = await context.client.cordonNode(name, cordoned);
     const text = cordoned ? "cordoned: it gets no new tasks" : "uncordoned";
@@ -119,7 +120,7 @@ function addCordons(program: Command, s: Surroundings): void {
 
 const POLL_MS = 1_000;
 
-function addDrain(program: Command, s: Surroundings): void {
+function addDrain(program: Command, surroundings: Surroundings): void {
   program
     .command("drain")
     .description("Cordon a node and wait for its Jobs to finish")
@@ -127,7 +128,7 @@ function addDrain(program: Command, s: Surroundings): void {
     .option("--timeout <time>", "give up after this, for example 10m; the node stays cordoned")
     .addHelpText("after", examples("mesh drain web-1 --timeout 10m"))
     .action(async (word: string, { timeout }: { timeout?: string }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "nodes");
       const seconds =
         timeout === undefined ? undefined : parseSeconds(timeout, { option: "--timeout" });
@@ -142,15 +143,15 @@ function addDrain(program: Command, s: Surroundings): void {
 
 /** Waits until the node has no tasks, and prints them whenever they change. */
 async function untilEmpty(
-  { client, json, s, lineFor }: Context,
+  { client, json, surroundings, lineFor }: Context,
   name: string,
   seconds: number | undefined,
 ): Promise<void> {
   let isAsked = false;
-  const asked = s.stopAsked().then(() => {
+  const asked = surroundings.stopAsked().then(() => {
     isAsked = true;
   });
-  const beginning = s.now();
+  const beginning = surroundings.now();
   const help = `it stays cordoned; ${lineFor(`uncordon ${name}`)} makes it schedulable`;
   let lastText = "";
   // Poll twice, because a task may have been in flight when the node was cordoned.
@@ -159,12 +160,12 @@ async function untilEmpty(
     empty = tasks.length === 0 ? empty + 1 : 0;
     const text = tasksText(tasks);
     if (tasks.length > 0 && text !== lastText && !json) {
-      s.terminal.out(`node/${name} cordoned; it still has ${text}`);
+      surroundings.terminal.out(`node/${name} cordoned; it still has ${text}`);
     }
     lastText = text;
     if (empty === 2) return;
     if (isAsked) throw cannot("drain.stopped", `node ${name} still had ${text}`, help);
-    if (seconds !== undefined && s.now() - beginning >= seconds * 1000) {
+    if (seconds !== undefined && surroundings.now() - beginning >= seconds * 1000) {
       const after = formatDuration(seconds * 1000);
       throw cannot("drain.timeout", `after ${after} node ${name} still has ${text}`, help);
     }

@@ -9,7 +9,7 @@ import type { Surroundings } from "../../runtime/surroundings.ts";
 type Delivery = Pick<ReceiverResult, "isDelivered" | "reason">;
 
 /** `mesh notify test`: whether the server's webhooks and heartbeat work. */
-export function addNotifyCommands(program: Command, s: Surroundings): void {
+export function addNotifyCommands(program: Command, surroundings: Surroundings): void {
   program
     .command("notify")
     .description("Test the server's webhooks and heartbeat")
@@ -17,7 +17,7 @@ export function addNotifyCommands(program: Command, s: Surroundings): void {
     .description("Have the server send a test notification to every receiver, and a heartbeat")
     .addHelpText("after", examples("mesh notify test"))
     .action(async (_: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { receivers, heartbeat } = await context.client.testNotification();
       const lineOf = (name: string, { isDelivered, reason = "" }: Delivery): string => {
         const result = isDelivered

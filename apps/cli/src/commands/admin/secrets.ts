@@ -19,7 +19,7 @@ interface SetOptions {
 }
 
 /** `mesh secret …`: values go in and never come out again; only names and keys are listed. */
-export function addSecretCommands(program: Command, s: Surroundings): void {
+export function addSecretCommands(program: Command, surroundings: Surroundings): void {
   const secret = program
     .command("secret")
     .description("Set, list and delete secrets of Jobs")
@@ -34,8 +34,8 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
     .option("--replace", "remove the keys that are not given", false)
     .addHelpText("after", setHelp)
     .action(async (word: string, given: string[], options: SetOptions, command: Command) => {
-      const { context, name } = parseName(contextOf(command, s), word, ["secrets"]);
-      const values = await readValues(given, options, s);
+      const { context, name } = parseName(contextOf(command, surroundings), word, ["secrets"]);
+      const values = await readValues(given, options, surroundings);
       const keepOthers = !options.replace;
       await context.client.setSecret(context.namespace, name, values, { keepOthers });
       const keys = Object.keys(values).sort();
@@ -45,7 +45,7 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
     .command("list")
     .description("List secrets and their keys")
     .addHelpText("after", examples("mesh secret list", "mesh secret list -n team-a"))
-    .action((_: unknown, command: Command) => list(command, s));
+    .action((_: unknown, command: Command) => list(command, surroundings));
   secret
     .command("delete")
     .description("Delete a secret or some of its keys, and name what still needs it")
@@ -53,7 +53,7 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
     .argument("[keys...]", "only these keys")
     .addHelpText("after", examples("mesh secret delete db", "mesh secret delete db old-password"))
     .action(async (word: string, keys: string[], _: unknown, command: Command) => {
-      const { context, name } = parseName(contextOf(command, s), word, ["secrets"]);
+      const { context, name } = parseName(contextOf(command, surroundings), word, ["secrets"]);
       const { client, namespace } = context;
       const neededBy = await usersOfSecret(context, name, keys);
       if (keys.length === 0) await client.deleteSecret(namespace, name);
@@ -63,8 +63,8 @@ export function addSecretCommands(program: Command, s: Surroundings): void {
       show(context, data, () => [`secret/${name} deleted${what}`]);
       if (neededBy.length === 0 || context.json) return;
       const set = context.lineFor(`secret set ${name} ${keys.join(" ") || "KEY"}`);
-      s.terminal.err(`warning: still needed by ${neededBy.join(", ")}`);
-      s.terminal.err(`help: they cannot start without it; to set it again: ${set}`);
+      surroundings.terminal.err(`warning: still needed by ${neededBy.join(", ")}`);
+      surroundings.terminal.err(`help: they cannot start without it; to set it again: ${set}`);
     });
 }
 
@@ -87,10 +87,10 @@ const setHelp = [
   ),
 ].join("\n");
 
-async function list(command: Command, s: Surroundings): Promise<void> {
-  const context = contextOf(command, s);
+async function list(command: Command, surroundings: Surroundings): Promise<void> {
+  const context = contextOf(command, surroundings);
   const secrets = await context.client.secrets(context.namespace);
-  const now = s.now();
+  const now = surroundings.now();
   show(context, secrets, () =>
     secrets.length === 0
       ? [`no secrets in namespace ${context.namespace}`]
@@ -113,7 +113,7 @@ const LONGEST = 65_536;
 async function readValues(
   given: readonly string[],
   options: SetOptions,
-  s: Surroundings,
+  surroundings: Surroundings,
 ): Promise<Readonly<Record<string, string>>> {
   const { fromLiteral = [], fromFile = [] } = options;
   const values = new Map<string, string>();
@@ -125,7 +125,7 @@ async function readValues(
     }
     values.set(key, value);
   };
-  const readStdin = readOnce(s);
+  const readStdin = readOnce(surroundings);
   for (const pair of fromLiteral) {
     if (pair.indexOf("=") < 1) {
       throw badInput("usage.secret", "--from-literal needs KEY=…", "for example value=…");
@@ -134,12 +134,12 @@ async function readValues(
   }
   for (const pair of fromFile) {
     const [key, file] = pair.includes("=") ? split(pair) : [basename(pair), pair];
-    add(key, file === "-" ? await readStdin() : await textOf(file, s));
+    add(key, file === "-" ? await readStdin() : await textOf(file, surroundings));
   }
   const isEmpty = given.length === 0 && values.size === 0;
   for (const word of isEmpty ? ["value"] : given) {
     const [key, value] = word.includes("=") ? split(word) : [word, "-"];
-    add(key, value === "-" ? await askFor(key, readStdin, s) : value);
+    add(key, value === "-" ? await askFor(key, readStdin, surroundings) : value);
   }
   return Object.fromEntries(values);
 }
@@ -153,9 +153,9 @@ function split(pair: string): readonly [string, string] {
 async function askFor(
   key: string,
   readStdin: () => Promise<string>,
-  s: Surroundings,
+  surroundings: Surroundings,
 ): Promise<string> {
-  const typed = await (s.ask?.(`${key === "value" ? "" : "value of "}${key}: `, {
+  const typed = await (surroundings.ask?.(`${key === "value" ? "" : "value of "}${key}: `, {
     isHidden: true,
   }) ?? readStdin());
   const value = (typed ?? "").replace(/\r?\n$/, "");
@@ -165,7 +165,7 @@ async function askFor(
 }
 
 /** Standard input has one value: a second one would be empty. */
-function readOnce(s: Surroundings): () => Promise<string> {
+function readOnce(surroundings: Surroundings): () => Promise<string> {
   let isRead = false;
   return async () => {
     if (isRead) {
@@ -173,13 +173,13 @@ function readOnce(s: Surroundings): () => Promise<string> {
       throw badInput("usage.secret", "only one value can come from standard input", help);
     }
     isRead = true;
-    return textOf("-", s);
+    return textOf("-", surroundings);
   };
 }
 
 /** A secret keeps every byte, so it is never converted from another encoding. */
-async function textOf(file: string, s: Surroundings): Promise<string> {
-  const bytes = await readGivenFile(file, s);
+async function textOf(file: string, surroundings: Surroundings): Promise<string> {
+  const bytes = await readGivenFile(file, surroundings);
   const isPiped = file === "-";
   // A replacement character means that an earlier program in the pipe has lost bytes.
   if (isUtf8(bytes) && !(isPiped && bytes.includes("\uFFFD"))) return bytes.toString();

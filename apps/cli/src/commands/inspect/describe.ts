@@ -18,7 +18,7 @@ const foundByName = ["jobs", "cronjobs", "modules", "nodes"] as const;
 const described = [...foundByName, "claims"] as const;
 
 /** `mesh describe WHAT NAME`: one object in full, with the reason for its status. */
-export function addDescribeCommand(program: Command, s: Surroundings): void {
+export function addDescribeCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("describe")
     .description("Show the state and history of a Job, CronJob, module, node or claim")
@@ -34,7 +34,7 @@ export function addDescribeCommand(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (what: string, name: string | undefined, _: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const kinds = name === undefined ? described : [parseResource(what, described)];
       const named = parseName(context, name ?? what, kinds);
       const kind = name === undefined ? named.resource : kinds[0];

@@ -49,7 +49,7 @@ const listed = [
 ] as const;
 
 /** `mesh get WHAT`: one row for each thing there is. */
-export function addGetCommand(program: Command, s: Surroundings): void {
+export function addGetCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("get")
     .description(`List ${listed.join(", ")}`)
@@ -75,7 +75,7 @@ export function addGetCommand(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (what: string, words: string[], options: GetOptions, command: Command) => {
-      const { context, resource, names } = targetsOf(contextOf(command, s), what, words);
+      const { context, resource, names } = targetsOf(contextOf(command, surroundings), what, words);
       checkFilters(context, resource, options);
       if (names.length > 0) checkNames(context, resource, names, options);
       await listResource(context, resource, { ...options, names });
@@ -155,7 +155,7 @@ async function listResource(
 ): Promise<void> {
   const { client, namespace } = context;
   const { names } = options;
-  const reading: Reading = { now: context.s.now(), reader: context.reader };
+  const reading: Reading = { now: context.surroundings.now(), reader: context.reader };
   const limit = limitOf(resource, options);
   const list = lister(context, limit);
   switch (resource) {
@@ -181,7 +181,7 @@ async function listResource(
       );
       const { pause } = await client.about();
       if (!context.json)
-        for (const line of pauseLines(context, pause)) context.s.terminal.out(line);
+        for (const line of pauseLines(context, pause)) context.surroundings.terminal.out(line);
       const columns = [
         ...cronJobColumns({ ...reading, isPaused: pause !== undefined }),
         ...columnIfUsed(cronJobs, ownerColumn),
@@ -272,9 +272,12 @@ async function doneAgain(
   return (run) => done.get(keyOf(run));
 }
 
-function sinceOf({ s, reader }: Context, { since }: GetOptions): { readonly since?: number } {
+function sinceOf(
+  { surroundings, reader }: Context,
+  { since }: GetOptions,
+): { readonly since?: number } {
   if (since === undefined) return {};
-  return { since: parsePast(since, { option: "--since", now: s.now(), reader }) };
+  return { since: parsePast(since, { option: "--since", now: surroundings.now(), reader }) };
 }
 
 /** Echoes the parsed time in full, so that the user sees which `18:00` was meant. */
@@ -300,8 +303,10 @@ function lister(context: Context, limit: number) {
 }
 
 /** On standard error, so that piped output stays a table or JSON. */
-function noteMore({ s }: Context, limit: number): void {
-  s.terminal.err(`note: the list is truncated at ${limit}; use --limit all to see the rest`);
+function noteMore({ surroundings }: Context, limit: number): void {
+  surroundings.terminal.err(
+    `note: the list is truncated at ${limit}; use --limit all to see the rest`,
+  );
 }
 
 function noneHere(context: Context, what: string): string {

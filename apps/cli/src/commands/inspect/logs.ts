@@ -37,7 +37,7 @@ interface Found {
 }
 
 /** `mesh logs`: what the work printed. */
-export function addLogsCommand(program: Command, s: Surroundings): void {
+export function addLogsCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("logs")
     .description("Print the logs of a Job, or of the last run of a CronJob or module")
@@ -61,12 +61,16 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (what: string, word: string | undefined, given: Options, command: Command) => {
-      const { context, resource, name } = await targetOf(contextOf(command, s), what, word);
+      const { context, resource, name } = await targetOf(
+        contextOf(command, surroundings),
+        what,
+        word,
+      );
       const node = given.node && nameOf(context, given.node, "nodes");
       const options = { ...given, ...(node && { node }) };
       const range = { option: "--tail", least: 0, most: 1_000_000 };
       const count = options.tail === undefined ? undefined : parseCount(options.tail, range);
-      const about = { option: "--since", now: s.now(), reader: context.reader };
+      const about = { option: "--since", now: surroundings.now(), reader: context.reader };
       const since = options.since === undefined ? undefined : parsePast(options.since, about);
       if (options.node !== undefined && resource !== "modules") {
         const help = context.lineFor(`logs module NAME --node ${options.node}`);
@@ -80,7 +84,7 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
       const texts: string[] = [];
       const { print, isVerbatim } = context.json
         ? { print: (text: string) => void texts.push(text), isVerbatim: true }
-        : destinationOf(s.terminal, "out");
+        : destinationOf(surroundings.terminal, "out");
       const ask: Ask = options.follow ? createRetry(context) : (question) => question();
       let isIncomplete: true | undefined;
       const onIncomplete = (): void => {
@@ -92,7 +96,8 @@ export function addLogsCommand(program: Command, s: Surroundings): void {
       const tailing = tail && { print: tail.print, onCaughtUp: tail.flush };
       await printLogs({ ...following, ...tailing }, options.follow);
       tail?.flush();
-      if (context.json) s.terminal.out(jsonText({ output: texts.join(""), isIncomplete }, 2));
+      if (context.json)
+        surroundings.terminal.out(jsonText({ output: texts.join(""), isIncomplete }, 2));
     });
 }
 
@@ -114,11 +119,13 @@ const find: Readonly<
     const printLogs = ofJob(context, view, attempt);
     const { origin, occurrenceAt = 0 } = view.origin ?? {};
     if (!origin?.startsWith("rerun:")) return printLogs;
-    const { s, paint, lineFor } = context;
+    const { surroundings, paint, lineFor } = context;
     const which = `the last of several runs for ${utcText(occurrenceAt)}`;
     const others = lineFor(`get runs --schedule ${name}`);
     return (following, isFollowed) => {
-      s.terminal.err(paint(`this is ${view.state.job.spec.name}, ${which}: ${others}`, "dim"));
+      surroundings.terminal.err(
+        paint(`this is ${view.state.job.spec.name}, ${which}: ${others}`, "dim"),
+      );
       return printLogs(following, isFollowed);
     };
   },
@@ -207,7 +214,7 @@ function ofJob({ lineFor }: Context, view: JobView, typed: string | undefined): 
   const why = failedStart(task);
   return async (following, isFollowed) => {
     if (why !== undefined) {
-      const { err } = following.context.s.terminal;
+      const { err } = following.context.surroundings.terminal;
       err(`${spec.name} has no logs because it never started: ${why}`);
     }
     if (!isFollowed) return printOutput(following, run).then(() => warnOfLostNode(following, task));

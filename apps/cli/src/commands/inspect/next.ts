@@ -56,7 +56,7 @@ const ROWS = 6;
 const COUNTED = 1440;
 
 /** `mesh next`: what fires next, over all schedules. */
-export function addNextCommand(program: Command, s: Surroundings): void {
+export function addNextCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("next")
     .description("List upcoming runs in order")
@@ -65,7 +65,7 @@ export function addNextCommand(program: Command, s: Surroundings): void {
     .option("--limit <n>", "at most this many rows, 1 to 1000", "50")
     .addHelpText("after", examples("mesh next", "mesh next --within 7d --schedule nightly-report"))
     .action(async (options: NextOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 1000 });
       const length = parseSeconds(options.within, { option: "--within" }) * 1000;
       const [{ pause }, schedules] = await Promise.all([
@@ -74,7 +74,7 @@ export function addNextCommand(program: Command, s: Surroundings): void {
       ]);
       // With a single schedule requested, each of its occurrences is listed.
       const apart = options.schedule === undefined ? ROWS : limit;
-      const span = { after: s.now(), through: s.now() + length, apart };
+      const span = { after: surroundings.now(), through: surroundings.now() + length, apart };
       const withProblem = schedules.filter(({ problem }) => problem !== undefined);
       const coming = schedules
         .filter(({ problem, host }) => problem === undefined && host?.nodes.length !== 0)
@@ -145,7 +145,7 @@ async function containerSchedules(
 }
 
 function comingOf(
-  { s }: Context,
+  { surroundings }: Context,
   { namespace, name, spec, waitsForRun = false, host, isUnapplied }: Known,
   {
     pause,
@@ -159,7 +159,11 @@ function comingOf(
     pause?: AboutView["pause"];
   },
 ): readonly Coming[] {
-  const all = timetable(spec, { zones: s.zones }).between(span.after, span.through, COUNTED + 1);
+  const all = timetable(spec, { zones: surroundings.zones }).between(
+    span.after,
+    span.through,
+    COUNTED + 1,
+  );
   const counted = all.slice(0, COUNTED);
   // A host starts its containers by itself, whatever is paused on the server.
   const pausedUntil = pause === undefined || host !== undefined ? 0 : Date.parse(pause.until);
@@ -186,13 +190,13 @@ function comingOf(
 }
 
 function columnsOf(
-  { reader, s, namespace }: Context,
+  { reader, surroundings, namespace }: Context,
   specs: ReadonlyMap<string, Known["spec"]>,
   rows: readonly Coming[],
 ): readonly Column<Coming>[] {
   return [
     { title: `NEXT (${reader.timeZone})`, text: ({ firstAt }) => localText(firstAt, reader) },
-    { title: "IN", text: ({ firstAt }) => fromNow(firstAt, s.now()).replace("in ", "") },
+    { title: "IN", text: ({ firstAt }) => fromNow(firstAt, surroundings.now()).replace("in ", "") },
     {
       title: rows.some(({ nodes }) => nodes !== undefined) ? "SCHEDULE" : "CRONJOB",
       text: (one) =>

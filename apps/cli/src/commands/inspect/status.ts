@@ -14,7 +14,7 @@ import type { Surroundings } from "../../runtime/surroundings.ts";
 import { DEFAULT_BACKFILL, MAX_BACKFILL } from "../jobs/manual-runs.ts";
 
 /** `mesh status`: what needs attention, as on the dashboard. */
-export function addStatusCommand(program: Command, s: Surroundings): void {
+export function addStatusCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("status")
     .description(
@@ -26,7 +26,7 @@ export function addStatusCommand(program: Command, s: Surroundings): void {
       examples("mesh status", "mesh status --check > /dev/null || echo unhealthy"),
     )
     .action(async ({ check }: { check: boolean }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { pause, attention, serverProblems } = await readStatus(context.client);
       const isCalm = attention.length === 0 && serverProblems === undefined;
       const problems = await Promise.all(attention.map((one) => linesOf(context, one)));
@@ -86,10 +86,10 @@ function serverLines({ paint }: Context, problems: Status["serverProblems"]): re
 }
 
 async function linesOf(context: Context, one: AttentionView): Promise<readonly string[]> {
-  const { paint, reader, s } = context;
+  const { paint, reader, surroundings } = context;
   const { subject, summary, exit, detail } = describeAttention(one, {
     time: (at) => localText(at, reader),
-    latestTime: (at) => `${localText(at, reader)}, ${fromNow(at, s.now())}`,
+    latestTime: (at) => `${localText(at, reader)}, ${fromNow(at, surroundings.now())}`,
   });
   const reason = [exit, printable(detail)].filter(Boolean);
   const colour = (one.condition ?? one.kind) === "missed" ? "yellow" : "red";

@@ -8,25 +8,25 @@ import { contextOf } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh watch`: what happens on the server, line by line as it happens, until Ctrl-C. */
-export function addWatchCommand(program: Command, s: Surroundings): void {
+export function addWatchCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("watch")
     .description("Stream events and Job output")
     .addHelpText("after", examples("mesh watch", "mesh watch -o json"))
     .action(async (_: unknown, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { client, paint, reader } = context;
-      const print = s.terminal.out;
+      const print = surroundings.terminal.out;
       const leaving = new AbortController();
-      const asked = s.stopAsked().then(() => leaving.abort());
+      const asked = surroundings.stopAsked().then(() => leaving.abort());
       const after = await newestEvent(client);
       const narrator = createNarrator({
         client,
         print,
-        terminal: s.terminal,
+        terminal: surroundings.terminal,
         paint,
         reader,
-        now: s.now,
+        now: surroundings.now,
       });
       const following = followEvents(client, {
         after,

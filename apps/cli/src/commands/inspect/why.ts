@@ -22,7 +22,7 @@ import { type Context, contextOf, show } from "../../runtime/command-context.ts"
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** `mesh why`: what was decided, and why. */
-export function addWhyCommand(program: Command, s: Surroundings): void {
+export function addWhyCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("why")
     .alias("explain")
@@ -39,7 +39,7 @@ export function addWhyCommand(program: Command, s: Surroundings): void {
     )
     .action(async (word: string, options: { limit: string }, command: Command) => {
       const kinds = ["cronjobs", "jobs", "modules"] as const;
-      const named = await parseNameOrContainer(contextOf(command, s), word, kinds);
+      const named = await parseNameOrContainer(contextOf(command, surroundings), word, kinds);
       const { context, resource, name } = named;
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 100 });
       const { client, namespace } = context;

@@ -39,12 +39,12 @@ interface ApplyOptions extends GivenFiles, OwnerOptions {
 }
 
 /** `mesh apply`, `mesh create`: both send only when every manifest of every file is right. */
-export function addApplyCommands(program: Command, s: Surroundings): void {
-  addApply(program, s);
-  addCreate(program, s);
+export function addApplyCommands(program: Command, surroundings: Surroundings): void {
+  addApply(program, surroundings);
+  addCreate(program, surroundings);
 }
 
-function addApply(program: Command, s: Surroundings): void {
+function addApply(program: Command, surroundings: Surroundings): void {
   program
     .command("apply")
     .description("Create or update Jobs, CronJobs and modules from manifests")
@@ -66,9 +66,9 @@ function addApply(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (more: string[], options: ApplyOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const files = filesOf("apply", options, more);
-      const read = await readGoodManifests(files, s, options);
+      const read = await readGoodManifests(files, surroundings, options);
       checkOwnerOptions(options, read);
       await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read);
@@ -90,14 +90,14 @@ function addApply(program: Command, s: Surroundings): void {
           return pruneOthers(context, given, previewed, options);
         });
       } finally {
-        if (options.prune && !isApplied) s.terminal.err(NOTHING_PRUNED);
+        if (options.prune && !isApplied) surroundings.terminal.err(NOTHING_PRUNED);
         warnOfUnpinned(context, changed);
-        if (options.dryRun && !context.json) s.terminal.out(nothingDone);
+        if (options.dryRun && !context.json) surroundings.terminal.out(nothingDone);
       }
     });
 }
 
-function addCreate(program: Command, s: Surroundings): void {
+function addCreate(program: Command, surroundings: Surroundings): void {
   program
     .command("create")
     .description("Create Jobs and CronJobs; fail if the name is in use")
@@ -106,8 +106,8 @@ function addCreate(program: Command, s: Surroundings): void {
     .option(...recursiveOption)
     .addHelpText("after", examples("mesh create -f import.yaml"))
     .action(async (more: string[], options: GivenFiles, command: Command) => {
-      const context = contextOf(command, s);
-      const read = await readGoodManifests(filesOf("create", options, more), s, options);
+      const context = contextOf(command, surroundings);
+      const read = await readGoodManifests(filesOf("create", options, more), surroundings, options);
       const manifests = (await resolveNames(context, read)).map(({ manifest }) => manifest);
       const steps = manifests.map((manifest): Step => {
         if (manifest.kind === "Module") {
@@ -126,8 +126,8 @@ function addCreate(program: Command, s: Surroundings): void {
     });
 }
 
-function warnOfUnpinned({ paint, s }: Context, manifests: readonly Manifest[]): void {
-  for (const line of frameLines(unpinnedFrames(manifests), paint)) s.terminal.err(line);
+function warnOfUnpinned({ paint, surroundings }: Context, manifests: readonly Manifest[]): void {
+  for (const line of frameLines(unpinnedFrames(manifests), paint)) surroundings.terminal.err(line);
 }
 
 const nothingDone = "This was a dry run: nothing on the server has changed.";

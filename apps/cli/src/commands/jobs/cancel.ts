@@ -17,7 +17,7 @@ interface StepTarget {
 }
 
 /** `mesh cancel`: ends Jobs and runs of scheduled steps, and keeps their records. */
-export function addCancelCommand(program: Command, s: Surroundings): void {
+export function addCancelCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("cancel")
     .description("Cancel Jobs without retrying them, or the runs of scheduled steps")
@@ -28,7 +28,7 @@ export function addCancelCommand(program: Command, s: Surroundings): void {
       examples("mesh cancel import-orders", "mesh cancel shop/sweep --node web-1"),
     )
     .action(async (names: string[], { node }: { node?: string }, command: Command) => {
-      const outer = contextOf(command, s);
+      const outer = contextOf(command, surroundings);
       const steps: Step[] = [];
       for (const { context, name } of await withActiveRuns(outer, names)) {
         const target = await findStep(context, name);

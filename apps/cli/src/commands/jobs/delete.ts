@@ -28,7 +28,7 @@ interface DeleteOptions extends GivenFiles {
 }
 
 /** `mesh delete`: resources by name, or as files name them. */
-export function addDeleteCommand(program: Command, s: Surroundings): void {
+export function addDeleteCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("delete")
     .description("Delete Jobs, CronJobs, modules or volume claims")
@@ -52,7 +52,7 @@ export function addDeleteCommand(program: Command, s: Surroundings): void {
         options: DeleteOptions,
         command: Command,
       ) => {
-        const context = contextOf(command, s);
+        const context = contextOf(command, surroundings);
         const targets = await deleteTargets(context, { what, names, ...options });
         const steps = targets.map(({ context, ...target }): Step => {
           const name = `${singular(target.resource)}/${target.name}`;
@@ -83,7 +83,7 @@ async function deleteTargets(
 ): Promise<readonly (Target & { readonly context: Context })[]> {
   if (asked.file !== undefined) {
     const more = asked.what === undefined ? [] : [asked.what, ...asked.names];
-    const read = await readGoodManifests([...asked.file, ...more], context.s, asked);
+    const read = await readGoodManifests([...asked.file, ...more], context.surroundings, asked);
     return (await resolveNames(context, read)).map(({ manifest }) => {
       const [kind = "", name = ""] = manifestName(manifest).split("/");
       return { resource: parseResource(kind, deleted), name, context };
@@ -105,11 +105,14 @@ async function deleteTargets(
 }
 
 /** Ended Jobs keep their name, so another may come into sight when the newest one goes (J2). */
-async function earlierJob({ client, namespace, s }: Context, name: string): Promise<string[]> {
+async function earlierJob(
+  { client, namespace, surroundings }: Context,
+  name: string,
+): Promise<string[]> {
   try {
     const { state } = await client.job(namespace, name);
     if (state.job.spec.name !== name || state.job.deletedAt !== undefined) return [];
-    const made = fromNow(state.job.createdAt, s.now());
+    const made = fromNow(state.job.createdAt, surroundings.now());
     return [`  an earlier Job with this name still exists, created ${made}`];
   } catch (error) {
     if (isNotFound(error)) return [];

@@ -33,7 +33,7 @@ import {
 } from "./prune.ts";
 
 /** `mesh diff`: what an apply would change, as a unified diff. */
-export function addDiffCommand(program: Command, s: Surroundings): void {
+export function addDiffCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("diff")
     .description("Compare manifests with the state on the server")
@@ -50,9 +50,9 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
     )
     .addHelpText("after", examples("mesh diff -f backup.yaml", "mesh diff -R -f schedules/"))
     .action(async (more: string[], options: GivenFiles & OwnerOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const files = filesOf("diff", options, more);
-      const read = await readGoodManifests(files, s, options);
+      const read = await readGoodManifests(files, surroundings, options);
       checkOwnerOptions(options, read);
       await noteUnreadFolders(context, files, options);
       const given = await resolveNames(context, read).catch(comparisonFailed);
@@ -79,9 +79,10 @@ Exit code: 0 no differences, 1 differences found, 2 the comparison failed.`,
       ]);
       // Standard output stays empty when nothing differs.
       for (const { manifest, notes } of compared.filter((one) => !different.includes(one)))
-        for (const note of notes) s.terminal.err(`note: ${manifestName(manifest)}: ${note}`);
+        for (const note of notes)
+          surroundings.terminal.err(`note: ${manifestName(manifest)}: ${note}`);
       if (options.prune && compared.some(({ isRefused }) => isRefused))
-        s.terminal.err(NOTHING_PRUNED);
+        surroundings.terminal.err(NOTHING_PRUNED);
       if (different.length + pruned.length > 0) throw new CommandError(somethingDiffers);
     });
 }

@@ -26,13 +26,13 @@ interface TriggerOptions extends WaitOptions {
 }
 
 /** `mesh trigger`, `mesh rerun` and `mesh backfill`: runs beside those that a schedule starts. */
-export function addExtraRunCommands(program: Command, s: Surroundings): void {
-  addTrigger(program, s);
-  addRerun(program, s);
-  addBackfill(program, s);
+export function addExtraRunCommands(program: Command, surroundings: Surroundings): void {
+  addTrigger(program, surroundings);
+  addRerun(program, surroundings);
+  addBackfill(program, surroundings);
 }
 
-function addTrigger(program: Command, s: Surroundings): void {
+function addTrigger(program: Command, surroundings: Surroundings): void {
   program
     .command("trigger")
     .description("Run a CronJob now, regardless of its concurrency policy")
@@ -45,11 +45,11 @@ function addTrigger(program: Command, s: Surroundings): void {
       examples("mesh trigger nightly-report", "mesh trigger nightly-report --wait && echo done"),
     )
     .action(async (word: string, options: TriggerOptions, command: Command) => {
-      const { context, name } = parseName(contextOf(command, s), word, ["cronjobs"]);
+      const { context, name } = parseName(contextOf(command, surroundings), word, ["cronjobs"]);
       const { client, namespace } = context;
       const { wait, onSignal } = options;
       // Chosen here where none is given, so that the run can be named.
-      const id = options.id ?? s.newId().slice(-8);
+      const id = options.id ?? surroundings.newId().slice(-8);
       const run = triggerName(name, id);
       const start = async () => {
         await client.triggerCronJob(namespace, name, { id });
@@ -62,7 +62,7 @@ function addTrigger(program: Command, s: Surroundings): void {
     });
 }
 
-function addRerun(program: Command, s: Surroundings): void {
+function addRerun(program: Command, surroundings: Surroundings): void {
   program
     .command("rerun")
     .description("Rerun runs or Jobs; a run keeps its scheduled time")
@@ -78,7 +78,7 @@ function addRerun(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (runs: string[], { wait, onSignal }: WaitOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       if (wait) return rerunAndFollow(context, runs, onSignal);
       const steps = runs.map((name): Step => {
         const run = async () => {
@@ -91,7 +91,7 @@ function addRerun(program: Command, s: Surroundings): void {
     });
 }
 
-function addBackfill(program: Command, s: Surroundings): void {
+function addBackfill(program: Command, surroundings: Surroundings): void {
   program
     .command("backfill")
     .description("Start a run for each past occurrence of a CronJob that has none")
@@ -118,7 +118,7 @@ function addBackfill(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (word: string, options: BackfillOptions, command: Command) => {
-      const { context, name } = parseName(contextOf(command, s), word, ["cronjobs"]);
+      const { context, name } = parseName(contextOf(command, surroundings), word, ["cronjobs"]);
       await backfill(context, name, options);
     });
 }
@@ -136,8 +136,8 @@ interface BackfillOptions {
 const NAMED = 20;
 
 async function backfill(context: Context, name: string, options: BackfillOptions): Promise<void> {
-  const { client, namespace, reader, json, s } = context;
-  const now = s.now();
+  const { client, namespace, reader, json, surroundings } = context;
+  const now = surroundings.now();
   const asked = parsePast(options.from, { option: "--from", now, reader });
   const to = parsePast(options.to, { option: "--to", now, reader });
   if (to < asked) throw badInput("usage.span", "--to is before --from", "swap them");
@@ -148,7 +148,7 @@ async function backfill(context: Context, name: string, options: BackfillOptions
   const from = options.beforeCreation ? asked : Math.max(asked, createdAt);
   if (from > asked && !json) {
     const made = bothTexts(createdAt, reader);
-    s.terminal.err(`excluded without --before-creation: occurrences before ${made}`);
+    surroundings.terminal.err(`excluded without --before-creation: occurrences before ${made}`);
   }
   const span = { from: new Date(from).toISOString(), to: new Date(to).toISOString(), ...only };
   const { occurrences } =
@@ -176,7 +176,7 @@ async function backfill(context: Context, name: string, options: BackfillOptions
       help,
     );
   }
-  if (!json) s.terminal.out(summary);
+  if (!json) surroundings.terminal.out(summary);
   const { jobIds } = await client.backfill(namespace, name, { from: first, to: last, ...only });
   show(context, { occurrences, jobIds }, () => jobIds.map((id) => `job/${id} created`));
 }

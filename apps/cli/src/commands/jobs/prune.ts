@@ -39,14 +39,16 @@ export function checkOwnerOptions(
 
 /** Says which folders a prune has not read, because it takes their CronJobs for removed. */
 export async function noteUnreadFolders(
-  { s }: Context,
+  { surroundings }: Context,
   files: readonly string[],
   options: OwnerOptions & Looking,
 ): Promise<void> {
-  for (const { folder, isLink } of options.prune ? await unreadFolders(files, s, options) : []) {
+  for (const { folder, isLink } of options.prune
+    ? await unreadFolders(files, surroundings, options)
+    : []) {
     const fix = isLink ? `add ${options.recursive ? "" : "-R and "}-f ${folder}` : "add -R";
     const what = `the folder ${folder} is not read, so its CronJobs count as removed`;
-    s.terminal.err(printable(`note: ${what}; ${fix}`));
+    surroundings.terminal.err(printable(`note: ${what}; ${fix}`));
   }
 }
 
@@ -60,7 +62,7 @@ export async function previewPrune(
   { owner, prune }: OwnerOptions,
 ): Promise<readonly CronJobView[]> {
   if (owner === undefined) return [];
-  const { client, namespace, s } = context;
+  const { client, namespace, surroundings } = context;
   const { cronJobs } = await client.owners().catch((error: unknown) => {
     if (!isApiError(error) || error.error.code !== "route.unknown") throw error;
     const message = "the server is too old for --owner and --prune; nothing was changed";
@@ -78,7 +80,9 @@ export async function previewPrune(
   const elsewhere = cronJobs.filter((one) => one.owner === owner && one.namespace !== namespace);
   if (elsewhere.length > 0) {
     const others = [...new Set(elsewhere.map((one) => one.namespace))].join(", ");
-    s.terminal.err(`note: only ${namespace} is pruned; this owner also has CronJobs in ${others}`);
+    surroundings.terminal.err(
+      `note: only ${namespace} is pruned; this owner also has CronJobs in ${others}`,
+    );
   }
   const pruned = new Set(
     here.flatMap((one) => (one.owner === owner && !keep.has(one.name) ? one.name : [])),

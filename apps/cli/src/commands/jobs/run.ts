@@ -35,7 +35,7 @@ interface RunOptions {
 }
 
 /** `mesh run`: a Job as one runs a command, with its output and its exit code. */
-export function addRunCommand(program: Command, s: Surroundings): void {
+export function addRunCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("run")
     .description("Run a Job, stream its output and exit with its exit code")
@@ -84,9 +84,9 @@ ${examples(
 )}`,
     )
     .action(async (image: string | undefined, rest: string[], options: RunOptions, command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const words = image === undefined ? [] : [image, ...rest];
-      const manifest = await manifestOf(words, options, { s, command });
+      const manifest = await manifestOf(words, options, { surroundings, command });
       const create = () => context.client.createJob(context.namespace, manifest);
       const { detach, onSignal } = options;
       if (!detach)
@@ -99,7 +99,7 @@ ${examples(
 async function manifestOf(
   words: readonly string[],
   options: RunOptions,
-  { s, command }: { readonly s: Surroundings; readonly command: Command },
+  { surroundings, command }: { readonly surroundings: Surroundings; readonly command: Command },
 ): Promise<JobManifest> {
   const { own, before } = splitWords(words, command);
   const [image, ...others] = before;
@@ -114,9 +114,13 @@ async function manifestOf(
   }
   const base: JobManifest =
     options.file === undefined
-      ? { kind: "Job", name: nameFrom(image ?? "", s.newId()), image: image ?? "" }
-      : await jobOfFile(options.file, s);
-  return { ...base, ...changesOf(base, options, s), ...(own.length === 0 ? {} : { command: own }) };
+      ? { kind: "Job", name: nameFrom(image ?? "", surroundings.newId()), image: image ?? "" }
+      : await jobOfFile(options.file, surroundings);
+  return {
+    ...base,
+    ...changesOf(base, options, surroundings),
+    ...(own.length === 0 ? {} : { command: own }),
+  };
 }
 
 /** The words after `--` and those before it, which the parser does not distinguish. */
@@ -134,9 +138,9 @@ function nameFrom(image: string, id: string): string {
   return `${plainName(last).slice(0, 50) || "job"}-${id.slice(-6)}`;
 }
 
-async function jobOfFile(file: string, s: Surroundings): Promise<JobManifest> {
+async function jobOfFile(file: string, surroundings: Surroundings): Promise<JobManifest> {
   const { readGoodManifests } = await import("../../input/manifest-files.ts");
-  const given = await readGoodManifests([file], s);
+  const given = await readGoodManifests([file], surroundings);
   const [job, ...others] = given.map(({ manifest }) => manifest);
   if (job?.kind === "Job" && others.length === 0) return job;
   const found = others.length > 0 ? `${others.length + 1} manifests` : `a ${job?.kind ?? "blank"}`;
@@ -145,11 +149,15 @@ async function jobOfFile(file: string, s: Surroundings): Promise<JobManifest> {
 }
 
 /** The manifest fields that the options set. */
-function changesOf(base: JobManifest, options: RunOptions, s: Surroundings): Partial<JobManifest> {
+function changesOf(
+  base: JobManifest,
+  options: RunOptions,
+  surroundings: Surroundings,
+): Partial<JobManifest> {
   const { name, env = [], entrypoint, pull, secret = [], volume = [], on = [] } = options;
   const retries = { option: "--retries", least: 0, most: 10_000 };
   const { backoffLimit, activeDeadlineSeconds: inAll, attemptDeadlineSeconds: each } = options;
-  const environment = Object.fromEntries(env.map((pair) => variableOf(pair, s)));
+  const environment = Object.fromEntries(env.map((pair) => variableOf(pair, surroundings)));
   return defined({
     name,
     environment: env.length === 0 ? undefined : { ...base.environment, ...environment },

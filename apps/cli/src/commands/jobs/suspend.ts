@@ -20,7 +20,7 @@ interface SuspendOptions {
 }
 
 /** `mesh suspend` and `mesh resume`: some CronJobs, or all schedules at once. */
-export function addSuspendCommands(program: Command, s: Surroundings): void {
+export function addSuspendCommands(program: Command, surroundings: Surroundings): void {
   program
     .command("suspend")
     .description("Suspend CronJobs; active runs continue")
@@ -37,7 +37,7 @@ export function addSuspendCommands(program: Command, s: Surroundings): void {
       ),
     )
     .action(async (names: string[], options: SuspendOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       checkTargets("suspend", names, options.all);
       const reason = options.reason ?? options.because;
       if (options.all) return suspendAll(context, options.until, reason);
@@ -71,7 +71,7 @@ export function addSuspendCommands(program: Command, s: Surroundings): void {
     )
     .action(
       async (names: string[], options: { all: boolean; catchUp: boolean }, command: Command) => {
-        const context = contextOf(command, s);
+        const context = contextOf(command, surroundings);
         const { all, catchUp } = options;
         checkTargets("resume", names, all);
         if (all) return resumeAll(context, catchUp);
@@ -103,8 +103,8 @@ function checkTargets(verb: string, names: readonly string[], all: boolean): voi
 }
 
 async function suspendAll(context: Context, until?: string, reason?: string): Promise<void> {
-  const { client, reader, s } = context;
-  const asked = { option: "--until", now: s.now(), reader };
+  const { client, reader, surroundings } = context;
+  const asked = { option: "--until", now: surroundings.now(), reader };
   const end = until === undefined ? undefined : new Date(parseFuture(until, asked)).toISOString();
   await client.suspendAll({ until: end, reason });
   const { pause } = await client.about();

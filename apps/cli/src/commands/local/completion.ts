@@ -64,7 +64,7 @@ type Shell = keyof typeof scripts;
 /** `mesh completion`, and `mesh complete`, which its scripts ask at each press of the key. */
 export function addCompletionCommands(
   program: Command,
-  s: Surroundings,
+  surroundings: Surroundings,
   wholeProgram: () => Promise<Command>,
 ): void {
   const completion = program
@@ -83,16 +83,16 @@ export function addCompletionCommands(
       .command(shell)
       .description(`for ${shell}`)
       .addHelpText("after", examples(`mesh completion ${shell}`))
-      .action(() => s.terminal.out(scripts[shell]));
+      .action(() => surroundings.terminal.out(scripts[shell]));
   }
   program
     .command("complete", { hidden: true })
     .argument("[word...]", "the command line up to the cursor, without mesh")
     .action(async (words: string[]) => {
       const asked = await wholeProgram();
-      const found = await candidates(asked, words, s);
+      const found = await candidates(asked, words, surroundings);
       for (const { word, about } of found) {
-        if (PLAIN_WORD.test(word)) s.terminal.out(`${word}\t${about}`);
+        if (PLAIN_WORD.test(word)) surroundings.terminal.out(`${word}\t${about}`);
       }
     });
 }
@@ -112,7 +112,7 @@ interface Candidate {
 async function candidates(
   program: Command,
   words: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
 ): Promise<readonly Candidate[]> {
   const begun = words.at(-1) ?? "";
   const before = words.slice(0, -1);
@@ -120,11 +120,11 @@ async function candidates(
   const [, flag, value = ""] = /^(--[^=]+)=(.*)$/.exec(begun) ?? [];
   if (flag !== undefined && awaited === undefined) {
     if (whereIn(program, [...before, flag]).awaited === undefined) return [];
-    const values = await candidates(program, [...before, flag, value], s);
+    const values = await candidates(program, [...before, flag, value], surroundings);
     return values === file ? file : values.map((one) => ({ ...one, word: `${flag}=${one.word}` }));
   }
   const finished = awaited === undefined ? before : before.slice(0, -1);
-  const names = (wanted: string) => namesOf(program, finished, s, wanted);
+  const names = (wanted: string) => namesOf(program, finished, surroundings, wanted);
   const help = command.createHelp();
   const fitting = (all: readonly Candidate[]) => all.filter(({ word }) => word.startsWith(begun));
   const plain = (all: readonly string[]) => fitting(all.map((word) => ({ word, about: "" })));
@@ -198,15 +198,15 @@ const TIMEOUT_MS = 2_000;
 async function namesOf(
   program: Command,
   words: readonly string[],
-  s: Surroundings,
+  surroundings: Surroundings,
   wanted: string,
 ): Promise<readonly string[]> {
-  if (wanted === "context") return Object.keys(readContexts(s).contexts);
+  if (wanted === "context") return Object.keys(readContexts(surroundings).contexts);
   try {
     program.parseOptions([...words]);
     const fetch: Surroundings["fetch"] = (url, init) =>
-      s.fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const { client, namespace } = contextOf(program, { ...s, fetch });
+      surroundings.fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const { client, namespace } = contextOf(program, { ...surroundings, fetch });
     if (wanted === "run") {
       const failed = await client.jobs(namespace, { only: "failed", limit: OFFERED });
       return [...new Set(failed.map(({ state }) => state.job.spec.name))];

@@ -26,7 +26,7 @@ interface NextOptions extends ExpressionOptions {
 }
 
 /** `mesh cron …`: inspects an expression, without a server. */
-export function addCronCommand(program: Command, s: Surroundings): void {
+export function addCronCommand(program: Command, surroundings: Surroundings): void {
   const cron = program.command("cron").description("Inspect a cron expression (offline)");
   withExpression(cron.command("next"))
     .description("Print the next occurrences in UTC and local time")
@@ -45,13 +45,13 @@ export function addCronCommand(program: Command, s: Surroundings): void {
     )
     .addHelpText("after", nextExamples)
     .action((words: string[], options: NextOptions, command: Command) => {
-      cronNext(words, options, { command, s });
+      cronNext(words, options, { command, surroundings });
     });
   withExpression(cron.command("describe"))
     .description("Describe an expression in English")
     .addHelpText("after", examples('mesh cron describe "0 9 * * 1-5"'))
     .action((words: string[], options: ExpressionOptions, command: Command) => {
-      cronDescribe(words, options, { command, s });
+      cronDescribe(words, options, { command, surroundings });
     });
 }
 
@@ -72,20 +72,20 @@ const nextExamples = examples(
 function cronNext(
   words: readonly string[],
   options: NextOptions,
-  { command, s }: { command: Command; s: Surroundings },
+  { command, surroundings }: { command: Command; surroundings: Surroundings },
 ): void {
-  const context = outputOf(command, s);
+  const context = outputOf(command, surroundings);
   const { cron, warnings } = readExpression(words, options);
-  const timeZone = parseZone(options.tz, s);
+  const timeZone = parseZone(options.tz, surroundings);
   const count = parseCount(options.count, { option: "--count", least: 1, most: 1000 });
   const isZoneGiven = command.getOptionValueSource("tz") === "cli";
-  const reader = isZoneGiven ? { timeZone, zones: s.zones } : context.reader;
-  const after = parseInstant(options.after, { option: "--after", now: s.now(), reader });
-  const zoned = { timeZone, dst: options.dst, zones: s.zones };
+  const reader = isZoneGiven ? { timeZone, zones: surroundings.zones } : context.reader;
+  const after = parseInstant(options.after, { option: "--after", now: surroundings.now(), reader });
+  const zoned = { timeZone, dst: options.dst, zones: surroundings.zones };
   const found = take(occurrences(cron, { after }, zoned), count);
-  const faces = [...new Set([timeZone, s.localZone])]
+  const faces = [...new Set([timeZone, surroundings.localZone])]
     .filter((zone) => zone !== "UTC")
-    .map((zone) => ({ timeZone: zone, zones: s.zones }));
+    .map((zone) => ({ timeZone: zone, zones: surroundings.zones }));
   const rows = found.map((at) => {
     const [utc, time] = [utcText(at), localTime(at, zoned)];
     const seconds = cron.hasSeconds ? utc.slice(-4, -1) : "";
@@ -96,15 +96,15 @@ function cronNext(
       ? [`no occurrence after ${utcText(after)}`]
       : tableLines(found, nextColumns(faces), context.paint),
   );
-  for (const warning of warnings) s.terminal.err(warning);
+  for (const warning of warnings) surroundings.terminal.err(warning);
 }
 
 function cronDescribe(
   words: readonly string[],
   options: ExpressionOptions,
-  { command, s }: { command: Command; s: Surroundings },
+  { command, surroundings }: { command: Command; surroundings: Surroundings },
 ): void {
-  const context = outputOf(command, s);
+  const context = outputOf(command, surroundings);
   const { cron, warnings } = readExpression(words, options);
   const { source: expression, dialect } = cron;
   const description = describeCron(cron);
@@ -128,7 +128,7 @@ function cronDescribe(
       context.paint,
     ).map((line) => `  ${line}`),
   ]);
-  for (const warning of warnings) s.terminal.err(warning);
+  for (const warning of warnings) surroundings.terminal.err(warning);
 }
 
 const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];

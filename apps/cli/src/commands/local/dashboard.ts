@@ -20,7 +20,7 @@ It listens on 127.0.0.1 without authentication, runs no Jobs and never migrates.
 Your service's redact option does not apply here: repeat it with --redact.`;
 
 /** `mesh dashboard`: the dashboard of an existing store of `@mesh/scheduler`. */
-export function addDashboardCommand(program: Command, s: Surroundings): void {
+export function addDashboardCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("dashboard")
     .description("Serve the dashboard of a scheduler's PostgreSQL or SQLite store")
@@ -48,9 +48,9 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
       const bounds = { option: "--port", least: 0, most: 65_535, usual: 7381 };
       const options = {
         port: parseCount(hideDatabaseUrl(flags.port), bounds),
-        database: parseDatabaseUrl(flags.databaseUrl ?? s.env.MESH_DATABASE_URL ?? "", {
+        database: parseDatabaseUrl(flags.databaseUrl ?? surroundings.env.MESH_DATABASE_URL ?? "", {
           schema: flags.schema,
-          folder: s.workingDirectory,
+          folder: surroundings.workingDirectory,
         }),
         isReadOnly: flags.readOnly === true,
         redact: flags.redact?.map(checkSingleField),
@@ -58,7 +58,7 @@ export function addDashboardCommand(program: Command, s: Surroundings): void {
       };
       // Help and completion load this file too, and need neither the scheduler nor its driver.
       const { runDashboard } = await import("../../dashboard/session.ts");
-      await runDashboard(s, options);
+      await runDashboard(surroundings, options);
     });
 }
 

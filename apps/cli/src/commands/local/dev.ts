@@ -15,7 +15,7 @@ interface TypedOptions {
 }
 
 /** `mesh dev`: the whole of Mesh in one process, with an example at work. */
-export function addDevCommand(program: Command, s: Surroundings): void {
+export function addDevCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("dev")
     .description("Run a local server and node with example workloads")
@@ -33,6 +33,10 @@ export function addDevCommand(program: Command, s: Surroundings): void {
       const port = parseCount(options.port, { option: "--port", ...bounds });
       // Loaded only here: no other command needs a server and an agent.
       const { runDev } = await import("../../dev/session.ts");
-      await runDev(contextOf(command, s), { port, engine: options.engine, image: options.image });
+      await runDev(contextOf(command, surroundings), {
+        port,
+        engine: options.engine,
+        image: options.image,
+      });
     });
 }

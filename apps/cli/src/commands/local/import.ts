@@ -24,18 +24,18 @@ interface ImportFlags extends ReportOptions {
 }
 
 /** `mesh import …`: schedules of other programs as manifests; nothing is sent to a server. */
-export function addImportCommand(program: Command, s: Surroundings): void {
+export function addImportCommand(program: Command, surroundings: Surroundings): void {
   const group = program
     .command("import")
     .description("Convert schedules from other tools to manifests and compare start times")
     .addHelpText("after", importExamples);
-  addCrontab(group, s);
-  addCompose(group, s);
-  addOfelia(group, s);
-  addKubernetes(group, s);
+  addCrontab(group, surroundings);
+  addCompose(group, surroundings);
+  addOfelia(group, surroundings);
+  addKubernetes(group, surroundings);
 }
 
-function addCrontab(group: Command, s: Surroundings): void {
+function addCrontab(group: Command, surroundings: Surroundings): void {
   withWork(group.command("crontab"))
     .description("Print a CronJob for each line of a crontab")
     .argument("<file>", "a crontab; - reads standard input")
@@ -47,14 +47,14 @@ function addCrontab(group: Command, s: Surroundings): void {
     .option("--run-as <uid:gid>", "the ids with which the lines open these folders")
     .addHelpText("after", crontabExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { reportImport } = await import("../../import/report.ts");
       const { importCrontab } = await import("@mesh/importers");
       const { parseHostAccess, parseUser } = await import("../../import/host-access.ts");
       const access = parseHostAccess(options);
-      const timeZone = parseZone(options.tz ?? s.localZone, s);
-      const text = await readSource(file, "crontab", s);
-      const path = file === "-" ? undefined : resolve(s.workingDirectory, file);
+      const timeZone = parseZone(options.tz ?? surroundings.localZone, surroundings);
+      const text = await readSource(file, "crontab", surroundings);
+      const path = file === "-" ? undefined : resolve(surroundings.workingDirectory, file);
       const entries = importCrontab(text, {
         ...importOptionsOf(options),
         ...access,
@@ -68,42 +68,50 @@ function addCrontab(group: Command, s: Surroundings): void {
     });
 }
 
-function addCompose(group: Command, s: Surroundings): void {
+function addCompose(group: Command, surroundings: Surroundings): void {
   withOfelia(group.command("compose"))
     .description("Print a CronJob for each Ofelia job in a Compose file's labels")
     .argument("<file>", "a compose file; - reads standard input")
     .addHelpText("after", composeExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { reportImport } = await import("../../import/report.ts");
       const { importCompose } = await import("@mesh/importers");
-      const { text, compose, directory } = await readCompose(file, s);
-      const imported = importCompose(compose, { ...ofeliaOptionsOf(options, s), directory });
+      const { text, compose, directory } = await readCompose(file, surroundings);
+      const imported = importCompose(compose, {
+        ...ofeliaOptionsOf(options, surroundings),
+        directory,
+      });
       await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 
-function addOfelia(group: Command, s: Surroundings): void {
+function addOfelia(group: Command, surroundings: Surroundings): void {
   withOfelia(group.command("ofelia"))
     .description("Print a CronJob for each job in Ofelia's INI file")
     .argument("<file>", "an INI file; - reads standard input")
     .option("--compose <file>", "the compose file of Ofelia and the containers that the jobs name")
     .addHelpText("after", ofeliaExamples)
     .action(async (file: string, options: ImportFlags, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { reportImport } = await import("../../import/report.ts");
       const { importOfelia } = await import("@mesh/importers");
       if (file === "-" && options.compose === "-") {
         throw badInput("usage.file", "only one file can be standard input", "name the INI file");
       }
-      const text = await readSource(file, "ofelia", s);
-      const { compose, directory } = options.compose ? await readCompose(options.compose, s) : {};
-      const imported = importOfelia(text, compose, { ...ofeliaOptionsOf(options, s), directory });
+      const text = await readSource(file, "ofelia", surroundings);
+      const { compose, directory } = options.compose
+        ? await readCompose(options.compose, surroundings)
+        : {};
+      const imported = importOfelia(text, compose, {
+        ...ofeliaOptionsOf(options, surroundings),
+        directory,
+      });
       await reportImport(context, options, { ...imported, file, text, before: "OFELIA START" });
     });
 }
 
-function addKubernetes(group: Command, s: Surroundings): void {
+function addKubernetes(group: Command, surroundings: Surroundings): void {
   withOutput(group.command("kubernetes"))
     .description("Print a manifest for each Kubernetes CronJob and Job")
     .argument(
@@ -112,21 +120,25 @@ function addKubernetes(group: Command, s: Surroundings): void {
     )
     .addHelpText("after", kubernetesExamples)
     .action(async (file: string, options: ReportOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const { reportImport } = await import("../../import/report.ts");
       const { importKubernetes } = await import("@mesh/importers");
       const { readYaml } = await import("../../import/read-yaml.ts");
-      const text = await readSource(file, "kubernetes", s);
+      const text = await readSource(file, "kubernetes", surroundings);
       const entries = importKubernetes(readYaml(text, file));
-      const source = { file, text, timeZone: s.localZone, before: "KUBERNETES START" };
+      const source = { file, text, timeZone: surroundings.localZone, before: "KUBERNETES START" };
       await reportImport(context, options, { entries, ...source });
     });
 }
 
 /** The text of a file, unless it has a format that this importer does not read. */
-async function readSource(file: string, importer: string, s: Surroundings): Promise<string> {
+async function readSource(
+  file: string,
+  importer: string,
+  surroundings: Surroundings,
+): Promise<string> {
   const { formatOf } = await import("@mesh/importers");
-  const text = await readGivenText(file, s);
+  const text = await readGivenText(file, surroundings);
   const format = formatOf(text);
   if (format === undefined || format.importer === importer) return text;
   const reader = format.importer === undefined ? "Mesh" : `mesh import ${importer}`;
@@ -134,15 +146,16 @@ async function readSource(file: string, importer: string, s: Surroundings): Prom
   throw badInput("import.format", message, format.help);
 }
 
-async function readCompose(file: string, s: Surroundings) {
+async function readCompose(file: string, surroundings: Surroundings) {
   const { readYaml } = await import("../../import/read-yaml.ts");
-  const text = await readSource(file, "compose", s);
+  const text = await readSource(file, "compose", surroundings);
   const [compose, second] = readYaml(text, file).filter((document) => document !== null);
   if (second !== undefined) {
     const help = "merge them: docker compose config | mesh import compose -";
     throw badInput("import.yaml", `${nameOfGiven(file)} has several documents`, help);
   }
-  const directory = file === "-" ? undefined : dirname(resolve(s.workingDirectory, file));
+  const directory =
+    file === "-" ? undefined : dirname(resolve(surroundings.workingDirectory, file));
   return { text, compose, directory };
 }
 
@@ -193,13 +206,13 @@ function withOfelia(command: Command): Command {
     .option("--ofelia-version <version>", "decides how five fields are read (default: its tag)");
 }
 
-function ofeliaOptionsOf(options: ImportFlags, s: Surroundings) {
+function ofeliaOptionsOf(options: ImportFlags, surroundings: Surroundings) {
   const { tz, ofeliaVersion: version } = options;
   if (version !== undefined && !/^v?\d+\.\d/.test(version)) {
     const message = `--ofelia-version: ${JSON.stringify(version)} is not a version`;
     throw badInput("usage.number", message, "give one such as 0.3.22 or 0.4");
   }
-  const given = tz === undefined ? undefined : parseZone(tz, s);
+  const given = tz === undefined ? undefined : parseZone(tz, surroundings);
   return { ...importOptionsOf(options), given, version };
 }
 

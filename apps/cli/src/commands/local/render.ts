@@ -25,7 +25,7 @@ interface RenderOptions extends GivenFiles {
 }
 
 /** `mesh render --to kubernetes`: the way out; objects on standard output, all else beside it. */
-export function addRenderCommand(program: Command, s: Surroundings): void {
+export function addRenderCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("render")
     .description("Convert manifests to Kubernetes objects and report differences (offline)")
@@ -39,7 +39,7 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
     .option("--user <uid:gid>", "the user and group that pods run as")
     .addHelpText("after", renderExamples)
     .action(async (more: string[], options: RenderOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const files = filesOrArguments("render --to kubernetes", options, more);
       const settings: KubernetesOptions = {
         namespace: context.namespaceGiven ? context.namespace : undefined,
@@ -47,7 +47,9 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
         claims: Object.fromEntries(options.claim.map(claimOf)),
         user: options.user === undefined ? undefined : userOf(options.user),
       };
-      const manifests = (await readGoodManifests(files, s)).map(({ manifest }) => manifest);
+      const manifests = (await readGoodManifests(files, surroundings)).map(
+        ({ manifest }) => manifest,
+      );
       const rendered = manifests.map((manifest) => {
         const { objects, diagnostics } = toKubernetes(manifest, settings);
         return { objects, diagnostics: diagnostics.map((one) => ofManifest(one, manifest)) };
@@ -62,7 +64,8 @@ export function addRenderCommand(program: Command, s: Surroundings): void {
       }
       const objects = rendered.flatMap((one) => one.objects);
       show(context, objects, () => [formatKubernetesYaml(objects).trimEnd()]);
-      for (const line of frameLines(findings.map(frameOf), context.paint)) s.terminal.err(line);
+      for (const line of frameLines(findings.map(frameOf), context.paint))
+        surroundings.terminal.err(line);
     });
 }
 

@@ -33,7 +33,7 @@ type Step =
   | { readonly at: number; readonly step: "excluded"; readonly lastAt: number };
 
 /** `mesh simulate FILE`: what a schedule would do, decision by decision, without running it. */
-export function addSimulateCommand(program: Command, s: Surroundings): void {
+export function addSimulateCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("simulate")
     .description("Simulate schedules with a given run duration (offline)")
@@ -46,17 +46,17 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
     .option("--limit <n>", "at most this many steps of each schedule, 1 to 1000", "50")
     .addHelpText("after", examples("mesh simulate nightly.yaml --through 7d --run-time 20m"))
     .action(async (more: string[], options: SimulateOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const files = filesOrArguments("simulate", options, more);
       const from = parseInstant(options.from, {
         option: "--from",
-        now: s.now(),
+        now: surroundings.now(),
         reader: context.reader,
       });
       const through = from + parseSeconds(options.through, { option: "--through" }) * 1000;
       const runSeconds = parseSeconds(options.runTime, { option: "--run-time" });
       const limit = parseCount(options.limit, { option: "--limit", least: 1, most: 1000 });
-      const given = await readGoodManifests(files, s, options);
+      const given = await readGoodManifests(files, surroundings, options);
       const specs = given.flatMap(({ manifest }) => schedulesOf(manifest));
       if (specs.length === 0) {
         throw badInput(
@@ -66,13 +66,19 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
         );
       }
       const simulated = specs.map((spec) => {
-        const creation = { uid: "simulated", now: from, zones: s.zones, allowEnded: true };
+        const creation = {
+          uid: "simulated",
+          now: from,
+          zones: surroundings.zones,
+          allowEnded: true,
+        };
         const schedule = createSchedule(spec, creation);
-        const hasEnded = timetable(schedule.spec, { zones: s.zones }).first(from) === undefined;
+        const hasEnded =
+          timetable(schedule.spec, { zones: surroundings.zones }).first(from) === undefined;
         if (hasEnded) return { spec, steps: [], hasEnded };
         const steps = [
-          ...simulate(schedule, { through, runSeconds, limit, zones: s.zones }),
-          ...excludedSteps(schedule.spec, { from, through }, s.zones),
+          ...simulate(schedule, { through, runSeconds, limit, zones: surroundings.zones }),
+          ...excludedSteps(schedule.spec, { from, through }, surroundings.zones),
         ];
         return { spec, steps: steps.sort((a, b) => a.at - b.at).slice(0, limit) };
       });
@@ -85,7 +91,9 @@ export function addSimulateCommand(program: Command, s: Surroundings): void {
             context.paint(titleOf(spec), "bold"),
             ...(steps.length === 0
               ? [nothingDue(spec, through, hasEnded)]
-              : tableLines(steps, columnsFor(spec, s), context.paint).map((line) => `  ${line}`)),
+              : tableLines(steps, columnsFor(spec, surroundings), context.paint).map(
+                  (line) => `  ${line}`,
+                )),
           ]),
       );
     });
@@ -134,11 +142,11 @@ function titleOf(spec: ScheduleSpec): string {
   return `${name}  ${schedule}  ${timezone ?? "UTC"}  ${concurrencyPolicy ?? "Allow"}`;
 }
 
-function columnsFor(spec: ScheduleSpec, s: Surroundings): readonly Column<Step>[] {
+function columnsFor(spec: ScheduleSpec, surroundings: Surroundings): readonly Column<Step>[] {
   const timeZone = spec.timezone ?? "UTC";
   const local: Column<Step> = {
     title: timeZone,
-    text: ({ at }) => localText(at, { timeZone, zones: s.zones }),
+    text: ({ at }) => localText(at, { timeZone, zones: surroundings.zones }),
   };
   return [
     { title: "UTC", text: ({ at }) => utcText(at) },

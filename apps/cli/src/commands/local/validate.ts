@@ -32,7 +32,7 @@ const NEWER_WARNINGS = [
 ];
 
 /** `mesh validate FILE…`: reports what `apply` would reject, without a server. */
-export function addValidateCommand(program: Command, s: Surroundings): void {
+export function addValidateCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("validate")
     .description("Validate Module, Job and CronJob manifests (offline)")
@@ -46,9 +46,9 @@ export function addValidateCommand(program: Command, s: Surroundings): void {
       examples("mesh validate nightly.yaml", "mesh validate -R -f schedules --strict-all"),
     )
     .action(async (more: string[], options: ValidateOptions, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const files = filesOrArguments("validate", options, more);
-      const read = await readManifestFiles(files, s, options);
+      const read = await readManifestFiles(files, surroundings, options);
       const errors = read.flatMap((file) => framesOf(file, "error"));
       const all = read.flatMap(({ manifests }) => manifests);
       const warnings = [
@@ -73,7 +73,7 @@ export function addValidateCommand(program: Command, s: Surroundings): void {
       const failed = errors.length + (options.strictAll ? warnings.length : strictCount);
       if (failed === 0) {
         const lines = frameLines(warnings, context.paint);
-        if (!context.json) for (const line of lines) s.terminal.err(line);
+        if (!context.json) for (const line of lines) surroundings.terminal.err(line);
         return;
       }
       throw badText(diagnostics, [...warnings, ...errors], { message: errorCount(failed) });

@@ -7,22 +7,22 @@ import { contextOf, show } from "../../runtime/command-context.ts";
 import type { Surroundings } from "../../runtime/surroundings.ts";
 
 /** The version of everything that decides: the program, Node.js, and the zone data in use. */
-export function addVersionCommand(program: Command, s: Surroundings): void {
+export function addVersionCommand(program: Command, surroundings: Surroundings): void {
   program
     .command("version")
     .description("Print the versions of mesh, Node.js and the time zone data in use")
     .option("--with-server", "also show the server's versions")
     .addHelpText("after", examples("mesh version --with-server"))
     .action(async (options: { withServer?: boolean }, command: Command) => {
-      const context = contextOf(command, s);
+      const context = contextOf(command, surroundings);
       const own = {
         mesh: packageFile.version,
-        node: s.nodeVersion,
-        zoneData: s.zones.version,
-        localZone: s.localZone,
+        node: surroundings.nodeVersion,
+        zoneData: surroundings.zones.version,
+        localZone: surroundings.localZone,
       };
-      const stale = staleZonesWarning(s.zones, s.now());
-      if (stale) s.terminal.err(`warning: ${stale.message}\nhelp: ${stale.help}`);
+      const stale = staleZonesWarning(surroundings.zones, surroundings.now());
+      if (stale) surroundings.terminal.err(`warning: ${stale.message}\nhelp: ${stale.help}`);
       const server = options.withServer === true ? await context.client.health() : undefined;
       show(context, server === undefined ? own : { ...own, server }, () =>
         fieldLines(
