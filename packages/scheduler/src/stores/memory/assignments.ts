@@ -8,7 +8,9 @@ import type { Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
-/** The records whose instant has come, the earliest first. */
+/**
+ * Up to `limit` records whose time, as `of` returns it, is at or before `at`; the earliest first.
+ */
 export function dueBy<T>(
   records: Iterable<T>,
   at: Instant,
@@ -19,7 +21,7 @@ export function dueBy<T>(
   return due.sort((a, b) => Number(of(a)) - Number(of(b))).slice(0, limit);
 }
 
-/** Due Jobs of each kind of work in turn. */
+/** Up to `limit` due Jobs, taken round-robin from these handlers. */
 function dueInTurn(
   jobs: readonly JobRecord[],
   works: readonly string[],

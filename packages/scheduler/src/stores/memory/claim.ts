@@ -18,9 +18,9 @@ import {
 
 interface MemoryQueue {
   readonly members: readonly string[];
-  /** Its groups in the order of their turns, which the exchange updates. */
+  /** The queue's groups in round-robin order. The exchange updates this set. */
   readonly turns: Set<string>;
-  /** Returns the picked Jobs without leasing them. */
+  /** If true, the claim is a dry run: it returns the picked Jobs without leasing them. */
   readonly isPreview?: boolean;
 }
 
@@ -34,14 +34,17 @@ export const headOf = (indexes: readonly WorkIndex[], groupKey: string): Row | u
 export const hasDueRow = (indexes: readonly WorkIndex[], groupKey: string, now: Instant): boolean =>
   indexes.some((index) => !dueRows(index, groupKey, now).next().done);
 
-/** Picks and holds for one exchange. No trigger wakes a group, so it may try them all. */
+/**
+ * The operations with which one exchange picks and leases a queue's Jobs. This store has no
+ * triggers that wake a blocked group, so each exchange may try every group.
+ */
 export function pickOperations(
   jobs: JobTable,
   { members, turns, isPreview }: MemoryQueue,
   now: Instant,
 ) {
   const indexes = indexesOf(jobs, members);
-  /** By `seq`. */
+  /** The Jobs that `firstJobs` has returned, by `seq`, so that `hold` can find them. */
   const offered = new Map<number, JobRecord>();
   const held = new Set<JobRecord>();
   /** The groups that this exchange has found blocked, and until when. */
@@ -72,7 +75,7 @@ export function pickOperations(
     promoteTurns: async () => promoteTurns(indexes, turns, now),
     addUngroupedTurn: async () => void turns.add(NO_GROUP),
     async turns(search) {
-      // An exchange has few rounds, so it reads all turns once it has met a blocked group.
+      // An exchange has few rounds, so after meeting a blocked group it reads all groups at once.
       const limit = blocked.size === 0 ? search.limit : Infinity;
       const groups: string[] = [];
       for (const key of turns) {
@@ -91,7 +94,7 @@ export function pickOperations(
       for (const { seq } of picked) {
         const job = offered.get(seq) as JobRecord;
         held.add(job);
-        // Writes do not wait for a claim.
+        // Writes do not wait for a claim, so skip a Job that has changed since it was picked.
         if (jobs.get(keyText(job)) !== job) continue;
         const flow = job.flow?.debounceKey ? { ...job.flow, uniqueKey: undefined } : job.flow;
         const lease = { status: "running", worker, claimedAt: at, dueAt: until };
@@ -118,8 +121,9 @@ export function pickOperations(
 }
 
 /**
- * Leaves a turn to exactly the groups with a due Job. New ones follow in the order of those Jobs,
- * and the Jobs without a group last. While the clock stands still, only a write changes a group.
+ * Updates the round-robin `turns` to hold exactly the groups with a due Job. New groups are
+ * appended in the enqueue order of those Jobs, and the Jobs without a group last. If the clock has
+ * not moved since the last call, only the groups that were written are checked.
  */
 export function promoteTurns(
   indexes: readonly WorkIndex[],

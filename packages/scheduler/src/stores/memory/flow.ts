@@ -37,7 +37,9 @@ export interface MemoryFlow extends Pick<Store, "insertJobs"> {
   readonly flow: FlowStore;
   readonly extendPause: InternalPauses["extend"];
   claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
-  /** The Jobs that `claim` would lease. It uses up no turn, and no start of a rate limit. */
+  /**
+   * The Jobs that `claim` would lease. It neither advances the round-robin nor uses a rate limit.
+   */
   preview(request: ExchangeRequest): Promise<readonly JobRecord[]>;
 }
 
@@ -45,7 +47,7 @@ interface FlowTables {
   readonly jobs: Tables["jobs"];
   readonly handlers: Map<string, HandlerRecord>;
   readonly pauses: Map<string, Scope & WorkPause>;
-  /** By queue, then by group. */
+  /** The starts that count against rate limits, by queue and then by group. */
   readonly starts: Map<string, Map<string, readonly (Scope & RateStarts)[]>>;
 }
 
@@ -68,7 +70,7 @@ export function memoryFlow(
     ...enqueueOperations(tables, now, notify),
     ofSharedQueue: () => claimOperations(tables, now),
   };
-  /** By queue: its groups in the order of their turns. */
+  /** Each queue's groups in round-robin order. */
   const turns = new Map<string, Set<string>>();
   let last: Promise<unknown> = Promise.resolve();
   const transact: FlowStore["transact"] = (work) => {
@@ -83,7 +85,7 @@ export function memoryFlow(
       .flatMap(({ leased }) => [...leased])
       .sort(bySerial)
       .map(({ job }) => ({ ...job, groupKey: groupOf(job) }) as LeasedJob);
-  /** A prototype, because copying its methods would be a large part of a claim. */
+  /** The prototype of each claim's transaction: copying these methods would slow every claim. */
   const shared = { ...tx, workers: liveWorkers, leases };
   const transactionOf = ({ name, works }: ServedQueue, at: Instant): QueueTransaction => {
     const members = works ? membersOf(tables, name) : [name];
@@ -172,7 +174,7 @@ const queueOf = ({ handlers }: FlowTables, work: string): string =>
 const startsOf = ({ starts }: FlowTables, queue: string): readonly (Scope & RateStarts)[] =>
   [...(starts.get(queue)?.values() ?? [])].flat();
 
-/** The starts of a group that expire together share an entry. */
+/** Counts starts against a rate limit. Those of a group that expire together share one entry. */
 function addStarts(
   { starts }: FlowTables,
   work: string,
@@ -201,14 +203,14 @@ function saveHandlers(tables: FlowTables, records: readonly HandlerRecord[], at:
 
 const pauseKey = ({ work, groupKey }: Scope): string => `${work}\n${groupKey}`;
 
-/** The longest pause of each group comes last. */
+/** A queue's active pauses by end time, so that in a map by group the longest one wins. */
 function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Scope & WorkPause)[] {
   return [...tables.pauses.values()]
     .filter(({ work, until }) => queueOf(tables, work) === queue && until > at)
     .sort((a, b) => a.until - b.until);
 }
 
-/** `work` names a queue of either kind here. */
+/** The reads and writes of a claim. `work` is the name of a handler or of a shared queue. */
 function claimOperations(tables: FlowTables, now: () => Instant) {
   const { jobs, handlers, starts } = tables;
   const indexesIn = (queue: string): readonly WorkIndex[] => {
@@ -335,7 +337,9 @@ function enqueueOperations(tables: FlowTables, now: () => Instant, notify: (topi
   } satisfies Partial<FlowTransaction>;
 }
 
-/** Whether an unfinished Job holds this one's key, which a database's unique index would find. */
+/**
+ * Whether an unfinished Job holds `job`'s unique key. It stands in for a database's unique index.
+ */
 export function isKeyTaken(jobs: Tables["jobs"], { work, flow }: JobRecord): boolean {
   if (flow?.uniqueKey === undefined) return false;
   return [...jobs.values()].some(

@@ -7,7 +7,7 @@ import { entryOfDeleted, parentKeyOf, parentMayRun } from "../needed-outcomes.ts
 import type { Store } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
-/** Steps, reports and dependencies in memory. */
+/** The memory store's steps, progress, logs and dependencies. */
 export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobDataStore {
   const { jobs, data, edges, notices } = tables;
   const states = (): readonly EdgeState[] =>
@@ -60,7 +60,9 @@ export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobD
   };
 }
 
-/** False if the Job has changed. */
+/**
+ * Stores an entry for a Job. Returns false, and stores nothing, if the Job changed since its read.
+ */
 export function writeEntry(
   { jobs, data }: Tables,
   job: JobRecord,

@@ -14,19 +14,19 @@ export interface JobTable {
   values(): Iterable<JobRecord>;
   set(key: string, job: JobRecord): void;
   delete(key: string): void;
-  /** Until its next write, the Job goes before the others of its priority and due time. */
+  /** Until its next write, claims take this Job before others of the same priority and due time. */
   favor(key: string): void;
-  /** In enqueue order. */
+  /** The children of a Job, in enqueue order. */
   childrenOf(parent: JobKey): readonly JobRecord[];
-  /** By handler. */
+  /** The indexes of each handler's Jobs, by handler name. */
   readonly indexes: ReadonlyMap<string, WorkIndex>;
 }
 
 export interface Row extends QueuePosition {
   readonly job: JobRecord;
-  /** Its place in the enqueue order. */
+  /** The Job's position in enqueue order. */
   readonly serial: number;
-  /** The same, unless the Job is favored. */
+  /** The tie-breaker of the start order. It equals `serial`, until `favor` lowers it. */
   seq: number;
 }
 
@@ -34,15 +34,15 @@ export interface Row extends QueuePosition {
 export interface WorkIndex {
   readonly leased: Set<Row>;
   readonly debounced: Set<Row>;
-  /** By debounce or unique key, in enqueue order. */
+  /** The Jobs with each debounce or unique key, in enqueue order. */
   readonly byKey: Map<string, Row[]>;
-  /** The queued ones. */
+  /** The queued Jobs, ordered by due time. */
   readonly byDueAt: Row[];
-  /** The queued ones of each group. */
+  /** Each group's queued Jobs, both in enqueue order and in start order. */
   readonly groups: Map<string, { readonly bySerial: Row[]; readonly byStart: Row[] }>;
-  /** The groups that were written since a claim has updated its turns. */
+  /** The groups whose Jobs have changed since `promoteTurns` last updated the round-robin. */
   readonly changedGroups: Set<string>;
-  /** Which turns those were, and when. */
+  /** The round-robin of groups that `promoteTurns` last updated from this index, and when. */
   promoted?: { readonly turns: ReadonlySet<string>; readonly at: Instant };
 }
 
@@ -54,14 +54,16 @@ const byDueAt: Order = (a, b) => a.dueAt - b.dueAt || a.serial - b.serial;
 export const byStart: Order = (a, b) =>
   b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
 
-/** The numbers below it are for favored Jobs. */
+/**
+ * The first number in enqueue order. Lower ones are kept for Jobs that `favor` moves to the front.
+ */
 const FIRST_SERIAL = 2 ** 40;
 
 export function jobTable(): JobTable {
   const jobs = new Map<string, JobRecord>();
   const rows = new Map<string, Row>();
   const indexes = new Map<string, WorkIndex>();
-  /** By parent, the keys of its children. */
+  /** The keys of each parent's children, by the parent's key. */
   const families = new Map<string, Set<string>>();
   let nextSerial = FIRST_SERIAL;
   const indexOf = ({ job: { work } }: Row): WorkIndex => {
@@ -115,13 +117,13 @@ export function jobTable(): JobTable {
 
 export const groupOf = ({ flow }: JobRecord): string => flow?.groupKey ?? NO_GROUP;
 
-/** Another Job of its handler with this one's key, which runs or was enqueued earlier. */
+/** The Job that `job` must wait for: one with the same handler and key that is running or older. */
 export function sameKeyAhead({ indexes }: JobTable, job: JobRecord): JobRecord | undefined {
   const rows = indexes.get(job.work)?.byKey.get(keyOf(job));
   return rows?.find((other, i) => other.job !== job && (i === 0 || isLeased(other.job)))?.job;
 }
 
-/** When the first of these handlers' Jobs that are not due yet will be, or `Infinity`. */
+/** The earliest future due time among the Jobs in these indexes, or `Infinity`. */
 export const nextDelayedAt = (indexes: readonly WorkIndex[], now: Instant): Instant =>
   Math.min(
     ...indexes.map(
@@ -185,7 +187,9 @@ function updateIndex(index: WorkIndex, row: Row, action: "add" | "delete"): void
   if (index.promoted !== undefined) index.changedGroups.add(groupKey);
 }
 
-/** A binary search: `isLeading` must hold for the rows up to some position, and for no others. */
+/**
+ * Counts by binary search the leading rows that satisfy `isLeading`. No later row may satisfy it.
+ */
 function countLeading(rows: readonly Row[], isLeading: (row: Row) => boolean): number {
   let [low, high] = [0, rows.length];
   while (low < high) {

@@ -21,7 +21,7 @@ const IS: Readonly<Record<Trouble, (row: LedgerRecord) => boolean>> = {
   missed: ({ outcome, reason }) => outcome !== "create" && /^(missed|deadline)$/.test(reason),
 };
 
-/** What can be asked of schedules and their runs. */
+/** The memory store's queries of schedules and their runs. */
 export function listMethods(tables: Tables) {
   const { schedules, ledger, jobs, evidence } = tables;
   const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;

@@ -288,7 +288,7 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
   for (const job of jobs.values()) {
-    // Only a Job that was written in the future proves a step.
+    // Only a Job whose last write is in the future shows that the clock was set back.
     const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;
     const next = isAhead && rewoundDelay(job, at, 0)?.next;
     if (!next) continue;

@@ -6,14 +6,14 @@ import type { JobTable } from "./job-table.ts";
 
 export interface Tables {
   readonly jobs: JobTable;
-  /** By Job, then by kind and name. */
+  /** Each Job's entries, such as steps and messages: by `keyText`, then by kind and name. */
   readonly data: Map<string, Map<string, JobDataEntry>>;
   readonly edges: Map<string, Edge & { finalStatus?: EdgeState["status"] }>;
-  /** The Jobs whose changes add notices. */
+  /** The `keyText` of each Job that gets a `Notice` when it is queued again or ends. */
   readonly watched: Set<string>;
   readonly notices: Set<Notice>;
   readonly schedules: Map<string, ScheduleRecord>;
   readonly ledger: Map<string, LedgerRecord>;
-  /** Evidence by schedule, each with its instant. */
+  /** The stored inputs of each schedule's decisions, with their times, by the schedule's uid. */
   readonly evidence: Map<string, readonly { readonly at: Instant; readonly text: string }[]>;
 }

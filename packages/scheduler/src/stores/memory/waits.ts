@@ -155,7 +155,7 @@ function firstTaken(
   return added.find((job) => namesOf(job).some((name) => used.size === used.add(name).size));
 }
 
-/** See `WaitStore.held`. */
+/** Whether retention must keep the Job, because its parent or a dependent may still run. */
 export function isHeld({ jobs, data }: Tables, key: JobKey): boolean {
   const holder = (id: string): JobRecord | undefined => {
     const found = jobs.get(keyText({ namespace: key.namespace, id }));
@@ -168,7 +168,10 @@ export function isHeld({ jobs, data }: Tables, key: JobKey): boolean {
   );
 }
 
-/** Stores an edge, with what the triggers of the SQL stores add for it. */
+/**
+ * Stores a dependency edge. Like the SQL stores' triggers, it also records the dependent on the Job
+ * that it waits for, and adds a `Notice` if that Job has already failed.
+ */
 export function addEdge(tables: Tables, edge: Edge): void {
   tables.edges.set(edgeKey(edge), edge);
   const at = tables.jobs.get(keyText(edge))?.createdAt;
@@ -178,7 +181,10 @@ export function addEdge(tables: Tables, edge: Edge): void {
   if (dependency.status === "failed") addNotice(tables, edge, "dependency");
 }
 
-/** Adds the notices of a write, as the triggers of the SQL stores do. */
+/**
+ * Adds a `Notice` (a request to check a Job) for each Job that a write affects: the parent, the Job
+ * itself if it is watched, and its dependents. The SQL stores do this in triggers.
+ */
 export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord | undefined): void {
   const { namespace, id } = before;
   const ends = !hasEnded(before) && hasEnded(next);
@@ -196,7 +202,9 @@ export function noticeWrite(tables: Tables, before: JobRecord, next: JobRecord |
   }
 }
 
-/** A notice in memory is known by its identity, and needs no token. */
+/**
+ * Adds a request to check a Job. Its token is empty, because `dismiss` compares object identity.
+ */
 function addNotice(
   { notices }: Tables,
   { namespace, id, afterId }: JobKey & Partial<Edge>,

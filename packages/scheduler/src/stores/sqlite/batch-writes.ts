@@ -6,10 +6,13 @@ import { jobStatements } from "../sql/job-statements.ts";
 import { writeRows } from "../sql/jobs.ts";
 import { ONE_ROW } from "./statement.ts";
 
-// The two writes that every Job makes. SQLite pays for each parameter, and for each index that has
-// a column of an update, so these name only the columns that they need.
+// Fast statements for the two writes that nearly every Job needs: its insert and its success.
+// SQLite's cost grows with each parameter, and with each index on an updated column, so they name
+// only the columns that they need.
 
-/** It skips no row, so `prepare` stores many rows with each call. */
+/**
+ * Inserts new Jobs. It has no conflict clause, so `prepare` can insert many rows with each call.
+ */
 const INSERT_NEW = `insert into mesh_jobs (
     namespace, id, work, spec, run, created_at, due_at, wake_at, version, status)
   select i."namespace", i."id", i."work", i."spec", i."run", i."createdAt", i."dueAt", i."wakeAt",
@@ -35,7 +38,7 @@ export const sqliteInsertNew =
   (jobs) =>
     jobs.every(isFresh) ? run(INSERT_NEW, [{ columns: JOB_INSERT, items: jobs }]) : undefined;
 
-/** Stores the results of a local worker. Returns the keys of those without a version conflict. */
+/** Returns a function that stores attempts' results, and returns the keys without a conflict. */
 export function resultWriter(
   database: SqlDatabase,
 ): (send: Run, writes: readonly JobWrite[]) => Promise<readonly Row[]> {

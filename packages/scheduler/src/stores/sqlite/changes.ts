@@ -1,5 +1,6 @@
-// SQLite has no notifications, but it tells cheaply whether another connection has committed. That
-// covers every writer, also one that exits right after its commit.
+// SQLite has no notifications, so this file polls `pragma data_version`, which tells cheaply
+// whether another connection has committed. That detects every writer, even one that exits right
+// after its commit.
 
 import { watch } from "node:fs";
 import { FOREVER } from "@mesh/views";
@@ -13,18 +14,20 @@ import { SQLITE_DIALECT } from "./dialect.ts";
 
 const POLL_MS = { afterWrite: 10, awake: 50, asleep: 1_000 };
 /**
- * After how many polls without a change the log is watched, and polls become rare. A commit that
- * was written before the watch began can become visible between the two.
+ * After `watch` polls without a change, a file watcher on the write-ahead log starts. After `sleep`
+ * such polls, polling slows down. The gap lets a poll find a commit that was written just before
+ * the watcher started.
  */
 const QUIET_POLLS = { watch: 2, sleep: 10 };
 
-/** Of the timed pauses that end last. A worker learns of any other from its next claim. */
+/** How many timed pauses are watched, the latest to end first. A claim finds any others. */
 const WATCHED_PAUSES = 100;
 
 /**
- * What the topic `changes` is about: leased Jobs that an event has changed, definitions and live
- * workers. A worker follows that topic with a heartbeat, so announcing every commit would make two
- * workers wake each other forever. The other topics cause no write unless something is due.
+ * Reads a digest of what the topic `changes` covers: leased Jobs that an event has changed,
+ * definitions and live workers. That topic is notified only when the digest changes, because a
+ * worker responds with a heartbeat, and two workers would otherwise wake each other forever. The
+ * statement also lists the timed pauses.
  */
 export const CHANGES_DIGEST = `select json_array(
     (select group_concat(rowid || ':' || version) from mesh_jobs
@@ -36,7 +39,9 @@ export const CHANGES_DIGEST = `select json_array(
     where until_at < ${FOREVER} order by until_at desc limit ${WATCHED_PAUSES})) as pauses`;
 
 interface Source {
-  /** Changes with each commit of another connection. Undefined while the file is not open. */
+  /**
+   * A number that changes with each commit of another connection. Undefined if the file is closed.
+   */
   dataVersion(): number | undefined;
   /** The path of the write-ahead log. */
   logPath(): string;
@@ -82,15 +87,18 @@ export function watchChanges(source: Source, notify: NewsListener): () => void {
 
 interface Polling {
   poll(): Promise<"changed" | "same" | "unknown">;
-  /** Reports writes to the log, if that is possible. Returns the function that stops it. */
+  /**
+   * Calls `onWrite` for writes to the write-ahead log. Returns the function that stops watching, or
+   * undefined if the log cannot be watched.
+   */
   watch(onWrite: () => void): (() => void) | undefined;
   /** Starts a timer. Returns the function that clears it. */
   after(ms: number, run: () => void): () => void;
 }
 
 /**
- * Polls often while the log is being written, and rarely while a watcher says that it is not. A
- * watcher that misses a commit, as on some mounts, is not used again.
+ * Polls often while the write-ahead log is being written, and rarely while a file watcher reports
+ * no writes. If the watcher misses a commit, as on some mounts, polling stays frequent.
  */
 export function pollNearWrites({ poll, watch, after }: Polling): () => void {
   let quietPolls = 0;
@@ -100,7 +108,8 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
   let clearTimer: (() => void) | undefined;
   const isAsleep = (): boolean =>
     canWatch && unwatch !== undefined && quietPolls >= QUIET_POLLS.sleep;
-  // A busy log would report every page, so it is not watched.
+  // Returns to frequent polls. The watcher stops, because on a busy log it would fire for every
+  // page.
   const wake = (): void => {
     quietPolls = 0;
     unwatch?.();
@@ -113,7 +122,7 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
       const result = await poll();
       if (isStopped) return;
       if (result === "same") quietPolls += 1;
-      // The watcher stays for now, because its report may only be late.
+      // The watcher has missed a commit. It is left running, because its event may only be late.
       else if (result === "changed" && isAsleep()) canWatch = false;
       else wake();
       if (canWatch && quietPolls === QUIET_POLLS.watch) unwatch = watch(onWrite);
@@ -134,7 +143,10 @@ export function pollNearWrites({ poll, watch, after }: Polling): () => void {
   };
 }
 
-/** Only Node.js on Linux is known to watch without opening the file, which would release locks. */
+/**
+ * Whether `fs.watch` is safe. Only Node.js on Linux is known to watch a file without opening it;
+ * closing such a descriptor would release SQLite's POSIX locks.
+ */
 const mayWatch = (): boolean =>
   process.platform === "linux" && !("Bun" in globalThis || "Deno" in globalThis);
 

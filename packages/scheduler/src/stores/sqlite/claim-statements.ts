@@ -2,16 +2,18 @@ import { FOREVER } from "@mesh/views";
 import { LEASE, sameKeyAheadOf, TAKEN, WAITING } from "../sql/claim-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
 
-// The statements of a `QueueTransaction`. Every queue is a list of handlers: `members` is all of
-// them and `works` some, as JSON. With an order and a limit, SQLite leaves the index range of each
-// handler once it has enough rows.
+// The statements of a `QueueTransaction`. Two parameters are JSON lists of handlers: `members` has
+// all handlers of the queue, and `works` those that the claim is for. With an order and a limit,
+// SQLite stops reading each handler's index range once it has enough rows.
 //
-// A group with due Jobs has one row in `mesh_turns`: ready (0, in the order of the rowid), or
-// blocked until a time or for ever. Triggers make it ready when it may have become able to start.
+// `mesh_turns` is the round-robin of groups, with one row (a "turn") for each group with due Jobs.
+// `ready_at` is 0 for a ready group, and those are served in rowid order. Otherwise it is the time
+// until which the group is blocked. Triggers make a group ready when it may be able to start a Job.
 //
-// In a shared queue, `only_for` lists the handlers that have a Job in the group, once a worker has
-// passed it that had none. Until then it is empty, and the triggers empty it again. In a queue that
-// is not shared it is null, which keeps the row out of `mesh_turns_by_handlers`.
+// In a shared queue, a worker that finds no Job of its own in a group "marks" the turn: it sets
+// `only_for` to the handlers that do have a Job there, so that later claims skip the group. An
+// empty list means unmarked, and the triggers empty it again. In a queue that is not shared it is
+// null, which keeps the row out of the index `mesh_turns_by_handlers`.
 
 const WORKS = '(select value from json_each(i."works"))';
 const MEMBERS = '(select value from json_each(i."members"))';
@@ -20,7 +22,9 @@ const IS_UNRESERVED = 'coalesce(reserved_until <= i."expiredBy", true)';
 const IS_FIRST_OF_KEY = `(debounce_key is null or (${sameKeyAheadOf(SQLITE_DIALECT)}) is null)`;
 const IS_STARTABLE = `due_at <= i."now" and ${IS_UNRESERVED} and ${IS_FIRST_OF_KEY}`;
 
-/** The Jobs `c` that a group offers to these handlers. */
+/**
+ * Builds the `from` and `where` clauses for a group's waiting Jobs (alias `c`) of these handlers.
+ */
 type Offered = (works: string, groupKey: string) => string;
 
 const sorted: Offered = (works, groupKey) => `from mesh_jobs c indexed by mesh_jobs_sorted
@@ -38,8 +42,8 @@ const READY_TURNS = `from mesh_turns t indexed by mesh_turns_by_handlers
   where work = i."queue" and ready_at = 0 and only_for is not null`;
 
 /**
- * The empty list, which sorts last, and those that have one of `works`. It costs one seek for each
- * distinct list.
+ * The values of `only_for` in the turns that this worker may serve: the empty list, which sorts
+ * last, and each list that has one of `works`. It costs one index seek for each distinct list.
  */
 const OWN_LISTS = `(with recursive lists(list) as (
     select '[]'
@@ -57,14 +61,20 @@ export function pickStatements() {
   const candidate = `work, group_key as "groupKey", priority, due_at as "dueAt", rowid as seq,
     octet_length(spec) + coalesce(octet_length(history), 0) as bytes`;
   const ofGroups = (offered: Offered) => ({
-    /** For a worker that lacks some handlers. It returns turns for others only if unmarked. */
+    /**
+     * The next groups for a worker that lacks some of the queue's handlers. A group that only other
+     * workers can serve is returned too, as `isForOthers`, until `markTurns` has marked it.
+     */
     ownTurns: `select group_key as "groupKey", ${isForOthers(offered)} as "isForOthers"
       from mesh_turns t where rowid in (select rowid ${READY_TURNS} and only_for in ${OWN_LISTS}
           and (only_for = '[]' or not ${isForOthers(offered)})
         order by rowid limit i."limit")
       order by rowid`,
 
-    /** A reserved Job counts, because no trigger fires when its reservation expires. */
+    /**
+     * Records in `only_for` which handlers have a Job in each of these groups. A reserved Job
+     * counts, because no trigger fires when its reservation expires.
+     */
     markTurns: `update mesh_turns as t set only_for = (select json_group_array(value) from (
         select value from json_each(i."members") member
         where exists (select 1 ${offered("(member.value)", "t.group_key")} and ${IS_FIRST_OF_KEY})
@@ -89,7 +99,9 @@ export function pickStatements() {
   };
 }
 
-/** $1 is the rowids as JSON, and the rest as in `LEASE`. */
+/**
+ * Applies a lease or a reservation to Jobs. $1 is their rowids as JSON; the rest is as in `LEASE`.
+ */
 const hold = (changes: string): string => `update mesh_jobs set version = version + 1, ${changes}
   where rowid in (select value from json_each($1))
   returning ${TAKEN}, rowid as "seq"`;
@@ -104,7 +116,10 @@ const nextWork = (work: string): string => `(
   order by work, group_key limit 1)`;
 
 export const CLAIM = {
-  /** A shared queue has a record too, and Jobs may have named it before it was declared. */
+  /**
+   * The handlers of the shared queue $1. The queue's own record counts as a handler only if Jobs
+   * wait under its name, as those enqueued before the queue was declared can.
+   */
   members: `select work from mesh_handlers h
     where queue = $1
       and (not is_queue_only
@@ -136,7 +151,11 @@ export const CLAIM = {
 
   reserve: hold("reserved_until = $4, was_abandoned = was_abandoned or reserved_until is not null"),
 
-  /** The first Job is free when its reservation ends. The first unreserved one may be earlier. */
+  /**
+   * When a Job or a blocked group of the queue is next claimable, and whether any group waits. A
+   * reserved first Job is free only when its reservation ends, so the first unreserved Job is read
+   * as well.
+   */
   outlook: `select min(at) as at,
       exists (select 1 from mesh_turns where work = i."queue") as has_turns
     from (select (select ${FREE_AT} ${inLane("fifo")} order by due_at, rowid limit 1) as at

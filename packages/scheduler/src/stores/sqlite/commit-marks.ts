@@ -1,5 +1,5 @@
-// SQLite does not say how a transaction has ended. A row in a temporary table of the caller's
-// connection does: it is still there only after a commit.
+// SQLite does not say whether a transaction has committed or rolled back. So `track` inserts a row
+// (a "mark") into a temporary table on the caller's connection: only a commit keeps that row.
 
 import { randomUUID } from "node:crypto";
 import type { TransactionStatus, TransactionTracker } from "../store.ts";

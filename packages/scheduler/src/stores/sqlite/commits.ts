@@ -1,6 +1,7 @@
-// SQLite lets one connection write at a time, and keeps no queue of those that wait. Its own wait
-// blocks the event loop, so the store polls for the write lock instead. A process that polls says
-// so, and one that writes without a pause then lets it in. Reads need no lock, and do not wait.
+// SQLite lets one connection write at a time, and keeps no queue of waiting writers. Its busy
+// timeout blocks the event loop, so the store polls for the write lock instead. A process that is
+// polling announces that, and a process that writes continuously then pauses to let it in. Reads
+// need no lock, and do not wait.
 
 import { performance } from "node:perf_hooks";
 import { StoreError } from "../../model/errors.ts";
@@ -10,7 +11,10 @@ import type { Connection } from "./connection.ts";
 import { explained, isBusy } from "./errors.ts";
 import { quietPeriods } from "./quiet-periods.ts";
 
-/** When a call gives up. A transaction of this process may be waiting for that very call. */
+/**
+ * How long a call waits for the write lock, by who holds it. The wait for this process is short,
+ * because the transaction that holds the lock may itself be awaiting the call.
+ */
 const TIMEOUT_MS = { thisProcess: 5_000, otherProcess: 30_000 };
 /** The delay between tries grows with the wait. */
 const RETRY_MS = { min: 1, max: 5 };
@@ -20,7 +24,7 @@ const GIVE_WAY_MS = 3;
 
 /** A file whose write lock other connections may hold. */
 export interface Contended {
-  /** Throws a busy error while no statement may run. */
+  /** Returns the connection. Throws a busy error while it is unsafe to run statements. */
   connection(): Connection;
   /** Whether a connection of this process holds the write lock. Only Linux can tell. */
   isLockedHere(): boolean;
@@ -35,7 +39,7 @@ interface Item<Work> {
   readonly since: number;
   readonly resolve: (result: never) => void;
   readonly reject: (error: unknown) => void;
-  /** Its transaction has failed, so it gets one of its own. */
+  /** The shared transaction with this write has failed, so it is retried in one of its own. */
   readonly isRetry?: boolean;
 }
 
@@ -43,18 +47,21 @@ type Write = Item<(run: Run) => Promise<unknown>>;
 type Read = Item<(connection: Connection) => readonly Row[]>;
 
 export interface Commits {
-  /** Resolves once what `work` has written is on disk. `work` may be called more than once. */
+  /**
+   * Queues `work` for the next shared commit, and resolves once its writes are on disk. `work` may
+   * be called more than once.
+   */
   add<T>(work: (run: Run) => Promise<T>): Promise<T>;
   /** Runs a statement that writes nothing. It sees every commit that has resolved. */
   readonly read: Run;
-  /** Whether `run` was passed to the `work` of `add`. */
+  /** Whether `run` is the one that `add` passes to its `work`, rather than a caller's own. */
   isOwn(run: Run): boolean;
   isIdle(): boolean;
   /** Resolves when everything added so far has been committed or has failed. */
   settled(): Promise<unknown>;
 }
 
-/** One transaction, and one wait for the disk, for all writes requested since the last one. */
+/** Group commit: all writes requested since the last commit share one transaction and one fsync. */
 export function groupCommits(file: Contended): Commits {
   let writes: Write[] = [];
   let reads: Read[] = [];
@@ -70,7 +77,10 @@ export function groupCommits(file: Contended): Commits {
     quiet.recordWait(began, performance.now());
   };
 
-  /** Returns the items that are left, and since when they have found the file busy. */
+  /**
+   * Sends a batch. Returns the items to try again and, if the file was busy, when the oldest of
+   * them was queued. Items that have failed or timed out are rejected.
+   */
   const attempt = async <T extends Item<unknown>>(
     items: readonly T[],
     send: (connection: Connection) => readonly T[] | Promise<readonly T[]>,
@@ -86,7 +96,7 @@ export function groupCommits(file: Contended): Commits {
   const mustGiveWay = (): boolean => {
     if (performance.now() - turnBeganAt < TURN_MS) return false;
     turnBeganAt = performance.now();
-    // Shorter than a turn, which leaves out this process's own announcements.
+    // Looks back less than `TURN_MS`, so that this process does not see its own last announcement.
     return file.hasWaiter(TURN_MS - 2);
   };
   const runAll = async (): Promise<void> => {
@@ -107,7 +117,7 @@ export function groupCommits(file: Contended): Commits {
         turnBeganAt = performance.now();
       }
       const since = written.since ?? read.since;
-      // Callers must not resume in the middle of the next transaction.
+      // Yield first, so that resolved callers do not resume in the middle of the next transaction.
       if (since !== undefined) await waitForTurn(retryMs(since));
       else await (isQuiet ? sleep(RETRY_MS.max) : nextTurn());
     }
@@ -132,7 +142,7 @@ export function groupCommits(file: Contended): Commits {
   };
 }
 
-/** Calls `work` until it does not find the file busy, or `isOver` says to give up. */
+/** Retries `work` while it fails with a busy error, until `isOver` says to give up. */
 export async function untilFree<T>(work: () => T, isOver: (since: number) => boolean): Promise<T> {
   for (const since = performance.now(); ; await sleep(retryMs(since))) {
     try {
@@ -153,7 +163,10 @@ export function hasTimedOut(file: Contended, since: number): boolean {
 const retryMs = (since: number): number =>
   Math.min(RETRY_MS.min + Math.floor((performance.now() - since) / 100), RETRY_MS.max);
 
-/** If something in the transaction fails, all is rolled back. Returns the items to try again. */
+/**
+ * Runs the writes in one transaction. If one fails, all are rolled back and returned, to be retried
+ * one by one.
+ */
 async function commit(
   connection: Connection,
   items: readonly Write[],
@@ -179,7 +192,9 @@ async function commit(
   return [];
 }
 
-/** Reads from one snapshot, because a statement over a batch runs once for each row. */
+/**
+ * Runs reads in one transaction: a batch statement runs once per row, and needs a single snapshot.
+ */
 function readAll(connection: Connection, items: readonly Read[]): readonly Read[] {
   connection.all("begin", []);
   for (const { work, resolve, reject } of items) {

@@ -5,7 +5,7 @@ import { query, type SqliteDatabase } from "./statement.ts";
 const ADD_COLUMN = /^alter table (\w+) add column (\w+)/;
 const CREATE = /^create (?:table|view|trigger|index|unique index) /;
 
-/** The statements that are still to run, from the first migration that is not applied. */
+/** The statements to run, from the first unapplied migration on, rewritten to skip what exists. */
 export function pendingStatements(
   database: SqliteDatabase,
   migrations: readonly CompatibleMigration[],
@@ -19,7 +19,9 @@ export function pendingStatements(
     .map((statement) => statement.replace(CREATE, "$&if not exists "));
 }
 
-/** The statements that create the triggers that exist after these migrations, by name. */
+/**
+ * The `create trigger` statement of each trigger that exists after these migrations, by its name.
+ */
 export function triggersOf(migrations: readonly Migration[]): ReadonlyMap<string, string> {
   const triggers = new Map<string, string>();
   for (const statement of migrations.flatMap(({ statements }) => statements)) {
@@ -33,7 +35,10 @@ export function triggersOf(migrations: readonly Migration[]): ReadonlyMap<string
 export const hasTable = (database: SqliteDatabase, name: string): boolean =>
   query(database, `select 1 from pragma_table_info('${name}')`).length > 0;
 
-/** The columns count too: a test helper that drops the tables that it knows leaves the marker. */
+/**
+ * Whether the migration's marker table and added columns all exist. The marker alone is not enough:
+ * an application's test cleanup may drop the older tables and leave the marker.
+ */
 const isApplied = (database: SqliteDatabase, migration: CompatibleMigration): boolean =>
   hasTable(database, migration.marker) &&
   migration.statements

@@ -14,9 +14,10 @@ import {
 } from "./inodes.ts";
 import { execEach, prepare, query, type Send, type SqliteDatabase } from "./statement.ts";
 
-// A connection that believes it is the last one deletes the write-ahead log when it closes. It is
-// mistaken if it runs on a second copy of SQLite in this process, or if this process has lost its
-// POSIX locks. SQLite then keeps committing to the deleted log without an error.
+// This file detects a deleted write-ahead log. A connection that believes it is the last one
+// deletes the log when it closes. It can be wrong if it runs on a second copy of SQLite in this
+// process, or if this process has lost its POSIX locks. The other connections then keep committing
+// to the deleted log without an error.
 
 /** A connection in WAL mode that knows which files it has opened. */
 export interface Connection {
@@ -24,7 +25,7 @@ export interface Connection {
   all(text: string, values: readonly unknown[]): readonly Row[];
   /** Whether the path still leads to the database that was opened. */
   hasDatabase(): boolean;
-  /** The same for the log and its index. */
+  /** Whether the paths of the write-ahead log and its index still lead to the opened files. */
   hasLog(): boolean;
   /** Whether the lock that keeps other processes from deleting the log has been released. */
   hasLostLock(): boolean;
@@ -34,18 +35,21 @@ export interface Connection {
   isLogShared(): boolean;
   /** Empties a log that has grown too large, unless another connection is using it. */
   limitLog(): void;
-  /** Changes with each commit of another connection. */
+  /** A number that changes with each commit of another connection. */
   dataVersion(): number;
   /** Whether a connection of this process holds the write lock. Only Linux can tell. */
   isLockedHere(): boolean;
-  /** What a second copy of SQLite in this process is doing with the file. */
+  /**
+   * Whether another copy of the SQLite library in this process has the file open, or is writing.
+   */
   secondCopy(): "absent" | "open" | "writing";
   close(): void;
 }
 
 /**
- * SQLite copies the log into the database at this length, which is about 12 MB. Commits keep
- * changing the same index pages, so three times its default copies far fewer of them.
+ * The length of the write-ahead log, about 12 MB, at which SQLite checkpoints it. It is three times
+ * SQLite's default: commits keep changing the same index pages, so rarer checkpoints copy far fewer
+ * pages.
  */
 const CHECKPOINT_PAGES = 3_000;
 /** A log beyond this size has missed its checkpoints. */
@@ -66,12 +70,13 @@ export function connect(Driver: SqliteDriver, path: string): Connection {
       `pragma wal_autocheckpoint = ${CHECKPOINT_PAGES}`,
       "pragma schema_version",
     ]);
-    // It is empty for a database in memory.
+    // The file name is empty for an in-memory database.
     const file = String(query(database, "pragma database_list")[0]?.file);
     if (file !== "") {
       reader = openReadOnly(Driver, file);
       execEach(reader, ["pragma busy_timeout = 0", "pragma schema_version"]);
-      // Connections of one copy share the log's index, even a deleted one.
+      // If the log's index is missing, it was deleted while another connection of this process has
+      // it open. SQLite has then given that deleted index to the new connection too.
       if (inodeAt(`${file}-wal`) && !inodeAt(`${file}-shm`)) throw logStillInUse(file);
     }
     return connectionOver(database, reader, file);
@@ -90,7 +95,10 @@ export function logStillInUse(file: string): StoreError {
   );
 }
 
-/** `reader` is never queried. Closing it last keeps the log: a read-only one cannot delete it. */
+/**
+ * Wraps an open database as a `Connection`. `reader` is a read-only connection that is never
+ * queried. It cannot delete the write-ahead log, so closing it last preserves the log.
+ */
 function connectionOver(
   database: SqliteDatabase,
   reader: SqliteDatabase | undefined,
@@ -123,7 +131,7 @@ function connectionOver(
   };
   const saveLog = (): boolean => {
     const current = at("-wal");
-    // Pages of the old log would corrupt what somebody has written to a new one.
+    // If a new log has been written, copying pages from the deleted one would corrupt the database.
     const isSuperseded = current !== undefined && current.size > 0 && !isSameInode(current, log);
     if (!isOpen || isSuperseded || !hasDatabase()) return false;
     const [result] = query(database, "pragma wal_checkpoint(passive)");
@@ -142,8 +150,8 @@ function connectionOver(
       return [log, index].flatMap(descriptorsOf).some((one) => inodeOf(one)?.nlink === 0n);
     },
     limitLog() {
-      // SQLite starts the log anew only if nobody has written during a checkpoint. Its own ones do
-      // not hold the write lock, so beside a busy process the log would grow without end.
+      // SQLite resets the log only if nobody has written during a checkpoint. Automatic checkpoints
+      // do not hold the write lock, so next to a busy process the log would grow without limit.
       if (logBytes > MAX_LOG_BYTES) query(database, "pragma wal_checkpoint(truncate)");
     },
     dataVersion: () => Number(all("pragma data_version", [])[0]?.data_version),
@@ -162,8 +170,9 @@ function connectionOver(
 }
 
 /**
- * Each copy of SQLite opens the log's index once. A second copy also rebuilds it, so descriptors
- * are searched only when the index has a new timestamp.
+ * Returns a function that lists this process's descriptors of the log's index (`-shm`): one for
+ * each copy of SQLite. A second copy rebuilds the index when it opens it, so the costly search is
+ * repeated only when the index has a new timestamp.
  */
 function descriptorFinder(currentIndex: () => Inode | undefined): () => readonly number[] {
   let descriptors: readonly number[] = [];

@@ -35,20 +35,28 @@ import {
   underlying,
 } from "./transaction.ts";
 
-/** When to poll for what a caller's transaction has written: nothing says when it commits. */
+/**
+ * The delays at which workers are woken after a write in a caller's transaction. There are several,
+ * because SQLite does not report when that transaction commits.
+ */
 const POLLS_MS = [0, 5, 20, 100, 500];
-/** A process that opens the file may hold its lock exclusively for a moment. */
+/**
+ * How long to wait for the shared lock, which a starting process can hold exclusively for a moment.
+ */
 const SHARED_LOCK_WAIT_MS = 1_000;
 
 /** The real path of a file. `node:sqlite` also accepts a URI, which is left as it is. */
 export const pathOf = (file: string): string =>
   file === IN_MEMORY || file.startsWith("file:") ? file : realPath(file);
 
-/** The driver is synchronous, so what runs on a caller's connection need not wait. */
+/**
+ * A SQLite database. Its driver is synchronous, so it can use a caller's connection without
+ * `await`.
+ */
 export interface FileDatabase extends SqlDatabase {
   readonly bindCall: NonNullable<Store["bindCall"]>;
   sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
-  /** Polls for what a caller's transaction has written. */
+  /** Notifies several times over the next half second, for a caller's commit at an unknown time. */
   notifyLater(topic: Topic, works?: readonly string[]): void;
 }
 
@@ -111,7 +119,8 @@ export function sqliteDatabase(
     },
     async bindCall(transaction, call) {
       const found = underlying(transaction);
-      // A synchronous callback would be over after an await. Knex has none.
+      // Await only if necessary, because a synchronous transaction callback ends at the first
+      // await. Only Knex gives a promise, and its callbacks are asynchronous.
       const own = checked(unbound(found instanceof Promise ? await found : found));
       prepareWithin(own);
       return bindCall(own, call);
@@ -124,7 +133,7 @@ export function sqliteDatabase(
   };
 }
 
-/** One store's share of a file, which other stores of the process may have open too. */
+/** One store's handle on a database file, which other stores of the process may have open too. */
 function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMode) {
   const topics = emitter<Parameters<NewsListener>>();
   const warnings = emitter<[StoreWarning]>();
@@ -148,7 +157,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     openFiles().get(path)?.closeIfDeleted();
     const shared = openFiles().get(path);
     if (shared === undefined) return openFile(driver, path, mode, user);
-    // Sharing is never silent: a store whose warnings nobody receives is refused.
+    // Sharing an open file needs a warning, so a store without a warning listener is refused.
     const isRefused = !user.canWarn() || (mode.lock === "exclusive" && shared.lock === "shared");
     if (isRefused) throw usedByThisProcess(path);
     return join(shared, driver, path, user);
@@ -157,7 +166,9 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
   return {
     current: () => file,
     opened,
-    /** Gives a checked connection the tables, and its transaction the write lock. */
+    /**
+     * Takes the write lock in a caller's transaction, and prepares the tables if the store has not.
+     */
     prepareWithin: (own: SqliteDatabase): void =>
       explainingBusy(() => {
         if (file !== undefined && file === migrated) {
@@ -166,12 +177,13 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
         }
         atomically(own, () => {
           lockForWrite(own, mode.mayMigrate);
-          // The store is not open yet, so this finds a process that has the file exclusively.
+          // The store holds no lock yet, so take one briefly: it throws if another process has the
+          // file exclusively.
           if (chosen && path && !openFiles().has(path)) takeLock(chosen, path, mode.lock).close();
           (mode.mayMigrate ? makeTables : checkMigrated)(own, name);
         });
       }),
-    /** Returns a caller's connection if it is safe to write with. */
+    /** Returns a caller's connection, or throws if it is not safe to write to the store with it. */
     checked(own: SqliteDatabase): SqliteDatabase {
       path ??= pathOf(name);
       chosen ??= knownDriver(path) ?? defaultDriverSync();
@@ -212,7 +224,10 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
       await closing?.commits.settled();
       closing?.leave(user);
     },
-    /** Other processes are watched only while somebody listens. */
+    /**
+     * Subscribes to notifications. Other processes' commits are polled only while a listener
+     * exists.
+     */
     onNews(listener: NewsListener): () => void {
       const end = topics.listen(listener);
       if (name === IN_MEMORY || mode.lock === "exclusive") return end;
@@ -230,7 +245,10 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
   };
 }
 
-/** Shares a file that is already open, as after a hot reload. Claimed Jobs stay claimed. */
+/**
+ * Adds a store to a file that this process already has open, as after a hot reload. Jobs that the
+ * earlier store has claimed stay claimed.
+ */
 function join(file: OpenFile, driver: SqliteDriver, path: string, user: FileUser): OpenFile {
   if (!withScratch(driver, (scratch) => isSameCopy(file.driver, scratch))) {
     const reason = `this process already uses ${path} with another copy of SQLite`;

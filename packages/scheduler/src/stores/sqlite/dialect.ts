@@ -6,7 +6,9 @@ const BY_STATUS = "mesh_jobs indexed by mesh_jobs_by_status";
 const first = (condition: string): string =>
   `(select rowid from ${BY_STATUS} where ${condition} order by status, work, namespace limit 1)`;
 
-/** Each combination of status, handler and namespace, found by seeking from one to the next. */
+/**
+ * Each stored combination ("kind") of status, handler and namespace, with one index seek for each.
+ */
 const KINDS = `(with recursive k as (
     select status, work, namespace from mesh_jobs where rowid = ${first("true")}
     union all
@@ -17,7 +19,10 @@ const KINDS = `(with recursive k as (
       ${first("status > k.status")}))
   select * from k) kind`;
 
-/** Triggers maintain `mesh_job_counts`. Few unfinished Jobs run, so an index counts those. */
+/**
+ * Job counts by status. Triggers maintain `mesh_job_counts`, which counts pending and running Jobs
+ * together. Few Jobs are running, so those are counted from an index and subtracted.
+ */
 const COUNTS = `(with stored as materialized (
     select *, (select count(*) from ${BY_STATUS}
       where c.unfinished > 0 and status = 'running' and work = c.work and namespace = c.namespace
@@ -40,13 +45,14 @@ const LISTING: Listing = {
       return `mesh_jobs j indexed by mesh_jobs_newest ${conditions}`;
     const byKind = `${KINDS}
       cross join mesh_jobs j indexed by mesh_jobs_by_status using (status, work, namespace)`;
-    // The conditions of a search already bound it.
+    // A text search needs no bound on the creation time here, because its conditions have one.
     if (hint !== undefined) return `${byKind} ${conditions}`;
-    // Ordered by an indexed column alone, SQLite leaves each kind once it has enough rows.
+    // Finds the creation time at which the page ends. With an order by that indexed column alone,
+    // SQLite stops reading each index range once it has enough rows.
     const last = `(select created_at from ${byKind} ${conditions}
       order by created_at ${order} limit 1 offset ${count} - 1)`;
     const bound = order === "asc" ? `<= coalesce(${last}, 9e18)` : `>= coalesce(${last}, -9e18)`;
-    // Of two bounds on one side, SQLite seeks by the first.
+    // This bound comes first: given two bounds in one direction, SQLite seeks by the first.
     return `${byKind} where created_at ${bound} and ${conditions.slice("where ".length)}`;
   },
 };
@@ -61,7 +67,9 @@ const CENSUS: CensusSql = {
     where status = 'pending' and work = i."work"
     limit $3`,
 
-  // The offset within each stride varies, because Jobs are often enqueued in a cycle.
+  // Samples $1 blocks of ten rows, spread evenly over the rowids. Each block's offset within its
+  // stride varies, because Jobs are often enqueued in a repeating pattern that would bias a fixed
+  // one.
   sample: (columns) => `with recursive block(n, start, stride) as (
       select 0, first, max(10, (last - first) / cast($1 as int) + 1)
       from (select (select min(rowid) from mesh_jobs) as first,
@@ -74,7 +82,10 @@ const CENSUS: CensusSql = {
     where status = 'pending'`,
 };
 
-/** One transaction writes at a time, and a statement runs once for each row of a batch. */
+/**
+ * SQLite's fragments for the shared SQL. Lock clauses are empty, because one transaction writes at
+ * a time. A statement over a batch runs once for each row.
+ */
 export const SQLITE_DIALECT: SqlDialect = {
   table: (name) => `mesh_${name}`,
   isPostgres: false,

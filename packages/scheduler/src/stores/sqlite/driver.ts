@@ -10,7 +10,7 @@ import { query, type SqliteDatabase } from "./statement.ts";
 export type SqliteDriver = new (file: string) => SqliteDatabase;
 
 const BUILTIN = "Bun" in globalThis ? "bun:sqlite" : "node:sqlite";
-/** The built-in driver comes first: a package may have been built for another Node.js. */
+/** The drivers to try. The built-in one comes first: a package may be built for another Node.js. */
 const DRIVERS = [BUILTIN, "@photostructure/sqlite", "better-sqlite3"];
 
 /**
@@ -31,7 +31,9 @@ export async function defaultDriver(): Promise<SqliteDriver> {
   throw noDriver(errors);
 }
 
-/** The same without waiting, for a caller that has a connection and so has loaded a driver. */
+/**
+ * The synchronous `defaultDriver`, for a caller that has a connection and so has loaded a driver.
+ */
 export function defaultDriverSync(): SqliteDriver {
   const errors: unknown[] = [];
   const driver = firstDriver(alreadyLoaded, errors) ?? firstDriver(loadSync, errors);
@@ -65,7 +67,7 @@ function noDriver(errors: readonly unknown[]): StoreError {
   );
 }
 
-/** Returns the driver once it has run a query: some load their native code only then. */
+/** Checks the driver with a test query and returns it. Some load their native code only then. */
 export function checkedDriver(Driver: SqliteDriver): SqliteDriver {
   try {
     withScratch(Driver, (scratch) => query(scratch, "select 1"));
@@ -88,8 +90,9 @@ export function withScratch<T>(Driver: SqliteDriver, work: (scratch: SqliteDatab
 }
 
 /**
- * Whether a connection runs on the driver's copy of SQLite. Classes do not tell: they are wrapped
- * and reloaded. The soft heap limit is global to a copy, so only that copy sees it change.
+ * Whether a connection uses the same copy of the SQLite library as the driver. Comparing classes is
+ * unreliable, because they get wrapped and reloaded. The soft heap limit is global to one copy, so
+ * this changes it through the driver and checks whether the connection sees the change.
  */
 export function isSameCopy(Driver: SqliteDriver, connection: SqliteDatabase): boolean {
   const limitOf = (database: SqliteDatabase) =>
@@ -108,7 +111,7 @@ export function isSameCopy(Driver: SqliteDriver, connection: SqliteDatabase): bo
 
 export function openReadOnly(driver: SqliteDriver, file: string): SqliteDatabase {
   const Driver = driver as new (file: string, options: object) => SqliteDatabase;
-  // `better-sqlite3` and `bun:sqlite`, each known by a method, spell the option differently.
+  // `better-sqlite3` (which has `table`) and `bun:sqlite` (`fileControl`) spell it `readonly`.
   const isLowerCase = "table" in Driver.prototype || "fileControl" in Driver.prototype;
   return new Driver(file, isLowerCase ? { readonly: true } : { readOnly: true });
 }

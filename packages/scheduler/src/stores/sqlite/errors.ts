@@ -16,7 +16,9 @@ const FILE_ERRORS: readonly (readonly [
   [26, "NOTADB", "damaged", "choose another file: this one is not a database"],
 ];
 
-/** A driver reports an error's number, its name, or only a message. */
+/**
+ * Finds the error's row in `FILE_ERRORS`. A driver may report a number, a name or only a message.
+ */
 function fileErrorOf(error: unknown): (typeof FILE_ERRORS)[number] | undefined {
   const { code, errcode, message } = error as Partial<Record<string, unknown>>;
   const isNamed = (name: string) => String(code).startsWith(`SQLITE_${name}`);
@@ -33,7 +35,7 @@ export function isBusy(error: unknown): boolean {
   return fileErrorOf(Object(cause))?.[1] === "BUSY";
 }
 
-/** Calls `work`, which uses a caller's connection, and explains why that found the file busy. */
+/** Calls `work`, which uses a caller's connection, and turns a busy error into one with advice. */
 export function explainingBusy<T>(work: () => T): T {
   try {
     return work();

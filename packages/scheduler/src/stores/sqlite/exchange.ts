@@ -22,10 +22,12 @@ import { readUsage } from "../usage.ts";
 import { resultWriter } from "./batch-writes.ts";
 import { CLAIM, pickStatements } from "./claim-statements.ts";
 
-/** A search for turns stops when it has marked this many for other workers. */
+/**
+ * A search for the next groups stops after marking this many as only for other workers' handlers.
+ */
 const MAX_MARKED = 250;
 
-/** Stores the results and claims in one transaction. The database is in this process. */
+/** Returns SQLite's exchange, which stores results and claims Jobs in one transaction. */
 export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, unknown>): Exchange {
   const writeResults = resultWriter(database);
   const transactionOf = queueTransactions(database, lastLimits);
@@ -41,12 +43,12 @@ export function sqliteExchange(database: SqlDatabase, lastLimits: Map<string, un
 }
 
 interface DueGroup extends Scope {
-  /** Null unless it is shared. */
+  /** The shared queue that the group's handler is in, or null. */
   readonly queue: string | null;
   readonly lacksTurn: number;
 }
 
-/** Gives a turn to each group that could start a Job but has none, and writes nothing else. */
+/** Repairs the round-robin: adds back each group that could start a Job but is missing from it. */
 export function sqliteGroupWaker(database: SqlDatabase): JobDriver["wakeGroups"] {
   const transactionOf = queueTransactions(database);
   const repair = async (send: Run, groups: readonly DueGroup[]): Promise<void> => {
@@ -117,7 +119,9 @@ function pickOperations(
   const queue = served.name;
   const members = JSON.stringify(handlers);
   const unmarked = served.works ? "[]" : null;
-  /** The named parameters of a statement. */
+  /**
+   * Builds the named parameters, such as `i."queue"`, of a claim statement as a batch of one row.
+   */
   const named = ({ works, groups, groupKey, limit, readyAt }: Partial<Named>): [Rows] => {
     const item = {
       queue,
@@ -134,7 +138,10 @@ function pickOperations(
     return [{ columns: [], items: [item] }];
   };
   const ofGroups = (isOrdered: boolean) => (isOrdered ? picks.inOrder : picks.byPriority);
-  /** Marks the turns that are for other workers, and reads a larger page in their place. */
+  /**
+   * Reads the next groups that this worker can serve. Groups that only other workers can serve are
+   * marked, so that later reads skip them, and the read is repeated with a larger page.
+   */
   async function ownTurns({ works, isOrdered, limit }: Search): Promise<TurnPage> {
     const statements = ofGroups(isOrdered);
     for (let marked = 0; ; ) {

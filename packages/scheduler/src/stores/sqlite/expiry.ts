@@ -14,7 +14,9 @@ import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "../sql/job-rows.ts"
 import { latestRunConditions } from "../sql/latest-runs.ts";
 import { HOLD_MS } from "../waits.ts";
 
-/** Statements block the event loop, so a page is made of small batches and ends after this time. */
+/**
+ * Statements block the event loop, so one deletion runs in small batches and stops after this time.
+ */
 const PAGE_MS = 10;
 const BATCH = 100;
 
@@ -48,7 +50,7 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
 
 const rowids = (rows: readonly Row[]): string => JSON.stringify(rows.map(({ rowid }) => rowid));
 
-/** Deletes those of the Jobs that have expired, synchronously. */
+/** Synchronously deletes the Jobs with these keys that have expired and are not needed any more. */
 export function deleteIfExpired(
   send: (...statement: Statement) => readonly Row[],
   keys: readonly JobKey[],
@@ -71,7 +73,10 @@ const TTL_MS = `1000 * coalesce(
     when 'failed' then '$.ttlSecondsAfterFailed' end),
   json_extract(spec, '$.ttlSecondsAfterFinished'))`;
 
-/** `expiryOf` in model/writes.ts, or null. $3 to $5 are the `keptValues`. */
+/**
+ * When a Job's retention ends: `expiryOf` of model/writes.ts in SQL. It is null if a worker has the
+ * Job or its JSON is invalid. $3 to $5 are the `keptValues`.
+ */
 const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
       and (history is null or json_valid(history)) and (run is null or json_valid(run))
     then ${ENDED_AT}
@@ -80,22 +85,25 @@ const EXPIRES_AT = `case when not ${IS_CLAIMED} and json_valid(spec)
 
 const IS_HELD = isHeld("mesh_jobs", "mesh_job_data");
 
-/** A latest run is held too, unless it has a TTL of its own. */
+/** True for one of a schedule's latest runs, which outlasts retention unless it has its own TTL. */
 const IS_LATEST = `case when json_valid(spec) then ${TTL_MS} is null
   and ${latestRunConditions({ table: (name) => `mesh_${name}` }).job("j")} end`;
 
-/** `EXPIRES_AT`, but at least `heldUntil` for a Job that meets the condition. $1 is now. */
+/**
+ * When a Job may be deleted. That is `EXPIRES_AT`, but a Job that meets the condition is still
+ * needed, and is kept at least until its next check (`heldUntil`). $1 is now.
+ */
 const keptUntil = (condition: string): string => `case when ${condition}
     then max(${EXPIRES_AT}, $1 + min(max($1 - ${ENDED_AT}, ${HOLD_MS.min}), ${HOLD_MS.max}))
     else ${EXPIRES_AT} end`;
 
-/** $1 is now, $2 a JSON array of namespaces with ids. */
+/** Lists the expired Jobs among the keys in $2, a JSON array of `[namespace, id]`. $1 is now. */
 const LIST_EXPIRED = `select j.rowid as rowid, ${keptUntil(IS_HELD)} as expires_at
   from json_each($2) pair cross join mesh_jobs j
     on j.namespace = json_extract(pair.value, '$[0]') and j.id = json_extract(pair.value, '$[1]')
   where wake_at <= $1 and ${IS_FINISHED} and ${EXPIRES_AT} <= $1`;
 
-/** $1 is now, $2 the limit. */
+/** Lists up to $2 finished Jobs whose `wake_at` has passed, each with its expiry. $1 is now. */
 const dueStatement = (held: string): string => `select rowid as rowid,
     ${keptUntil(held)} as expires_at
   from mesh_jobs j indexed by mesh_jobs_wake
@@ -110,7 +118,10 @@ const JOBS = "json_each($1) page cross join mesh_jobs j on j.rowid = page.value"
 
 const LOAD = `select ${JOB_COLUMNS} from ${JOBS}`;
 
-/** Together they have the effect of `removal` in model/writes.ts. */
+/**
+ * Delete the Jobs whose rowids are in $1, as `removal` in model/writes.ts does: they also delete
+ * the Jobs' data and edges, and record their final status for dependents and in the ledger.
+ */
 const DELETE = [
   `delete from mesh_job_data where rowid in (
     select d.rowid from ${JOBS}

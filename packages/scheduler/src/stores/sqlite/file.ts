@@ -22,7 +22,7 @@ export interface FileUser {
 /** How a store opens its file. */
 export interface OpenMode {
   readonly lock: LockMode;
-  /** Otherwise opening writes nothing. */
+  /** Whether opening may create or migrate the tables. If false, opening writes nothing. */
   readonly mayMigrate: boolean;
 }
 
@@ -34,23 +34,31 @@ export interface OpenFile {
   /** Resolves when the tables are up to date. */
   readonly ready: Promise<void>;
   readonly commits: Commits;
-  /** Changes with each commit of another connection. Undefined if it cannot be read now. */
+  /**
+   * A number that changes with each commit of another connection. Undefined if it is unreadable.
+   */
   dataVersion(): number | undefined;
   /** Throws unless a write on another connection of the same driver would reach the disk. */
   verify(): void;
-  /** Makes way for a new database at the same path. Calls of the current users keep failing. */
+  /**
+   * Closes the file if it was deleted, so that a new database can be opened at the same path. Calls
+   * of the stores that had it open keep failing.
+   */
   closeIfDeleted(): void;
-  /** Closes the file if this was its last user. */
+  /** Removes a store from `users`, and closes the file if that store was the last. */
   leave(user: FileUser): void;
 }
 
-/** The number changes with `OpenFile` or the schema: other releases may be in the process. */
+/**
+ * The global key of the open files. Raise its number when `OpenFile` or the schema changes, because
+ * another release in the same process must not share them.
+ */
 const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/3");
 /** How often an idle store checks its lock and its log. */
 const CHECK_MS = 1_000;
 const FIND_CLAIMED = `select 1 from mesh_jobs where lease_expires_at > 0
   union all select 1 from mesh_jobs where reserved_until > 0 limit 1`;
-/** Leases and reservations end with their process. Remote assignments do not. */
+/** Expires all leases and reservations, whose processes are dead. Remote assignments stay valid. */
 const FREE_CLAIMED = [
   "update mesh_jobs set lease_expires_at = 0 where lease_expires_at is not null",
   "update mesh_jobs set reserved_until = 0 where reserved_until is not null",
@@ -139,8 +147,8 @@ export function openFile(
 }
 
 /**
- * If no other process has the file, whoever had claimed a Job is dead. Otherwise leases have to
- * expire. Call it in a write transaction, so that a process that starts now cannot claim yet.
+ * Expires all leases and reservations if no other process has the file open, because their holders
+ * must be dead. Call it in a write transaction, so that a process that starts now cannot claim yet.
  */
 function freeClaimed(database: SqliteDatabase, lock: Lock): void {
   if (query(database, FIND_CLAIMED).length > 0 && lock.isAlone()) execEach(database, FREE_CLAIMED);

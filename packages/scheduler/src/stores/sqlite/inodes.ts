@@ -28,7 +28,9 @@ export const inodeAt = (path: string): Inode | undefined =>
 export const isSameInode = (a: Inode | undefined, b: Inode | undefined): boolean =>
   a?.ino === b?.ino && a?.dev === b?.dev;
 
-/** This process's descriptors of a file, deleted or not. Costs one call per open descriptor. */
+/**
+ * This process's descriptors of a file, deleted or not. It costs one `fstat` per open descriptor.
+ */
 export function descriptorsOf(inode: Inode | undefined): readonly number[] {
   if (inode === undefined) return [];
   const folder = process.platform === "linux" ? "/proc/self/fd" : "/dev/fd";
@@ -53,7 +55,7 @@ export const holdsLock = (descriptor: number): boolean => /^lock:/m.test(infoOf(
 export const holdsWriteLock = (descriptor: number): boolean =>
   /^lock:.* WRITE /m.test(infoOf(descriptor));
 
-/** Lists the locks held through a descriptor. Only Linux has this; elsewhere it is empty. */
+/** The kernel's text about a descriptor, which lists its locks. It is empty except on Linux. */
 const infoOf = (descriptor: number): string =>
   unlessFailing(() => readFileSync(`/proc/self/fdinfo/${descriptor}`, "utf8")) ?? "";
 

@@ -1,5 +1,6 @@
-// Schedulers hold a shared lock on `FILE-lock`. Whoever must have the file alone holds it
-// exclusively: a fleet's server, `lockSqlite`, and releases that allowed only one process.
+// Schedulers hold a shared lock on the file `FILE-lock`. A program that needs the database to
+// itself holds that lock exclusively: a fleet's server, `lockSqlite`, and releases that allowed
+// only one process.
 
 import { statSync, utimesSync } from "node:fs";
 import { StoreError } from "../../model/errors.ts";
@@ -10,19 +11,22 @@ import { execEach } from "./statement.ts";
 
 export type LockMode = "shared" | "exclusive";
 
-/** A lock on a database. It ends with the process. */
+/** A lock on a database. The operating system releases it when the process ends. */
 export interface Lock {
   /** Takes the lock again if it was lost. Throws if another process excludes this one now. */
   renew(): void;
   /**
-   * Whether no other process holds the lock. Asking releases it for a moment, so only ask in a
-   * write transaction, which keeps others from asking too.
+   * Whether no other process holds the lock. The check releases the lock for a moment, so call it
+   * only in a write transaction, which keeps other processes from checking at the same time.
    */
   isAlone(): boolean;
   /** Sets the lock file's timestamp, which tells others that a process waits to write. */
   touch(): void;
   wasTouched(withinMs: number): boolean;
-  /** Tells others that this process has opened the file, by a timestamp too old to mean a wait. */
+  /**
+   * Tells other processes that this one has opened the database, by setting the lock file's
+   * timestamp. The timestamp is backdated, so that it is not mistaken for a `touch`.
+   */
   announceOpen(): void;
   /** Whether another process has set the timestamp since `announceOpen`. */
   hasSeenOthers(): boolean;
@@ -43,11 +47,15 @@ const NO_LOCK: Lock = {
   close() {},
 };
 
-/** Locks the database at a real path, through a separate file so that others can still write. */
+/**
+ * Locks the database at `path`. The lock is on a separate file, so other connections can still
+ * write.
+ */
 export function takeLock(Driver: SqliteDriver, path: string, mode: LockMode): Lock {
   if (path === IN_MEMORY) return NO_LOCK;
   const file = lockFileOf(path);
-  // Asking SQLite would release a lock that this process holds through another driver.
+  // Check descriptors first: opening and closing the lock file would release a lock that this
+  // process holds through another driver.
   if (descriptorsOf(inodeAt(file)).some(holdsLock)) throw usedByThisProcess(path);
   let current: ReturnType<typeof acquire> | undefined = acquire(Driver, path, mode);
   const timestamp = timestampOf(file);
@@ -97,7 +105,7 @@ export function usedByThisProcess(path: string): StoreError {
 
 const lockFileOf = (path: string) => `${realPath(path)}-lock`;
 
-/** A file's modification time, which tells this process's changes from those of others. */
+/** Sets a file's modification time, and detects whether another process has set it. */
 function timestampOf(file: string) {
   let known: Inode | undefined;
   let hasChanged = false;
@@ -115,7 +123,8 @@ function timestampOf(file: string) {
       try {
         utimesSync(file, epochMs / 1000, epochMs / 1000);
       } catch {
-        // Only its owner may. Another user's process still gets the write lock when it is free.
+        // Only the file's owner may set its time. Without the signal, this process still gets the
+        // write lock whenever that is free.
       }
       if (isTracked) known = inodeAt(file);
     },

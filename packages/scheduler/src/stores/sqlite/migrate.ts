@@ -26,7 +26,9 @@ import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 import { hasTables } from "./transaction.ts";
 
-/** Each is recorded as a step. A released migration never changes. */
+/**
+ * The numbered migrations, each recorded as a row of `mesh_steps`. A released one never changes.
+ */
 const MIGRATIONS: readonly Migration[] = [
   createTables,
   listsAndPauses,
@@ -43,7 +45,9 @@ const MIGRATIONS: readonly Migration[] = [
   countsAndRequeued,
 ];
 
-/** They follow the steps. Append only. */
+/**
+ * Migrations that the previous release tolerates. They run after `MIGRATIONS`. Only append here.
+ */
 const COMPATIBLE_MIGRATIONS: readonly CompatibleMigration[] = [waits, upkeep];
 
 const STEPS_TABLE = "mesh_steps";
@@ -99,8 +103,9 @@ export function notMigrated(file: string, state: string): StoreError {
 }
 
 /**
- * Takes the write lock in a caller's transaction, within its own busy timeout. Once a transaction
- * has read, SQLite does not wait for that lock, and refuses it after another's commit.
+ * Takes the write lock in a caller's transaction, waiting up to that connection's busy timeout.
+ * This must precede any read: after one, SQLite does not wait for the lock, and refuses it if
+ * another connection has committed since.
  */
 export function lockForWrite(own: SqliteDatabase, mayMigrate: boolean): void {
   try {
@@ -130,7 +135,9 @@ export function makeTables(database: SqliteDatabase, file: string): void {
   }
 }
 
-/** Runs a statement, and puts what it creates into the database that has the Jobs. */
+/**
+ * Runs a statement. What it creates goes into the database with the Jobs, which may be attached.
+ */
 type Exec = (statement: string) => void;
 
 /** The quoted name of the database with the Jobs. On a caller's connection it may be attached. */
@@ -140,7 +147,9 @@ function homeOf(database: SqliteDatabase): string {
   return `"${home.replaceAll('"', '""')}"`;
 }
 
-/** Creates the indexes that were dropped: statements name them, and keys need the unique ones. */
+/**
+ * Recreates dropped indexes: statements name them in `indexed by`, and unique keys rely on them.
+ */
 function restoreIndexes(exec: Exec, existing: ReadonlySet<unknown>, file: string): void {
   const indexes = indexesOf([...MIGRATIONS, ...COMPATIBLE_MIGRATIONS]);
   for (const { name, create } of indexes.filter((index) => !existing.has(index.name))) {
@@ -155,7 +164,9 @@ function restoreIndexes(exec: Exec, existing: ReadonlySet<unknown>, file: string
   }
 }
 
-/** Counts the Jobs again if a trigger was dropped, alone or with its table. */
+/**
+ * Rebuilds `mesh_job_counts` if a trigger that maintains it was dropped, alone or with its table.
+ */
 function restoreCounts(database: SqliteDatabase): void {
   const triggers = query(database, "select name from sqlite_master where type = 'trigger'");
   const existing = new Set(triggers.map(({ name }) => name));
@@ -176,8 +187,9 @@ function targetOf(file: string): MigrationTarget {
 }
 
 /**
- * Returns the last step whose tables, views and indexes exist. A schema-only dump, or a test helper
- * that empties every table, leaves the schema without its version.
+ * Infers the schema's version when `mesh_steps` is empty: it is the last migration whose tables,
+ * views and indexes exist. A schema-only dump, or a test cleanup that empties every table, leaves
+ * that state.
  */
 function* inferStep(file: string): Script<number> {
   const existing = new Set((yield "select name from sqlite_master").map((row) => row.name));

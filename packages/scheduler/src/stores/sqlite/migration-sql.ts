@@ -6,11 +6,16 @@ export interface SqliteMigrations {
   readonly stepsTable: string;
   readonly migrations: readonly Migration[];
   readonly newer: MigrationTarget["newer"];
-  /** Returns the step of tables that have none recorded. Without it they are taken to be absent. */
+  /**
+   * Infers the last applied step if none is recorded. Without it, the tables are assumed absent.
+   */
   readonly inferStep?: () => Script<number>;
 }
 
-/** Use it in a write transaction: reading the step also restores a missing record of it. */
+/**
+ * Describes these migrations to the shared runner. Use the result in a write transaction, because
+ * its `readStep` creates and refills the steps table if necessary.
+ */
 export function sqliteTarget(set: SqliteMigrations): MigrationTarget {
   const { stepsTable, migrations, newer, inferStep } = set;
   const record = (step: number) => `insert into ${stepsTable} values (${step})`;

@@ -1,16 +1,19 @@
 // An application's own connection waits for the write lock inside SQLite, which blocks its event
-// loop, tries only every 100 ms, and tells nobody. Stores that poll take the lock as soon as it is
-// free, so two busy ones would starve that connection. They all pause at the same time instead.
+// loop, retries only every 100 ms, and signals no other process. Stores that poll take the lock as
+// soon as it is free, so two busy stores would starve that connection. To prevent that, all
+// contending stores stop writing during the same part of each second: the quiet period.
 
 import { performance } from "node:perf_hooks";
 
 const CYCLE_MS = 1_000;
-/** SQLite's longest sleep, and time for the last transaction to end. */
+/**
+ * How long writes pause: SQLite's longest busy sleep, plus time for the last transaction to end.
+ */
 const QUIET_MS = 150;
-/** A process that has waited less in a cycle is not competing for a saturated file. */
+/** A process pauses only if it waited this long for the write lock in the previous cycle. */
 const CONTENDED_MS = 100;
 
-/** Times are readings of `performance.now()`. */
+/** Decides when to pause writes to let other connections in. Times are from `performance.now()`. */
 export interface QuietPeriods {
   /** Notes that this process has waited for another connection. */
   recordWait(from: number, to: number): void;
@@ -18,11 +21,13 @@ export interface QuietPeriods {
   includes(at: number): boolean;
 }
 
-/** In Bun, the monotonic clock starts with the process instead of the machine. */
+/**
+ * A clock that all processes share. Bun's monotonic clock starts with each process, so is not one.
+ */
 const machineMs = (): number =>
   "Bun" in globalThis ? Date.now() : Number(process.hrtime.bigint()) / 1e6;
 
-/** `originMs` converts times to the machine's clock, on which all processes agree. */
+/** `originMs` is the offset from `performance.now()` to the clock that all processes share. */
 export function quietPeriods(originMs = machineMs() - performance.now()): QuietPeriods {
   let cycle = 0;
   let waitedMs = 0;

@@ -14,41 +14,52 @@ export interface SqliteDatabase {
 /** Sends a prepared statement with its values. */
 export interface Send {
   (values: readonly unknown[]): readonly Row[];
-  /** `bun:sqlite` keeps a closed connection's files and locks until its statements are freed. */
+  /**
+   * Frees the statement. Until then, `bun:sqlite` keeps even a closed connection's files and locks.
+   */
   finalize(): void;
 }
 
-/** Stands for the rows in a statement, whose values become parameters. */
+/**
+ * A placeholder for a batch in a `from` clause. `prepare` binds each row's fields as parameters.
+ */
 export const ONE_ROW = "(select 1)";
 
 /**
- * SQLite compiles a statement again for each new value of a parameter that could change its plan,
- * such as a limit. That can cost ten times the statement itself. A plus sign hides the value.
+ * A parameter whose value the unary plus hides from the query planner. Otherwise SQLite recompiles
+ * the statement for each new value that could change its plan, such as a limit, which can cost ten
+ * times as much as running it.
  */
 const PARAMETER = "+?";
 
-/** A batch write returns fields of its own input, so this clause can be dropped. */
+/** Matches the `returning` clause of a batch write. It is dropped, as it only repeats the input. */
 const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
 /**
- * For a table with triggers, SQLite copies each page that a statement changes, in case it has to
- * undo it. `or fail` saves that. The write of a single Job fails before it has changed a page, and
- * a batch that fails is rolled back with its transaction or savepoint.
+ * Matches a write to `mesh_jobs`, to which `prepare` adds `or fail`. Otherwise, for a table with
+ * triggers, SQLite copies each changed page in case it must undo the statement. `or fail` is safe
+ * here: the write of one Job fails before it changes a page, and a failed batch is rolled back with
+ * its transaction or savepoint.
  */
 const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that cannot skip a row and returns nothing. */
 const PLAIN_INSERT =
   /^(insert (?:or fail )?into .*)\s+select (.*) from \(select 1\) i where true$/s;
-/** The rows of such an insert per call, because a call costs more than its rows. */
+/**
+ * How many rows a `PLAIN_INSERT` stores per driver call, because a call costs more than its rows.
+ */
 const ROWS_PER_INSERT = 16;
 
 /**
- * Prepares a statement of the shared SQL. A batch runs it once per row, which in this process is
- * faster than unpacking the rows in SQL. Its count of changes stands in for `returning`.
+ * Prepares a statement of the SQL that is shared with PostgreSQL. For a batch it runs once per row,
+ * which without a network is faster than unpacking the rows in SQL. A batch write returns the input
+ * rows that changed something, in place of its `returning` clause.
  */
 export function prepare(database: SqliteDatabase, text: string, given: readonly unknown[]): Send {
   const ofRows = isRows(given[0]);
-  /** For each parameter the field of a row, or the position among the values. */
+  /**
+   * Where each parameter's value comes from: a field of the batch's row, or an index in `values`.
+   */
   const sources: (string | number)[] = [];
   const own = ofRows
     ? text.replace(RETURNING, "").replace(UPDATE_FROM, "$1 where ").replace(JOB_WRITE, "$1 or fail")
@@ -104,7 +115,7 @@ export function prepare(database: SqliteDatabase, text: string, given: readonly 
   return Object.assign(send, { finalize });
 }
 
-/** SQLite has `octet_length` from 3.43 on. Its replacement reads the whole string. */
+/** Prepares a statement, with a slower replacement for `octet_length` on SQLite before 3.43. */
 function portableStatement(database: SqliteDatabase, text: string): DriverStatement {
   try {
     return plainStatement(database, text);
@@ -120,7 +131,7 @@ export const isRead = (text: string): boolean =>
   /^\s*select\b/.test(text) ||
   (/^\s*with\b/.test(text) && !/\b(insert|update|delete|replace)\b/i.test(text));
 
-/** The rows of a statement that runs once. */
+/** Prepares, runs and frees a statement, and returns its rows. */
 export function query(
   database: SqliteDatabase,
   text: string,
@@ -135,7 +146,8 @@ export function query(
 }
 
 /**
- * Stops at the first error. Given a script, `bun:sqlite` reports only that of its last statement.
+ * Runs statements one by one, and stops at the first error. They are not joined into one script,
+ * because `bun:sqlite` would report only the error of its last statement.
  */
 export function execEach(database: SqliteDatabase, statements: readonly string[]): void {
   for (const statement of statements) database.exec(statement);
@@ -168,6 +180,9 @@ function asValue(database: SqliteDatabase, value: unknown): unknown {
   return storable(hasMark && consumesMark(database) ? BYTE_ORDER_MARK + value : value);
 }
 
-/** `bun:sqlite` binds UTF-16, so SQLite removes a leading mark and decodes the rest by it. */
+/**
+ * Whether binding a string drops its leading byte order mark. `bun:sqlite` binds UTF-16, so SQLite
+ * removes the mark and takes it as the byte order of the rest.
+ */
 const consumesMark = (database: SqliteDatabase): boolean =>
   query(database, "select 1 where length(?) = 0", BYTE_ORDER_MARK).length > 0;

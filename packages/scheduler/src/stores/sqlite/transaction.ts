@@ -1,6 +1,6 @@
-// Calls in a caller's transaction. A connection outlives its transactions, and SQLite gives them no
-// id. So a call sets a savepoint, which disappears with a commit, a rollback or the end of an
-// enclosing savepoint.
+// Runs calls in a caller's transaction, and detects when that transaction has ended. A connection
+// outlives its transactions, and SQLite gives them no id. So a call sets a savepoint, which
+// disappears with a commit, a rollback or the end of an enclosing savepoint.
 
 import { randomUUID } from "node:crypto";
 import { typeError } from "../../model/errors.ts";
@@ -11,13 +11,13 @@ import { execEach, query, type SqliteDatabase } from "./statement.ts";
 /** The fields by which the transactions of query builders are recognized. */
 interface Builder {
   readonly prepare?: unknown;
-  /** Drizzle. */
+  /** Drizzle's transaction has `session` and `rollback`. */
   readonly session?: { readonly client?: unknown };
   readonly rollback?: unknown;
-  /** Knex. */
+  /** Knex's transaction has `client` and `isCompleted`. */
   readonly client?: { readonly acquireConnection?: () => Promise<unknown> };
   readonly isCompleted?: () => boolean;
-  /** Kysely. */
+  /** Only Kysely's transaction has this method. */
   readonly withoutPlugins?: unknown;
 }
 
@@ -65,7 +65,7 @@ function connectionOf(transaction: unknown): SqliteDatabase {
 function isClosed(own: SqliteDatabase): boolean {
   const state = own as unknown as Record<string, unknown>;
   try {
-    // `bun:sqlite` has no flag, but this getter throws.
+    // `bun:sqlite` has no `isOpen` flag, but this getter throws on a closed connection.
     Reflect.get(own, "inTransaction");
     return state.isOpen === false || state.open === false;
   } catch {
@@ -104,7 +104,8 @@ export function isInTransaction(own: SqliteDatabase): boolean {
   const { isTransaction, inTransaction } = own as unknown as Record<string, unknown>;
   const reported = isTransaction ?? inTransaction;
   if (typeof reported === "boolean") return reported;
-  // Wrappers, and `node:sqlite` before Node.js 22.16, do not report it.
+  // Wrappers, and `node:sqlite` before Node.js 22.16, have neither flag. `begin` fails in an open
+  // transaction.
   try {
     execEach(own, ["begin", "commit"]);
     return false;
@@ -130,7 +131,7 @@ export function atomically<T>(own: SqliteDatabase, work: () => T): T {
   }
 }
 
-/** SQLite resolves a table name to the first attached database that has it. */
+/** Whether the main or attached database with this name has Mesh's tables. */
 export function hasTables(own: SqliteDatabase, database: string): boolean {
   const schema = `"${database.replaceAll('"', '""')}".sqlite_master`;
   return query(own, `select 1 from ${schema} where name = 'mesh_jobs'`).length > 0;
@@ -143,22 +144,28 @@ function withoutUri(path: string): string {
 
 const refusal = (reason: string) => typeError("invalidTransaction", `transaction ${reason}`);
 
-/** What a call passes to the store instead of the caller's connection. */
+/**
+ * A caller's connection, tied to the transaction in which one call began. The call passes it to the
+ * store as its `transaction`.
+ */
 interface Binding {
   readonly connection: SqliteDatabase;
-  /** `unwatched` while the call runs synchronously, and if it began outside a transaction. */
+  /**
+   * Whether the call's transaction is still open. It is `unwatched` until the call first awaits,
+   * and stays so if the call began outside a transaction.
+   */
   state: "unwatched" | "open" | "ended";
   hasWritten: boolean;
 }
 
-/** A savepoint, and the pending calls whose transaction it proves to be open. */
+/** A savepoint, and the pending calls whose transaction is still open as long as it exists. */
 interface Marker {
   readonly name: string;
   readonly bindings: Set<Binding>;
 }
 
 const bindings = /* @__PURE__ */ new WeakSet<object>();
-/** Oldest first. */
+/** The savepoints that pending calls have set on each connection, oldest first. */
 const markers = /* @__PURE__ */ new WeakMap<SqliteDatabase, Marker[]>();
 
 /** Runs `call` at once. Its writes are refused once the current transaction has ended. */
@@ -196,14 +203,17 @@ export const unbound = (transaction: unknown): SqliteDatabase =>
 export function checkStillOpen(transaction: unknown, text: string): void {
   if (!isBinding(transaction)) return;
   const isRead = text.trimStart().startsWith("select");
-  // Reading the Job that had the id already only completes the result.
+  // A read after the call's write is allowed: it only fetches the existing Job with the same id.
   if (isRead && transaction.hasWritten) return;
   if (transaction.state === "open") renewMarkers(transaction.connection);
   if (transaction.state === "ended") throw endedEarly();
   transaction.hasWritten ||= !isRead;
 }
 
-/** A call that has stored all it has to needs no savepoint: thousands would slow each write. */
+/**
+ * Marks a call as done with writing, so that it sets no savepoint: thousands of savepoints would
+ * slow every write of the transaction.
+ */
 export function endWrites(transaction: unknown): void {
   if (isBinding(transaction)) transaction.state = "ended";
 }
@@ -211,7 +221,10 @@ export function endWrites(transaction: unknown): void {
 const isBinding = (transaction: unknown): transaction is Binding =>
   bindings.has(transaction as object);
 
-/** Only releasing a savepoint tells whether it exists. One new savepoint replaces those that do. */
+/**
+ * Marks the calls whose savepoint is gone as `ended`. Only releasing a savepoint tells whether it
+ * exists, so all are released, and one new savepoint replaces those that existed.
+ */
 function renewMarkers(connection: SqliteDatabase): void {
   let kept: Marker | undefined;
   for (const marker of markers.get(connection)?.reverse() ?? []) {

@@ -30,7 +30,7 @@ export function walResetCheck(
   let wasFirst: boolean | undefined;
   return (idle) => {
     if (isDone) return;
-    // Asking needs the write lock, so it is done once. Later processes announce themselves.
+    // `askIfAlone` needs the write lock, so it runs once. `hasSeenOthers` detects later processes.
     wasFirst ??= askIfAlone(idle, lock);
     if (wasFirst !== false && !lock.hasSeenOthers()) return;
     isDone = true;
@@ -43,7 +43,7 @@ export function walResetCheck(
   };
 }
 
-/** Undefined if the write lock is not available now. */
+/** Whether no other process has the database open. Undefined if the write lock is not free now. */
 function askIfAlone(database: SqliteDatabase, lock: Lock): boolean | undefined {
   try {
     database.exec("begin immediate");

@@ -1,7 +1,9 @@
 import type { Migration } from "../../sql/migrate.ts";
 import { CREATE_JOB_VIEW } from "./004-job-view.ts";
 
-/** Gives the group of the row `of` a turn, unless it is already waiting for one. */
+/**
+ * Trigger SQL that makes the group of the row `of` ready in the round-robin, unless it is already.
+ */
 const wake = (of: string): string => `delete from mesh_turns
     where work = ${of}.work and group_key = ${of}.group_key and ready_at > 0;
   insert into mesh_turns (work, group_key, ready_at)
@@ -25,8 +27,9 @@ const JOB_VIEW = CREATE_JOB_VIEW.replace(
 ).replace(FIRST_START, `${archived("firstStartedAt")}, ${FIRST_START}`);
 
 /**
- * Lists the groups that may start a Job, now (0) or at a later time; the rowid is the order of
- * their turns. Triggers add a group whenever it may have become able to start one.
+ * Adds `mesh_turns`, the round-robin of groups that may start a Job: now (`ready_at` is 0) or at a
+ * later time. Groups are served in rowid order. Triggers add a group whenever it may have become
+ * able to start a Job.
  */
 export const turns: Migration = {
   statements: [
@@ -46,7 +49,8 @@ export const turns: Migration = {
     `create trigger mesh_wake_on_insert after insert on mesh_jobs
       when new.group_key <> '' and new.lane = 'sorted'
       begin ${wake("new")} end`,
-    // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+    // Wakes a group when an attempt ends, or a Job begins or stops waiting. Claims and heartbeats
+    // wake nothing.
     `create trigger mesh_wake_on_update after update of due_at, lane, reserved_until on mesh_jobs
       when (old.group_key <> '' or new.group_key <> '')
         and new.lease_expires_at is null and coalesce(new.reserved_until, 0) = 0

@@ -4,7 +4,9 @@ import type { Migration } from "../../sql/migrate.ts";
 const queueOf = (of: string): string =>
   `coalesce((select queue from mesh_handlers where work = ${of}.work), ${of}.work)`;
 
-/** Gives the group of the row `of` a turn in its queue, unless it is already waiting for one. */
+/**
+ * Trigger SQL that makes the group of the row `of` ready in its queue's round-robin, if it is not.
+ */
 const wake = (of: string): string => `delete from mesh_turns
     where work = ${queueOf(of)} and group_key = ${of}.group_key and ready_at > 0;
   insert into mesh_turns (work, group_key, ready_at)
@@ -14,7 +16,9 @@ const wake = (of: string): string => `delete from mesh_turns
 
 const NEW_QUEUE = "coalesce(new.queue, new.work)";
 
-/** A handler brings its groups to its new queue. */
+/**
+ * Adds the waiting groups of a handler that has changed its queue to the new queue's round-robin.
+ */
 const WAKE_MOVED_GROUPS = `insert into mesh_turns (work, group_key, ready_at)
     select ${NEW_QUEUE}, group_key, 0 from mesh_jobs j
     where work = new.work and due_at is not null and worker is null and lane = 'sorted'
@@ -28,7 +32,8 @@ const TRIGGERS: Readonly<Record<string, string>> = {
   insert: `after insert on mesh_jobs
     when new.group_key <> '' and new.lane = 'sorted'
     begin ${wake("new")} end`,
-  // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+  // Wakes a group when an attempt ends, or a Job begins or stops waiting. Claims and heartbeats
+  // wake nothing.
   update: `after update of due_at, lane, reserved_until on mesh_jobs
     when (old.group_key <> '' or new.group_key <> '')
       and new.lease_expires_at is null and coalesce(new.reserved_until, 0) = 0
@@ -42,7 +47,8 @@ const TRIGGERS: Readonly<Record<string, string>> = {
   new_limits: `after update of limits, override on mesh_handlers
     when old.limits is not new.limits or old.override is not new.override
     begin update mesh_turns set ready_at = 0 where work = old.work; end`,
-  // Its Jobs may have blocked a group in the queue that it leaves.
+  // A handler has changed its queue. Its Jobs may have blocked groups of the old one, so wake
+  // those.
   new_queue: `after update of queue on mesh_handlers
     when old.queue is not new.queue
     begin ${WAKE_MOVED_GROUPS} update mesh_turns set ready_at = 0 where work = old.queue; end`,
@@ -52,8 +58,8 @@ const TRIGGERS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Lets handlers share a queue, and an operator override a queue's limits. The column `work` of a
- * turn becomes the name of the queue.
+ * Lets handlers share a queue, and an operator override a queue's limits. From this migration on,
+ * `mesh_turns.work` holds the name of a queue instead of a handler.
  */
 export const sharedQueues: Migration = {
   statements: [

@@ -1,6 +1,6 @@
 import type { Migration } from "../../sql/migrate.ts";
 
-/** Pending and running Jobs share a count, so that a claim changes none. */
+/** Pending and running Jobs are counted together, so that a claim need not update the counts. */
 const isUnfinished = (of: string): string => `(${of}.status in ('pending', 'running'))`;
 
 const OLD_KEY = "namespace = old.namespace and work = old.work";
@@ -43,7 +43,7 @@ const countWhere = (condition: string): string => `insert into mesh_job_counts
       group by 1, 2, 3) j
     group by namespace, work`;
 
-/** The definitions by name. */
+/** The triggers that keep `mesh_job_counts` up to date, by name. */
 export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
   mesh_count_insert: `after insert on mesh_jobs begin ${ADD_NEW} end`,
   mesh_count_delete: `after delete on mesh_jobs begin ${SUBTRACT_OLD} end`,
@@ -55,13 +55,14 @@ export const COUNT_TRIGGERS: Readonly<Record<string, string>> = {
   mesh_count_move: `after update of namespace, work on mesh_jobs
     when not ${HAS_SAME_KEY}
     begin ${SUBTRACT_OLD} ${ADD_NEW} end`,
-  // A test helper may empty this table before the Jobs, or leave them.
+  // Recounts when a count is deleted while its Jobs remain, as by a test cleanup that empties this
+  // table first.
   mesh_count_again: `after delete on mesh_job_counts
     when max(old.unfinished, old.succeeded, old.failed, old.cancelled) > 0
     begin ${countWhere(OLD_KEY)}; end`,
 };
 
-/** Creates the table, its rows and the triggers. These statements can be repeated. */
+/** Creates and fills `mesh_job_counts`, and adds its triggers. The statements can be repeated. */
 export const START_COUNTING: readonly string[] = [
   ...Object.keys(COUNT_TRIGGERS).map((name) => `drop trigger if exists ${name}`),
   "drop table if exists mesh_job_counts",
@@ -81,10 +82,11 @@ export const START_COUNTING: readonly string[] = [
 export const countsAndRequeued: Migration = {
   statements: [
     ...START_COUNTING,
-    // The Jobs that are queued again. One that succeeds at its first attempt has no entry.
+    // Indexes the Jobs that are queued again. A Job that succeeds at once never enters this index.
     `create index mesh_jobs_requeued on mesh_jobs (work, due_at)
       where history is not null and due_at is not null and worker is null`,
-    // Wider entries let a search skip the failures of a handler or schedule without reading them.
+    // With these extra columns, a search skips a handler's or schedule's failures in the index
+    // alone.
     "drop index if exists mesh_jobs_failed",
     `create index mesh_jobs_failed on mesh_jobs (created_at, id, schedule_uid, namespace, work)
       where status = 'failed'`,

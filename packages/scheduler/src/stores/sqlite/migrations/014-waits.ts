@@ -6,7 +6,9 @@ const WAKE_BEHIND_KEY = `update mesh_turns set ready_at = 0
       where work = old.work and debounce_key = old.debounce_key and group_key <> old.group_key
         and coalesce(due_at, lease_expires_at) is not null);`;
 
-/** They wake the other groups that wait for the debounce key of a Job. */
+/**
+ * Triggers that wake other groups whose Jobs wait for the debounce key of a changed or deleted Job.
+ */
 const KEY_TRIGGERS: readonly string[] = [
   `create trigger mesh_wake_on_key_update after update of due_at on mesh_jobs
     when old.debounce_key is not null and new.lease_expires_at is null
@@ -20,7 +22,11 @@ const NOTICE = "insert into mesh_notices (namespace, id, cause)";
 const FAILURE = "insert into mesh_notices (namespace, id, cause, after_id)";
 const WAS_UNFINISHED = "(old.status = 'pending' or old.status = 'running')";
 
-/** Each statement writes one Job, so a child replaces the notice of its sibling. */
+/**
+ * Trigger SQL for a Job's end: adds a notice (a request to check a Job) for its parent, and for the
+ * Job itself if it has waits. If the newest notice is the same parent's, it is replaced, so that a
+ * batch of siblings leaves only one.
+ */
 const NOTICE_END = `
   delete from mesh_notices
     where rowid = (select max(rowid) from mesh_notices)
@@ -28,7 +34,10 @@ const NOTICE_END = `
   ${NOTICE} select old.namespace, old.parent_id, 'changed' where old.parent_id is not null;
   ${NOTICE} select old.namespace, old.id, 'ended' where old.has_waits;`;
 
-/** They have the effect of `notice-triggers.sql` and `wake_for_update` on PostgreSQL. */
+/**
+ * Triggers that add notices, which request a check of a waiting Job, and keep needed outcomes. They
+ * match `notice-triggers.sql` and `wake_for_update` on PostgreSQL.
+ */
 const NOTICE_TRIGGERS: readonly string[] = [
   `create trigger mesh_notice_end after update of ended_at on mesh_jobs
     when (old.parent_id is not null or old.has_waits or old.is_awaited)

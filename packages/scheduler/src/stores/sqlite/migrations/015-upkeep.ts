@@ -3,9 +3,10 @@ import type { CompatibleMigration } from "./compatible.ts";
 const NOW = "((julianday('now') - 2440587.5) * 86400000)";
 
 /**
- * Release 2726143 accepts the same steps as c91b7496, so it cannot be refused, and its retention
- * ignores parents. This keeps an awaited child from it. An operator's `delete` is affected only if
- * the child has expired and a worker is listed. With another name, c91b7496 would add its own.
+ * A trigger that keeps the retention of release 2726143 from deleting a child whose parent is
+ * unfinished. That release cannot be locked out, because it accepts the same steps as c91b7496. An
+ * operator's `delete` is blocked only if the child has expired and a worker is alive. The name must
+ * stay, or c91b7496 would add its own version of the trigger.
  */
 const KEEP_EXPIRED_CHILD: readonly string[] = [
   "drop trigger if exists mesh_keep_child",
@@ -27,7 +28,10 @@ const sharedQueueOf = (of: string): string =>
   `(select queue from mesh_handlers where work = ${of}.work)`;
 const queueOf = (of: string): string => `coalesce(${sharedQueueOf(of)}, ${of}.work)`;
 
-/** Gives the group of the row `of` a turn. One that it is waiting for only loses its mark. */
+/**
+ * Trigger SQL that makes the group of the row `of` ready in its queue's round-robin. A group that
+ * is ready already keeps its position, and only its `only_for` is reset.
+ */
 const wake = (of: string): string => `delete from mesh_turns
     where work = ${queueOf(of)} and group_key = ${of}.group_key and ready_at > 0;
   insert into mesh_turns (work, group_key, ready_at, only_for)
@@ -40,7 +44,9 @@ const wake = (of: string): string => `delete from mesh_turns
 const WAKE_ALL = "update mesh_turns set ready_at = 0, only_for = '[]'";
 const NEW_QUEUE = "coalesce(new.queue, new.work)";
 
-/** A handler brings its groups to its new queue. */
+/**
+ * Adds the waiting groups of a handler that has changed its queue to the new queue's round-robin.
+ */
 const WAKE_MOVED_GROUPS = `insert into mesh_turns (work, group_key, ready_at)
     select ${NEW_QUEUE}, group_key, 0 from mesh_jobs j
     where work = new.work and due_at is not null and worker is null and lane = 'sorted'
@@ -57,12 +63,15 @@ const WAKE_BEHIND_KEY = `${WAKE_ALL}
       where work = old.work and debounce_key = old.debounce_key and group_key <> old.group_key
         and coalesce(due_at, lease_expires_at) is not null);`;
 
-/** They replace the triggers of the same names, and also empty `only_for`. */
+/**
+ * The triggers that wake groups. They replace those of the same names, and also reset `only_for`.
+ */
 const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
   insert: `after insert on mesh_jobs
     when new.group_key <> '' and new.lane = 'sorted'
     begin ${wake("new")} end`,
-  // An attempt ended, or a Job began or stopped waiting. Claims and heartbeats wake nothing.
+  // Wakes a group when an attempt ends, or a Job begins or stops waiting. Claims and heartbeats
+  // wake nothing.
   update: `after update of due_at, lane, reserved_until on mesh_jobs
     when (old.group_key <> '' or new.group_key <> '')
       and new.lease_expires_at is null and coalesce(new.reserved_until, 0) = 0
@@ -74,7 +83,8 @@ const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
   new_limits: `after update of limits, override on mesh_handlers
     when old.limits is not new.limits or old.override is not new.override
     begin ${WAKE_ALL} where work = old.work; end`,
-  // Its Jobs may have blocked a group in the queue that it leaves.
+  // A handler has changed its queue. Its Jobs may have blocked groups of the old one, so wake
+  // those.
   new_queue: `after update of queue on mesh_handlers
     when old.queue is not new.queue
     begin ${WAKE_MOVED_GROUPS} ${WAKE_ALL} where work = old.queue; end`,
@@ -89,7 +99,7 @@ const WAKE_TRIGGERS: Readonly<Record<string, string>> = {
     begin ${WAKE_BEHIND_KEY} end`,
 };
 
-/** Adds what lets background work read only what has changed. */
+/** Adds a table and indexes that let background work read only what has changed. */
 export const upkeep: CompatibleMigration = {
   marker: "mesh_sweeps",
   statements: [
