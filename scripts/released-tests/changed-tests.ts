@@ -114,6 +114,14 @@ const SINCE_531BE66C: readonly ChangedTest[] = [
   ),
 ];
 
+/** A test that both releases have. */
+const STOP_WITHOUT_CODE = changed(
+  "wrongResult",
+  ["jobs/test/report"],
+  ["a stopped report without a code does not compile, nor does it run"],
+  "It pins that transitionJob throws for a stop without an exit code, which counts as 0.",
+);
+
 const PINS_RESTART = "It pins the extra run of a handler at its first wait in a process.";
 
 const SINCE_6CCC9D0E: readonly ChangedTest[] = [
@@ -163,6 +171,6 @@ const SINCE_6CCC9D0E: readonly ChangedTest[] = [
 
 /** The releases whose tests `npm run test:released` runs, newest first, each with its list. */
 export const CHANGED_TESTS: ReadonlyMap<string, readonly ChangedTest[]> = new Map([
-  ["6ccc9d0e", SINCE_6CCC9D0E],
-  ["531be66c", SINCE_531BE66C],
+  ["6ccc9d0e", [...SINCE_6CCC9D0E, ...STOP_WITHOUT_CODE]],
+  ["531be66c", [...SINCE_531BE66C, ...STOP_WITHOUT_CODE]],
 ]);

@@ -23,6 +23,7 @@ export type {
   JobEvent,
   RetryEvent,
   SnoozeEvent,
+  StopEvent,
   TaskBeginning,
   TaskEnding,
   TaskReport,

@@ -1,5 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { type JobEvent, parseJobEvent, parseJobState, pendingEffects } from "../src/index.ts";
+import {
+  type JobEvent,
+  parseJobEvent,
+  parseJobState,
+  pendingEffects,
+  transitionJob,
+} from "../src/index.ts";
 import {
   after,
   ask,
@@ -148,10 +154,33 @@ describe("a report that work has ended", () => {
     });
   });
 
-  it("a stopped report without a code does not compile, nor does it run (J3, A8)", () => {
-    const event = { type: "taskReported", at: 0, taskId: "t1", status: "stopped" } as const;
-    // @ts-expect-error the typed API asks for the exit code
-    expect(() => step(atlas(), event)).toThrow(notAnEvent);
+  it.each([
+    [{}, "succeeded", 0],
+    [{ exitCode: undefined, message: "done" }, "succeeded", 0],
+    [{ isPermanent: false, isWorkerError: false }, "succeeded", 0],
+    [{ isPermanent: true }, "failed", 1],
+    [{ isWorkerError: true }, "pending", 1],
+  ])("a stop without a code and with %j leaves the Job %s (J3)", (fields, status, exitCode) => {
+    const report = { type: "taskReported", taskId: "t1", status: "stopped" } as const;
+    const event = { ...report, at: at("09:05"), ...fields };
+    const transition = transitionJob(atlas(), event);
+    expect(transition.state?.job).toMatchObject({ status, lastExitCode: exitCode });
+    expect(transition.state?.tasks[0]).toMatchObject({ exitCode });
+    expect(transition).toEqual(transitionJob(atlas(), parseJobEvent(event)));
+  });
+
+  it("a stop without a code is recorded as 0 after the Job was cancelled (J3)", () => {
+    const cancelled = after(atlas(), running("09:01"), ask("cancelRequested", "09:02"));
+    const stop = {
+      type: "taskReported",
+      taskId: "t1",
+      status: "stopped",
+      at: at("09:03"),
+    } as const;
+    expect(transitionJob(cancelled, stop).state).toMatchObject({
+      job: { status: "cancelled" },
+      tasks: [{ exitCode: 0 }],
+    });
   });
 
   it("a task that vanished while its Job was not over reads as failed with code 1 (J3)", () => {

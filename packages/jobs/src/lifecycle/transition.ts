@@ -1,5 +1,5 @@
 import { type Instant, problem } from "@mesh/input";
-import type { CancelEvent, RetryEvent, TransitionEvent } from "../model/event.ts";
+import type { CancelEvent, RetryEvent, StopEvent, TransitionEvent } from "../model/event.ts";
 import {
   checkState,
   copyJob,
@@ -17,7 +17,7 @@ import {
 import { type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
 import { floorTime } from "../parse/bounds.ts";
 import { StateError } from "../parse/errors.ts";
-import { checkEvent } from "../parse/event.ts";
+import { checkEvent, withExitCode } from "../parse/event.ts";
 import { retryTask } from "./create.ts";
 import { startEffect } from "./effect.ts";
 import { applyTime, cancel, remove } from "./ending.ts";
@@ -29,7 +29,8 @@ import { applyReport, snooze } from "./report.ts";
  * `timeReached`. Events that are late, repeated or about an earlier task are normal: the outcome is
  * `ignored`, the state does not change, and `reason` says why. If `event.at` is earlier than the
  * Job's `updatedAt`, the time of `updatedAt` is used. `nextTaskId` is the id of the new task if the
- * event leads to a retry; `<jobId>-<n>` if absent.
+ * event leads to a retry; `<jobId>-<n>` if absent. A `stopped` report without an exit code counts
+ * as exit code 0, and a `failed` report as 1.
  *
  * An event is not refused over a detail: a long message is cut, a delay is rounded up, a time that
  * has passed means now, and `at` loses its fraction. Throws a `TransitionError` that names the
@@ -38,7 +39,7 @@ import { applyReport, snooze } from "./report.ts";
  */
 export function transitionJob<S extends JobPolicy>(
   state: JobState<S>,
-  event: TransitionEvent,
+  event: TransitionEvent | StopEvent,
   options: { readonly nextTaskId?: string | undefined } = {},
 ): Transition<S> {
   checkEvent(event);
@@ -51,7 +52,10 @@ export function transitionJob<S extends JobPolicy>(
     case "taskAssigned":
       return ignoreIfStale(state, event.taskId) ?? assign(state, event.nodeId, at);
     case "taskReported":
-      return ignoreIfStale(state, event.taskId) ?? applyReport(state, event, at, nextTaskId);
+      return (
+        ignoreIfStale(state, event.taskId) ??
+        applyReport(state, withExitCode(event), at, nextTaskId)
+      );
     case "taskSnoozed":
       return ignoreIfStale(state, event.taskId) ?? snooze(state, event, at, nextTaskId);
     case "retryRequested":

@@ -109,7 +109,18 @@ export interface CancelEvent {
   readonly message?: string | undefined;
 }
 
-/** Every event that `transitionJob` accepts. */
+/**
+ * A `stopped` report whose exit code is optional. A missing code counts as 0, which is a success,
+ * unless the report sets `isPermanent` or `isWorkerError`: then it counts as 1.
+ */
+export interface StopEvent extends Omit<Extract<TaskEnding, { status: "stopped" }>, "exitCode"> {
+  readonly type: "taskReported";
+  readonly taskId: string;
+  readonly at: Instant;
+  readonly exitCode?: number | undefined;
+}
+
+/** The events that `transitionJob` accepts. It also accepts a `StopEvent`. */
 export type TransitionEvent = JobEvent | RetryEvent | SnoozeEvent | CancelEvent;
 
 /** Why an event was ignored. An ignored event changes nothing. */

@@ -12,7 +12,13 @@ import {
   text,
   variantOf,
 } from "@mesh/input";
-import type { CancelEvent, JobEvent, TaskReport, TransitionEvent } from "../model/event.ts";
+import type {
+  CancelEvent,
+  JobEvent,
+  StopEvent,
+  TaskReport,
+  TransitionEvent,
+} from "../model/event.ts";
 import type { JobWaitFor } from "../model/job.ts";
 import { MAX_SECONDS } from "../model/spec.ts";
 import {
@@ -41,16 +47,25 @@ export function parseJobEvent(value: unknown): JobEvent {
   const { copy, problems } = readPlain(isPlainMap(value) ? fitDetails(value) : value, eventShape);
   if (problems.length > 0) throw new TransitionError(problems);
   const event = copy as JobEvent;
-  if (event.type !== "taskReported" || event.status !== "stopped") return event;
-  const hasFailed = event.isPermanent || event.isWorkerError;
-  return { ...event, exitCode: event.exitCode ?? (hasFailed ? 1 : 0) };
+  return event.type === "taskReported" ? withExitCode(event) : event;
 }
+
+/**
+ * The report, with an exit code if it is a `stopped` report that has none. That code is 0, or 1 if
+ * the report says that the task failed (`isPermanent` or `isWorkerError`).
+ */
+export function withExitCode(report: ReportEvent | StopEvent): ReportEvent {
+  if (report.status !== "stopped" || report.exitCode !== undefined) return report as ReportEvent;
+  return { ...report, exitCode: report.isPermanent || report.isWorkerError ? 1 : 0 };
+}
+
+type ReportEvent = Extract<JobEvent, { type: "taskReported" }>;
 
 /**
  * Throws a `TransitionError` that names the first field for which no value can be substituted.
  * The check runs before each transition, so it must be cheap.
  */
-export function checkEvent(event: TransitionEvent): void {
+export function checkEvent(event: TransitionEvent | StopEvent): void {
   if (typeof event !== "object" || event === null) refuse("", "a job event", event);
   if (!isInstant(floorTime(event.at))) {
     refuse("/at", "epoch milliseconds within the years 0000 to 9999", event.at);
@@ -135,7 +150,7 @@ function fitDetails(event: Readonly<Record<string, unknown>>): object {
   };
 }
 
-function checkReport(report: TaskReport): void {
+function checkReport(report: TaskReport | StopEvent): void {
   switch (report.status) {
     case "running":
     case "healthy":
@@ -144,7 +159,6 @@ function checkReport(report: TaskReport): void {
     case "removed":
       return;
     case "stopped":
-      if (report.exitCode === undefined) refuse("/exitCode", "a number", undefined);
       break;
     case "failed":
       if (report.reason !== undefined && !failureReasons.includes(report.reason)) {
