@@ -1,5 +1,6 @@
-import { argumentRangeError, argumentTypeError } from "@mesh/input";
-import { after, notesOfLine } from "../dialects/notes.ts";
+import { argumentRangeError, argumentTypeError, type Diagnostic } from "@mesh/input";
+import { after, notesOfLine, type Part } from "../dialects/notes.ts";
+import { spaceHelp } from "../parse/mistakes.ts";
 import { type CrontabLine, type ReadLine, readKubernetes, readQuartz, readVixie } from "./lines.ts";
 
 /** The dialect of a crontab, and whether its lines name a user. */
@@ -41,10 +42,33 @@ export function convertCrontab(text: string, options: CrontabOptions): readonly 
       return [...results, { line, expressions: [], notes }];
     }
     const found = read(whole, addNote);
-    if (found || notes.length > 0) results.push({ line, expressions: [], ...found, notes });
+    if (found || notes.length > 0) {
+      results.push({ line, expressions: [], ...found, notes: explainSpace(whole, notes, options) });
+    }
   }
   return results;
 }
+
+/** The notes of a line. If a space splits a field, the help of the first error says so. */
+function explainSpace(
+  line: Part,
+  notes: readonly Diagnostic[],
+  options: CrontabOptions,
+): readonly Diagnostic[] {
+  const error = notes.find(isError);
+  // Only a Quartz line can have one field too many without an error in the number of fields.
+  const isQuartz = options.dialect === "quartz";
+  if (error === undefined || (!isQuartz && error.code !== "crontab.fields")) return notes;
+  const fields = line.text.replace(/^(?:CRON_)?TZ=\S*/, "");
+  const help = spaceHelp(fields, isQuartz ? [6, 7] : [5, 5], (text) => {
+    const joined = notesOfLine(1, 0);
+    readerOf(options)(after({ text, at: 0 }, 0), joined.addNote);
+    return !joined.notes.some(isError);
+  });
+  return notes.map((note) => (note === error && help ? { ...note, help } : note));
+}
+
+const isError = ({ severity }: Diagnostic): boolean => severity === "error";
 
 function readerOf(options: CrontabOptions | undefined): ReadLine {
   const { dialect, userColumn = false } = options ?? {};

@@ -1,8 +1,9 @@
 import type { Diagnostic } from "@mesh/input";
 import { describeCron } from "../format/describe.ts";
 import { join } from "../format/describe-words.ts";
-import type { CronSchedule } from "../model/schedule.ts";
+import type { CronDialect, CronSchedule } from "../model/schedule.ts";
 import { USE_DIALECT } from "../parse/diagnose.ts";
+import { characterMistake, type FieldCount, spaceHelp } from "../parse/mistakes.ts";
 import { bitsOf, isSatisfiable } from "../parse/parse.ts";
 import { extensionHelp } from "./fields.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
@@ -23,14 +24,32 @@ export function adviseStrict(text: string, error: Diagnostic, takesDialect: bool
 }
 
 /** The error of a dialect. If another accepts the text, the help says what it means there. */
-export function adviseDialect(text: string, error: Diagnostic): Diagnostic {
+export function adviseDialect(text: string, dialect: CronDialect, error: Diagnostic): Diagnostic {
   if (error.code === "crontab.too-long") return error;
   const words = text.trim().split(/\s+/);
   const other = helpToChoose(readingsOf(text));
+  const space = spaceHelpIn(text.trim(), dialect);
   const help = other
-    ? `if it is from another program, ${other}; otherwise ${error.help}`
-    : error.code === "crontab.fields" && hasCommand(words) && REMOVE_COMMAND;
+    ? `if it is from another program, ${other}; otherwise ${space ?? error.help}`
+    : (space ?? (error.code === "crontab.fields" && hasCommand(words) && REMOVE_COMMAND));
   return { ...error, ...(help && { help }), ...macroAdvice(words) };
+}
+
+const FIELD_COUNTS: Readonly<Record<CronDialect, FieldCount>> = {
+  "cron-parser": [5, 6],
+  vixie: [5, 5],
+  kubernetes: [5, 5],
+  quartz: [6, 7],
+  eventbridge: [6, 6],
+  cloudflare: [5, 5],
+  spring: [6, 6],
+};
+
+/** The help for a space inside a field, unless the dialect's error is not about the fields. */
+function spaceHelpIn(text: string, dialect: CronDialect): string | undefined {
+  if (/^(?:@|(?:CRON_)?TZ=)/i.test(text) || characterMistake(text, 0)) return undefined;
+  const fields = dialect === "eventbridge" ? text.replace(/^cron\((.*)\)$/, "$1") : text;
+  return spaceHelp(fields, FIELD_COUNTS[dialect], (joined) => readSchedule(joined, dialect).ok);
 }
 
 /** The schedules that the dialects read from a text, by their description. */
@@ -103,8 +122,8 @@ const hasCommand = (words: readonly string[]): boolean => !SIXTH_FIELD.test(word
 /** Help for a text that no dialect accepts. */
 function helpWithout(words: readonly string[], error: Diagnostic): string | false {
   const { code, found = "", help } = error;
-  if (code === "cron.fields" && hasCommand(words)) return REMOVE_COMMAND;
   if (help !== USE_DIALECT) return false;
+  if (code === "cron.fields" && hasCommand(words)) return REMOVE_COMMAND;
   if (code === "cron.extension" && /^[HL]|W$|~/.test(found)) return extensionHelp(found);
   return "no dialect accepts it either: set the one that it was written for to see why";
 }

@@ -122,7 +122,10 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
     ];
     return { ok: true, value: frozen(result.value), warnings };
   }
-  return { ok: false, diagnostics: result.diagnostics.map((one) => adviseDialect(text, one)) };
+  return {
+    ok: false,
+    diagnostics: result.diagnostics.map((one) => adviseDialect(text, dialect, one)),
+  };
 }
 
 /** A time zone that is given here and ignored would make every search answer in UTC. */

@@ -8,8 +8,8 @@ import {
   valueOfName,
 } from "../model/field-rules.ts";
 import { correctedField } from "./corrected-field.ts";
-import { characterMistake, invalidItemHelp, REMOVE_ZEROS, SHORTEN } from "./mistakes.ts";
-import { MAX_LENGTH, type Stop, stopIn } from "./scan.ts";
+import { characterMistake, invalidItemHelp, REMOVE_ZEROS, SHORTEN, spaceHelp } from "./mistakes.ts";
+import { MAX_LENGTH, type Stop, scan, stopIn } from "./scan.ts";
 
 /** A syntax error: its diagnostic, and the details that only `CronSyntaxError` has. */
 export interface Problem {
@@ -152,7 +152,9 @@ function countProblem(
       code: "fields",
       message: `expected 5 fields, found ${count}`,
       why: FIELD_ORDER,
-      help: count > 5 ? USE_DIALECT : `write five fields: ${FIELD_ORDER}`,
+      help:
+        spaceHelp(whole.text, [5, 5], (joined) => scan(joined) !== undefined) ??
+        (count > 5 ? USE_DIALECT : `write five fields: ${FIELD_ORDER}`),
       found: `${count}`,
       allowed: ["5"],
     },

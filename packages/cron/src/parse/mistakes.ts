@@ -43,3 +43,37 @@ export function invalidItemHelp(item: string): string {
   if (/[+.]|^-|[-/]-/.test(item)) return "use whole numbers without a sign";
   return "use digits, *, -, / and commas";
 }
+
+/** How many fields a schedule can have. */
+export type FieldCount = readonly [min: number, max: number];
+
+/** A comma, `-` or `/` between two values, with any spaces around it. */
+const SEPARATOR = /\w[ \t]*[,-][ \t]*(?=\w)|[\w*][ \t]*\/[ \t]*(?=\d)/g;
+
+/**
+ * The help for a text in which a space splits one field in two, as in `9, 17` or `9 - 17`.
+ * `undefined` if the space more likely separates two fields, or belongs to a command after them.
+ *
+ * `-5` can also be a negative number, and `/5` is a field in Quartz. So a space before those is
+ * blamed only if `isValid` accepts the text without it.
+ */
+export function spaceHelp(
+  text: string,
+  [min, max]: FieldCount,
+  isValid: (text: string) => boolean,
+): string | undefined {
+  const joinWhere = (isJoined: (separator: string, next: string) => boolean) =>
+    text.replace(SEPARATOR, (found, at: number) =>
+      isJoined(found, text.charAt(at + found.length)) ? found.replace(/[ \t]/g, "") : found,
+    );
+  const all = joinWhere(() => true);
+  if (all === text) return undefined;
+  const joined = isValid(all)
+    ? all
+    : joinWhere((separator, next) => !/[ \t][-/]\d$/.test(separator + next));
+  const words = text.trim().split(/\s+/);
+  const fields = joined.trim().split(/\s+/);
+  const field = fields.slice(0, max).find((one, index) => one !== words[index]);
+  if (field === undefined || fields.length < min) return undefined;
+  return `a space separates fields: write ${field} without a space`;
+}
