@@ -27,7 +27,7 @@ export interface JobHistory<S extends JobPolicy = JobPolicy> {
   readonly events: readonly JobEvent[];
 }
 
-/** Makes ordinary objects, not ones without a prototype. */
+/** The option that makes `fc.record` generate ordinary objects, never ones without a prototype. */
 const plain = { noNullPrototype: true } as const;
 
 const START = Date.UTC(2026, 9, 13, 9);
@@ -46,6 +46,7 @@ export function jobNames(): fc.Arbitrary<string> {
   return matching(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/);
 }
 
+/** Valid backoffs of every kind, with and without their optional fields. */
 export function backoffs(): fc.Arbitrary<Backoff> {
   const delaySeconds = fc.nat(600);
   const jitter = fc.double({ min: 0, max: 1, noNaN: true });
@@ -68,6 +69,7 @@ export function backoffs(): fc.Arbitrary<Backoff> {
   );
 }
 
+/** Valid failure policies of at most three rules, with exit codes from 0 to 4. */
 export function failurePolicies(): fc.Arbitrary<FailurePolicy> {
   const action = fc.constantFrom("Fail", "Ignore", "Count");
   const codes = fc.array(fc.nat(4), { maxLength: 3 });
@@ -162,7 +164,10 @@ export function jobHistories(
     });
 }
 
-/** States that such histories lead to. None is of a Job whose record is removed. */
+/**
+ * Job states that the histories of `jobHistories` lead to. Events that would remove the Job's
+ * record are skipped.
+ */
 export function jobStates(): fc.Arbitrary<JobState<JobPolicy>> {
   return jobHistories().map(({ spec, context, events }) => {
     let state = createJob(spec, context).state;

@@ -8,13 +8,14 @@ import {
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
-/** `crashIsolationMs` reads the current task and the two before it. */
+/** The fewest tasks that a state keeps: `crashIsolationMs` reads the newest three. */
 const MIN_KEPT = 3;
 
 /**
- * The state with only its newest `keep` tasks, at least 3, and the older tasks for you to store
- * elsewhere. This bounds the state of a Job that is tried thousands of times. Later events have the
- * same effect as without it, but they do not know an archived task or its id.
+ * Takes the oldest tasks out of a state, to bound the size of a Job that is tried thousands of
+ * times. Returns the state with only its newest `keep` tasks (at least 3), and the older tasks for
+ * you to store elsewhere. Archiving does not change the effect of later events, except that the id
+ * of an archived task is unknown to them.
  */
 export function archiveTasks<S extends JobPolicy>(
   state: JobState<S>,

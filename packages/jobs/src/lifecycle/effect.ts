@@ -33,7 +33,10 @@ export function pendingEffects(state: JobState<JobPolicy>): readonly JobEffect[]
   return assignableAt(state) === undefined ? none : [startEffect(task)];
 }
 
-/** A task is started again when its Job is resumed: the instant gives each start its own id. */
+/**
+ * The effect that starts a task. Resuming a Job starts the same task again, so the effect's id
+ * includes `updatedAt`. Otherwise the second start would be dropped as a duplicate.
+ */
 export function startEffect(task: Task): JobEffect {
   return { id: `start/${task.id}/${task.updatedAt}`, type: "startTask", task };
 }

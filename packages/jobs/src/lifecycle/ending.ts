@@ -59,7 +59,8 @@ export function applyTime<S extends JobPolicy>(state: JobState<S>, at: Instant):
     at < startDeadline
       ? end(state, { status: "failed", reason: "deadlineExceeded", at })
       : cancel(state, at, whyUnstarted(state, startDeadline));
-  // If the record is kept for 0 seconds, remove it now: a repeated event must change nothing more.
+  // With a retention of 0 seconds, remove the record in this transition. Otherwise a duplicate of
+  // this event would remove it, and duplicates must change nothing.
   return ended.wake !== undefined && ended.wake.at <= at ? removed(job) : ended;
 }
 
@@ -120,7 +121,7 @@ function end<S extends JobPolicy>(
     if (ending.message !== undefined) ended.message = fitText(ending.message);
     return advanced(withTask(state, job, ended));
   }
-  // An attempt that took too long was asked to stop before.
+  // The task was already asked to stop at its attempt's deadline, so it needs no second effect.
   if (task.desiredStatus === "removed") return advanced(withJob(state, job));
   const stopping = askToStop(task, at);
   return advanced(withTask(state, job, stopping), [stopEffect(stopping)]);

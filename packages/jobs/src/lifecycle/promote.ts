@@ -12,8 +12,8 @@ import type { JobPolicy } from "../model/spec.ts";
 import { floorTime } from "../parse/bounds.ts";
 
 /**
- * The state in which a Job's backoff or snooze ends at `at`, or `undefined` if the Job waits for
- * neither. Its attempts and deadlines do not change.
+ * Ends a Job's backoff or snooze early, so that its task may start at `at`. Returns the new state,
+ * or `undefined` if the Job waits for neither. Its attempts and deadlines do not change.
  */
 export function promoteJob<S extends JobPolicy>(
   state: JobState<S>,

@@ -41,7 +41,10 @@ export function applyReport<S extends JobPolicy>(
   }
 }
 
-/** Makes the current task pending again. No task is added, so snoozes cost no attempt or space. */
+/**
+ * Makes the current task pending again until `until`. No task is added, so a snooze uses no attempt
+ * and does not grow the state.
+ */
 export function snooze<S extends JobPolicy>(
   state: JobState<S>,
   { until, isCounted, reason, waits }: SnoozeEvent,
@@ -74,14 +77,14 @@ export function snooze<S extends JobPolicy>(
   );
 }
 
-/** Only the known fields, because `parseJobState` refuses others. */
+/** A copy of the wait with only its known fields, because `parseJobState` refuses any others. */
 function storedWait(wait: JobWaitFor): JobWaitFor {
   const { kind, name } = wait;
   if (kind === "message") return { kind, name, until: fitWaitEnd(wait.until) };
   return { kind, name, call: wait.call, count: wait.count + 0, onFailure: wait.onFailure };
 }
 
-/** The task has started: the report says `running` or `healthy`. */
+/** Applies a `running` or `healthy` report: the task has started, so its Job is running. */
 function begin<S extends JobPolicy>(
   state: JobState<S>,
   report: TaskBeginning,
@@ -103,7 +106,7 @@ function begin<S extends JobPolicy>(
   return advanced(withTask(state, job, begun));
 }
 
-/** The task has ended. The Job succeeds, is retried or fails. */
+/** Applies the report that the current task has ended. The Job succeeds, is retried or fails. */
 function finish<S extends JobPolicy>(
   state: JobState<S>,
   report: TaskEnding,
@@ -149,8 +152,9 @@ function finish<S extends JobPolicy>(
 }
 
 /**
- * How the end of a task counts if its Job has not ended. A task that was asked to stop had reached
- * its deadline, so it has failed, whatever the report says. A removed task has failed too.
+ * The report as it counts for a Job that has not ended. Only the attempt's deadline asks the task
+ * of such a Job to stop, so a task that was asked has failed, whatever it reports. A `removed`
+ * report counts as a failure too.
  */
 function effectiveEnding(
   task: Task,

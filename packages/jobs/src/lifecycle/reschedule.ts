@@ -4,8 +4,8 @@ import type { JobPolicy } from "../model/spec.ts";
 import { deadlineWithDelay, deadlineWithoutDelay, type StartTimes } from "../policy/deadlines.ts";
 
 /**
- * The state in which a pending Job may start at `startAt`, instead of as it was `enqueued`.
- * The deadline moves only with the first start, from which it counts.
+ * Moves the start of a pending Job to `startAt`. `enqueued` has the Job's original times. If the
+ * Job has not run yet, its deadline moves too, because that counts from the first start.
  */
 export function rescheduleJob<S extends JobPolicy>(
   state: JobState<S>,
@@ -14,7 +14,8 @@ export function rescheduleJob<S extends JobPolicy>(
 ): JobState<S> {
   const job = copyJob(state.job);
   job.updatedAt = Math.max(at, job.updatedAt);
-  // What it has waited for before must not end the new delay.
+  // Forget the messages and children that the Job waited for, or their arrival would end the new
+  // delay early.
   if (job.snooze?.waits) job.snooze = { count: job.snooze.count };
   const stored = job.spec.activeDeadlineSeconds;
   if (stored !== undefined && awaitsFirstStart(state)) {
@@ -22,7 +23,8 @@ export function rescheduleJob<S extends JobPolicy>(
     const deadlineSeconds = deadlineWithoutDelay(stored, enqueued) ?? stored;
     const activeDeadlineSeconds = deadlineWithDelay(deadlineSeconds, { createdAt, startAt });
     job.spec = { ...job.spec, activeDeadlineSeconds };
-    // The new delay includes any time spent blocked, which had been added to `createdAt`.
+    // Unblocking a Job moves its `createdAt` forward. Restore the original, from which the new
+    // deadline was computed.
     job.createdAt = createdAt;
     if (job.budget) job.budget = { deadlineSeconds, ...job.budget, startedAt: startAt };
   }

@@ -73,7 +73,10 @@ export function transitionJob<S extends JobPolicy>(
   }
 }
 
-/** Ignores an event about any task but the live one. `undefined` if the event is to be applied. */
+/**
+ * The `ignored` result for an event about a task that has ended or is unknown. `undefined` if the
+ * event is about the live task, and must be applied.
+ */
 function ignoreIfStale<S extends JobPolicy>(
   state: JobState<S>,
   taskId: string,

@@ -39,10 +39,10 @@ export type TaskEnding =
     }
   | {
       readonly status: "failed";
-      /** Defaults to 1. */
+      /** The exit code to record for the failure. Defaults to 1. */
       readonly exitCode?: number | undefined;
       readonly reason?: FailureReason | undefined;
-      /** Is cut to 4 KiB of UTF-8, as in a `stopped` report. */
+      /** A string to store with the task, such as an error message. It is cut to 4 KiB of UTF-8. */
       readonly message?: string | undefined;
       /** Fails the Job without a retry. */
       readonly isPermanent?: boolean | undefined;
@@ -87,16 +87,22 @@ export interface RetryEvent {
 }
 
 /**
- * A running task asks to start again later, which costs no attempt. The task keeps its id, so drop
- * late reports of the earlier start yourself.
+ * A running task asks to start again later, which costs no attempt. The task keeps its id, so
+ * `transitionJob` cannot recognize a late report from before the snooze: drop those yourself.
  */
 export interface SnoozeEvent {
   readonly type: "taskSnoozed";
   readonly taskId: string;
   readonly at: Instant;
-  /** Is rounded up. A time that has passed means `at`, and `Infinity` the end of the year 9999. */
+  /**
+   * When the task may start again, rounded up to a millisecond. A time that has passed means `at`,
+   * and `Infinity` means the end of the year 9999.
+   */
   readonly until: Instant;
-  /** These three are recorded in the Job's `snooze`; `isCounted` adds one to its `count`. */
+  /**
+   * Whether this snooze adds one to the Job's `snooze.count`. `reason` and `waits` are stored in
+   * the Job's `snooze` too.
+   */
   readonly isCounted?: boolean | undefined;
   readonly reason?: string | undefined;
   readonly waits?: readonly JobWaitFor[] | undefined;

@@ -44,13 +44,15 @@ export interface Job<S extends JobPolicy = JobSpec> {
   readonly attempts: number;
   /** Number of failures that the failure policy ignored: at most its `maxIgnored`. */
   readonly ignoredFailures: number;
-  /** The ids of `tasks`, oldest first. The current budget has `attempts + ignoredFailures`. */
+  /**
+   * The ids of `tasks`, oldest first. Each counted attempt and each ignored failure has one task.
+   */
   readonly taskIds: readonly string[];
   /** Set by `archiveTasks`: the oldest tasks, which `taskIds` and `tasks` no longer list. */
   readonly archived?: ArchivedTasks;
   /** Set by `retryRequested`, which restarts `attempts`, `ignoredFailures` and the deadline. */
   readonly budget?: RetryBudget;
-  /** Set by a `taskSnoozed` that says why, and cleared by `retryRequested`. */
+  /** Set by a `taskSnoozed` with `isCounted`, `reason` or `waits`. Cleared by `retryRequested`. */
   readonly snooze?: Snooze;
   readonly lastExitCode?: number;
   readonly reason?: JobReason;
@@ -63,10 +65,13 @@ export interface Job<S extends JobPolicy = JobSpec> {
 
 /** How often a Job has snoozed, and why it did so last. */
 export interface Snooze {
-  /** The snoozes with `isCounted`. */
+  /** How many of the Job's `taskSnoozed` events had `isCounted`. */
   readonly count: number;
   readonly reason?: string;
-  /** As soon as one of these is there, end the snooze with `promoteJob`. */
+  /**
+   * The messages or children that the Job waits for. When a message arrives or the children have
+   * ended, end the snooze with `promoteJob`.
+   */
   readonly waits?: readonly JobWaitFor[];
 }
 
@@ -82,7 +87,10 @@ export type JobWaitFor =
       readonly onFailure: "Fail" | "Continue";
     };
 
-/** Where the current retry budget of a reopened Job begins. */
+/**
+ * The start of a Job's current retry budget: the fresh attempts and deadline that `retryRequested`
+ * gave it.
+ */
 export interface RetryBudget {
   readonly startedAt: Instant;
   /** Number of tasks that belong to earlier budgets. */
@@ -91,12 +99,12 @@ export interface RetryBudget {
   readonly deadlineSeconds?: number;
 }
 
-/** What a state remembers of the tasks that were taken out of it. */
+/** A summary of the tasks that `archiveTasks` took out of a state. */
 export interface ArchivedTasks {
   readonly count: number;
-  /** How many of them had started. */
+  /** How many of the archived tasks had started. */
   readonly started: number;
-  /** When the first of those started. */
+  /** The earliest `startedAt` among the archived tasks. */
   readonly firstStartedAt?: Instant;
 }
 
@@ -117,7 +125,7 @@ export interface Task {
   readonly message?: string;
   /** The task may not be assigned before this instant, because the retry is delayed. */
   readonly notBefore?: Instant;
-  /** When it last gave up its slot to start again at `notBefore`. */
+  /** When the task last snoozed: it gave up its worker, to start again at `notBefore`. */
   readonly snoozedAt?: Instant;
   readonly createdAt: Instant;
   readonly updatedAt: Instant;
@@ -141,7 +149,8 @@ export function currentTask(state: JobState<JobPolicy>): Task {
   return lastTask(state);
 }
 
-// A transition checks its arguments once, and then asks these three many times.
+// The next three functions are the ones above without their argument checks. A transition checks
+// its arguments once, and then calls these many times.
 
 export function hasJobEnded(status: JobStatus): boolean {
   return status === "succeeded" || status === "failed" || status === "cancelled";

@@ -1,4 +1,4 @@
-/** The longest duration, about 31 years. */
+/** The longest delay, deadline or retention that a spec can have: about 31 years. */
 export const MAX_SECONDS = 1_000_000_000;
 
 /** How long to wait before a retry. Defaults to `None`: the retry may start immediately. */
@@ -37,10 +37,13 @@ export interface FailureRule {
   readonly onReasons?: readonly ("nodeLost" | "outOfMemory" | "neverStarted")[] | undefined;
 }
 
-/** What to do after a failure: the first rule that matches decides. If none does, it counts. */
+/**
+ * Rules for what follows a failed attempt. The first rule that matches decides. A failure that
+ * matches no rule counts against `backoffLimit`.
+ */
 export interface FailurePolicy {
   readonly rules: readonly FailureRule[];
-  /** How many failures can be ignored; the ones after that count. Defaults to 10. */
+  /** How many failures can be ignored. Later ones count against `backoffLimit`. Defaults to 10. */
   readonly maxIgnored?: number | undefined;
 }
 
@@ -50,7 +53,9 @@ export interface JobPolicy {
   readonly name: string;
   /** How many times the Job is retried after a failure, from 0 to 10 000. Defaults to 0. */
   readonly backoffLimit?: number | undefined;
-  /** The delay before a retry. It allows none: without `backoffLimit` it has no effect. */
+  /**
+   * The delay before a retry. It has no effect without `backoffLimit`, which allows the retries.
+   */
   readonly backoff?: Backoff | undefined;
   /** How long the Job may take in all, from its creation. After that it fails without a retry. */
   readonly activeDeadlineSeconds?: number | undefined;
@@ -123,7 +128,10 @@ export interface HostFolder {
 export interface JobSpec
   extends Omit<JobPolicy, "ttlSecondsAfterSucceeded" | "ttlSecondsAfterFailed"> {
   readonly image: string;
-  /** If absent, `:latest` is pulled again with the local copy as fallback, other images once. */
+  /**
+   * When a node pulls the image. If absent, a `:latest` image is pulled before every attempt, with
+   * the local copy as a fallback, and any other image only if the node has no copy.
+   */
   readonly imagePullPolicy?: ImagePullPolicy | undefined;
   /** For how long an attempt may run on a node that has lost contact with the server. */
   readonly disconnectToleranceSeconds?: number | undefined;

@@ -1,8 +1,9 @@
 import { type Check, type Instant, oneOf, textUpTo, utf8Length, wholeNumber } from "@mesh/input";
 import { MAX_SECONDS } from "../model/spec.ts";
 
-// What a state can hold, and how a detail of an event is made to fit. An event that ends an attempt
-// must not be refused over a detail: the attempt would count as lost, and the work would run again.
+// The limits on the values in a state, and the `fit` functions, which bring a value of an event
+// within those limits. An event that ends an attempt must not be refused for a long message or a
+// fractional delay: the attempt would count as lost, and the work would run again.
 
 /** Exit codes have 32 bits. Some systems report them as signed numbers, others as unsigned ones. */
 const MIN_CODE = -0x8000_0000;
@@ -15,7 +16,10 @@ export const MAX_MESSAGE_BYTES = 4096;
 const FIRST_INSTANT = -62_167_219_200_000;
 const LAST_INSTANT = 253_402_300_799_999;
 
-/** Floating-point error is not rounded up: 2.007 * 1000 is slightly more than 2007. */
+/**
+ * Subtracted before rounding up, so that floating-point error adds no millisecond: 2.007 * 1000 is
+ * slightly more than 2007.
+ */
 const TOLERANCE_MS = 0.001;
 
 export const failureReasons: readonly string[] = [
@@ -50,19 +54,22 @@ export function fitText(text: string, maxBytes: number = MAX_MESSAGE_BYTES): str
   return `${clean.slice(0, end)}...`;
 }
 
-/** The exit code, or 1 if it is absent or no integer of 32 bits: that must not be a success. */
+/** The exit code, or 1 if it is absent or not a 32-bit integer, so that it is never a success. */
 export function fitExitCode(code: number | undefined): number {
   const isCode = code !== undefined && Number.isInteger(code);
   // Adding 0 turns -0, which JSON cannot represent, into 0.
   return isCode && code >= MIN_CODE && code <= MAX_CODE ? code + 0 : 1;
 }
 
-/** A duration in whole milliseconds, rounded up. 0 if it has passed. */
+/** A duration rounded up to whole milliseconds. A negative duration becomes 0. */
 export function wholeMs(ms: number): number {
   return Math.max(0, Math.ceil(ms - TOLERANCE_MS));
 }
 
-/** A requested delay. `NaN`, as from a header that could not be read, requests none. */
+/**
+ * A requested retry delay in whole milliseconds, from 0 to `MAX_SECONDS`. `undefined` for `NaN`, as
+ * from a header that could not be parsed, so that the backoff applies.
+ */
 export function fitDelayMs(ms: number | undefined): number | undefined {
   if (typeof ms !== "number" || Number.isNaN(ms)) return undefined;
   return Math.min(wholeMs(ms), MAX_SECONDS * 1000);
@@ -73,7 +80,10 @@ export function fitWaitEnd(until: number, earliest: Instant = FIRST_INSTANT): In
   return Math.max(earliest, Math.min(Math.ceil(until), LAST_INSTANT)) + 0;
 }
 
-/** A clock's reading without its fraction. Any other value is left for its check to refuse. */
+/**
+ * The time rounded down to a millisecond. A value that is not a number is returned unchanged, so
+ * that the caller's validation refuses it.
+ */
 export function floorTime(at: number): Instant {
   return typeof at === "number" ? Math.floor(at) + 0 : at;
 }

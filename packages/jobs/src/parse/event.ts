@@ -62,8 +62,8 @@ export function withExitCode(report: ReportEvent | StopEvent): ReportEvent {
 type ReportEvent = Extract<JobEvent, { type: "taskReported" }>;
 
 /**
- * Throws a `TransitionError` that names the first field for which no value can be substituted.
- * The check runs before each transition, so it must be cheap.
+ * Throws a `TransitionError` that names the first invalid field of an event. Values that can be
+ * adjusted, such as a long message, pass. This runs before each transition, so it must be cheap.
  */
 export function checkEvent(event: TransitionEvent | StopEvent): void {
   if (typeof event !== "object" || event === null) refuse("", "a job event", event);
@@ -133,7 +133,10 @@ function shapeOfEvent(): Check {
   });
 }
 
-/** Values of the wrong type are left for the shape to refuse. */
+/**
+ * The event with its time, exit code, message and delay brought within their limits. A value of the
+ * wrong type stays unchanged, so that `eventShape` refuses it.
+ */
 function fitDetails(event: Readonly<Record<string, unknown>>): object {
   const { at, exitCode, message, retryAfterMs, containerId } = event;
   return {

@@ -31,7 +31,10 @@ export function parseRetryAfter(
   return date.ok ? fitDelayMs(date.value - from) : undefined;
 }
 
-/** An HTTP date with a year of four digits and a zone, and without its redundant weekday. */
+/**
+ * An HTTP date rewritten for `parseInstant`: with a four-digit year and a zone, and without the
+ * weekday. `undefined` if the text is not an HTTP date.
+ */
 function withFullDate(text: string, now: Instant): string | undefined {
   const asctime = ASCTIME.exec(text);
   if (asctime !== null) return `${asctime[1]} ${asctime[3]} ${asctime[2]} GMT`;

@@ -28,7 +28,10 @@ const policyNames = /* @__PURE__ */ Object.keys(policyFields);
 /** Checks the fields of `JobPolicy`, and the `resources` of a spec that has an image. */
 export const specShape: Check = /* @__PURE__ */ shapeOfSpec();
 
-/** Caches the names that are not misspellings, because a program repeats the same custom fields. */
+/**
+ * Field names that `findMisspelled` has found not to be typos. They are cached because a program
+ * uses the same custom fields in every spec.
+ */
 const customFields = /* @__PURE__ */ new Set<string>();
 
 /**

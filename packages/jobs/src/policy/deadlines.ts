@@ -10,7 +10,7 @@ import {
 } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
-/** The instant of the Job's deadline, if it has one. Each retry budget has its own. */
+/** The instant of the Job's deadline, if it has one. `retryRequested` restarts the deadline. */
 export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
   checkObject(job?.spec, "job.spec");
   if (job.budget) checkTime(job.budget.startedAt, "job.budget.startedAt");
@@ -18,7 +18,7 @@ export function deadlineOf(job: Job<JobPolicy>): Instant | undefined {
   return jobDeadlineOf(job);
 }
 
-/** `deadlineOf` for a Job that has been checked. */
+/** `deadlineOf` without the argument checks, for a Job that was validated before. */
 export function jobDeadlineOf({ spec, budget, createdAt }: Job<JobPolicy>): Instant | undefined {
   const seconds = budget?.deadlineSeconds ?? spec.activeDeadlineSeconds;
   return seconds === undefined ? undefined : (budget?.startedAt ?? createdAt) + seconds * 1000;
@@ -36,15 +36,16 @@ export function attemptDeadlineOf(state: JobState<JobPolicy>): Instant | undefin
   return startedAt + seconds * 1000;
 }
 
-/** The spec of a schedule's run. The server derives the extra field, so no manifest has it. */
+/** The spec of a Job that a schedule created. Only the server sets `startWithinSeconds`. */
 interface RunPolicy extends JobPolicy {
   /** How long after its creation the run may still be given to a node. */
   readonly startWithinSeconds?: number | undefined;
 }
 
 /**
- * What a schedule adds to the spec of an occurrence's run. With `missed: "None"`, its starting
- * deadline also limits the wait for a node, or the runs would make up for that node's outage.
+ * The `startWithinSeconds` that a schedule adds to the spec of each run, if any. With
+ * `missed: "None"`, the starting deadline also limits the wait for a node. Otherwise the runs that
+ * piled up during a node's outage would all start late, which that setting forbids.
  */
 export function startLimitOf(schedule: {
   readonly missed?: string | undefined;
@@ -56,14 +57,17 @@ export function startLimitOf(schedule: {
 }
 
 /**
- * When a run is cancelled unless a node has taken it. `undefined` while a node has it, and once an
- * attempt may have run: a node reports `engineError` without a start only if it could not start it.
+ * The instant at which a scheduled run is cancelled if it is still not assigned to a node.
+ * `undefined` while the run is assigned, and once any attempt may have executed. An attempt that
+ * failed with `engineError` and never started is known not to have executed.
  */
 export function startDeadlineOf(state: JobState<RunPolicy>): Instant | undefined {
   return startDeadlineWhile("pending", state);
 }
 
-/** Whether it is too late for the node of an assigned run, unless that node has begun it. */
+/**
+ * Whether a scheduled run is assigned to a node, has not started, and is past its start deadline.
+ */
 export function isPastStartDeadline(state: JobState<RunPolicy>, now: Instant): boolean {
   return now >= (startDeadlineWhile("assigned", state) ?? Infinity);
 }
@@ -104,7 +108,7 @@ export function wakeAt(state: JobState<JobPolicy>): Instant | undefined {
   const { job } = state;
   if (!hasJobEnded(job.status)) {
     const deadline = jobDeadlineOf(job);
-    // An attempt has either started or not, so at most one of these applies.
+    // The attempt deadline applies only after a start, and the start deadline only before one.
     const attemptDeadline = attemptDeadlineOf(state) ?? startDeadlineOf(state);
     if (deadline === undefined || attemptDeadline === undefined) return deadline ?? attemptDeadline;
     return Math.min(deadline, attemptDeadline);
@@ -127,24 +131,31 @@ export interface StartTimes {
 const delaySecondsOf = ({ createdAt, startAt = createdAt }: StartTimes): number =>
   Math.max(0, Math.ceil((startAt - createdAt) / 1000));
 
-/** The deadline to store for a requested one. An invalid one is left for `createJob` to refuse. */
+/**
+ * The `activeDeadlineSeconds` to store: the requested seconds plus the delay before the Job's
+ * start. An invalid value stays unchanged, so that `createJob` refuses it.
+ */
 export const deadlineWithDelay = (seconds: number, times: StartTimes): number =>
   seconds > 0 ? seconds + delaySecondsOf(times) : seconds;
 
-/** The requested deadline of a stored one, or `undefined` if no delay was added. */
+/** The inverse of `deadlineWithDelay`: the requested seconds. `undefined` if no delay was added. */
 export function deadlineWithoutDelay(stored: number, times: StartTimes): number | undefined {
   const delaySeconds = delaySecondsOf(times);
   const seconds = Math.ceil(stored) - delaySeconds;
   return delaySeconds > 0 && seconds > 0 ? seconds : undefined;
 }
 
-/** The deadline to store so that a Job whose start has moved still has `allowedMs` after it. */
+/** The `activeDeadlineSeconds` that leaves a postponed Job `allowedMs` after its new `startAt`. */
 export const postponedDeadline = (
   allowedMs: number,
   { createdAt, startAt = createdAt }: StartTimes,
 ): number => Math.max(1, Math.ceil((startAt + allowedMs - createdAt) / 1000));
 
-/** From when the stored deadline of a Job counts that was blocked until `now`. */
+/**
+ * The new `createdAt` of a Job that was blocked until `now`, so that the time it was blocked does
+ * not count against its deadline. The stored deadline already includes the delay before the Job's
+ * start, so that delay is subtracted.
+ */
 export const deadlineStartAt = (times: StartTimes, now: Instant): Instant =>
   Math.max(times.createdAt, now - delaySecondsOf(times) * 1000);
 

@@ -1,6 +1,6 @@
 import type { FailurePolicy, JobPolicy } from "../model/spec.ts";
 
-/** The fields of a queued Job that can overlap with one another. */
+/** The settings of a queued Job that defaults can supply. */
 interface Settings extends Omit<JobPolicy, "name"> {
   /** Whether a lost attempt that matches no rule counts against `backoffLimit`. */
   readonly countsLost?: boolean | undefined;
@@ -17,7 +17,11 @@ export function mergeDefaults<T extends object>(job: T, defaults: Settings): T {
   return Object.assign({}, job, Object.fromEntries(missing));
 }
 
-/** The defaults that give way to a field with another name. `undefined` removes one. */
+/**
+ * Changes to the defaults that would overrule a different field of the Job, as a default
+ * `ttlSecondsAfterFailed` would overrule the Job's `ttlSecondsAfterFinished`. A field that is
+ * `undefined` in the result removes that default.
+ */
 function overlapsOf(job: Settings, defaults: Settings): Settings {
   const { ttlSecondsAfterFinished, attemptDeadlineSeconds: timeout, countsLost } = job;
   const { activeDeadlineSeconds = Infinity, failurePolicy } = defaults;
@@ -36,18 +40,25 @@ function overlapsOf(job: Settings, defaults: Settings): Settings {
   return changed;
 }
 
-/** The first rule that matches decides, so the policy still covers all other failures. */
+/**
+ * The failure policy with a first rule that counts or ignores lost attempts (`nodeLost`). The
+ * existing rules still decide all other failures.
+ */
 function withLostRule({ rules, maxIgnored }: FailurePolicy, countsLost: boolean): FailurePolicy {
   const first = { action: countsLost ? "Count" : "Ignore", onReasons: ["nodeLost"] } as const;
   if (countsLost || maxIgnored !== 0) return { rules: [first, ...rules], maxIgnored };
-  // A limit of 0 would disable the new rule too, so the other rules take over its effect.
+  // `maxIgnored: 0` would disable the new `Ignore` rule too. So drop that limit, and keep its
+  // effect by turning the existing `Ignore` rules into `Count`.
   const counting = rules.map((rule) =>
     rule.action === "Ignore" ? { ...rule, action: "Count" as const } : rule,
   );
   return { rules: [first, ...counting] };
 }
 
-/** Without an `Ignore` rule, `maxIgnored` says how many lost attempts are not to count. */
+/**
+ * Whether the policy has `maxIgnored` but no `Ignore` rule. Its `maxIgnored` can then only mean how
+ * many lost attempts are ignored.
+ */
 function limitsLostAttempts(policy: FailurePolicy | undefined): boolean {
   if (policy?.maxIgnored === undefined || !Array.isArray(policy.rules)) return false;
   return policy.rules.every((rule) => rule?.action !== "Ignore");

@@ -1,9 +1,10 @@
 import type { Instant } from "@mesh/input";
 
-// A provider's refusal pauses the Job's whole queue or group. Some Jobs are refused every time, for
-// example for their size, so a Job that always ran first after the pause would starve the others.
+// A refusal is a rate-limit error from an external service (the provider) that a Job calls. It
+// pauses the Job's whole queue or group. Some Jobs are refused every time, for example for their
+// size, so a Job that always ran first after the pause would starve the others.
 
-/** The refusal that costs a Job its place in the queue. */
+/** After this many rate-limit refusals in a row, a Job loses its place in the queue. */
 const PERSISTENT_REFUSALS = 3;
 const MAX_EXTRA_DELAY_MS = 86_400_000;
 
@@ -14,7 +15,7 @@ export interface Refusals {
   readonly lastAt: Instant;
 }
 
-/** The refusals after one more. A run that made progress before its refusal starts a new count. */
+/** Counts one more refusal. The count restarts if the run made progress before it was refused. */
 export function addRefusal(
   earlier: Refusals | undefined,
   { at, hasProgressed }: { readonly at: Instant; readonly hasProgressed: boolean },
@@ -23,16 +24,17 @@ export function addRefusal(
   return { count: earlier.count + 1, firstAt: Math.min(earlier.firstAt, at), lastAt: at };
 }
 
-/** Whether the Job has been refused so often that it may be the cause itself. */
+/** Whether a Job was refused so often in a row that the Job itself may cause the rate limit. */
 export const isPersistent = ({ count }: Refusals): boolean => count >= PERSISTENT_REFUSALS;
 
 /**
- * How long a refused Job waits after the end of its pause: not at all until it is persistent, then
- * one more pause with each refusal, and a day at most.
+ * How much longer than its queue's pause a rate-limited Job waits. The delay is 0 for the first two
+ * refusals in a row, and then grows by `pauseMs` with each refusal, up to a day.
  *
- * Moving the Job to the back would not be enough, because its priority or its group's turn could
- * still start it first. The growth leaves time for the others however many Jobs are refused, and is
- * linear so that Jobs are not delayed for long after a provider has refused all of them.
+ * Moving the Job to the back of the queue would not be enough, because its priority or its group's
+ * turn could still start it first. A growing delay leaves time for other Jobs, however many are
+ * refused. It grows linearly, so that Jobs are not delayed for long after a provider has refused
+ * all of them.
  */
 export function extraDelayMs({ count }: Refusals, pauseMs: number): number {
   const pauses = Math.max(0, count - PERSISTENT_REFUSALS + 1);

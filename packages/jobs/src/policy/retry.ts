@@ -77,7 +77,8 @@ export function isLastAttempt(state: JobState<JobPolicy>, at: Instant): boolean 
 }
 
 /**
- * What follows exit code 1 at `now`, looking ahead to the end of the delay. `delayMs` replaces the
+ * Whether and when the Job is retried if its attempt fails at `now` with exit code 1. Unlike
+ * `decideRetry`, it refuses a retry whose delay would reach the deadline. `delayMs` replaces the
  * backoff.
  */
 export function planRetry(
@@ -93,7 +94,7 @@ export function planRetry(
   return { retry: true, at, delaySeconds: waitMs / 1000 };
 }
 
-/** How many of so many failures with exit code 1 the policy ignores. */
+/** How many of `failures` failed attempts the policy ignores, if each had exit code 1. */
 export function ignoredAmong(failures: number, policy: FailurePolicy | undefined): number {
   const rule = policy?.rules.find((candidate) => matchesRule(candidate, { exitCode: 1 }));
   if (rule?.action !== "Ignore") return 0;
@@ -144,12 +145,12 @@ function secondsBeforeJitter(
   return Math.min(maxSeconds, first * factor ** (failures - 1));
 }
 
-/** All conditions of the rule must hold. A condition on exit codes never holds for 0. */
 /** The first failure rule that matches a failed attempt. */
 export function ruleFor({ failurePolicy }: JobPolicy, failed: Failure): FailureRule | undefined {
   return failurePolicy?.rules.find((rule) => matchesRule(rule, failed));
 }
 
+/** Whether all conditions of the rule hold. A condition on exit codes never holds for 0. */
 function matchesRule(rule: FailureRule, { exitCode = 1, failureReason }: Failure): boolean {
   const { onExitCodes, onReasons } = rule;
   if (onReasons !== undefined && !onReasons.some((named) => named === failureReason)) return false;

@@ -2,8 +2,8 @@ import { checkObject } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "../model/job.ts";
 
 /**
- * The action needed to apply a Job manifest. `active` and `ended` mean that nothing may change: the
- * Job has different content, and a Job's work never changes.
+ * What to do when a Job manifest is applied. `active` and `ended` are conflicts: a Job of that name
+ * exists with different content, and is still active, or has ended and `replace` is not set.
  */
 export type JobApplication = "create" | "unchanged" | "replace" | "active" | "ended";
 

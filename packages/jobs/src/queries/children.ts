@@ -2,9 +2,9 @@ import { argumentTypeError, checkObject } from "@mesh/input";
 
 /** What is known of the Jobs that a parent has created in one call. */
 export interface ChildrenFacts {
-  /** One of them is pending or running. */
+  /** At least one child is pending or running. */
   readonly hasUnfinished: boolean;
-  /** One of them has finally failed, or was cancelled. */
+  /** At least one child has failed with no retry left, or was cancelled. */
   readonly hasFailed: boolean;
 }
 

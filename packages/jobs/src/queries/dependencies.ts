@@ -17,15 +17,19 @@ export type DependencyDecision =
   | { readonly action: "cancel"; readonly message: string };
 
 /**
- * Starts a Job once all its dependencies have succeeded, and cancels it once one of them never can.
- * A failed one keeps it waiting, because a retry can still succeed.
- * With `Fail`, any end but a success fails the Job. With `Continue`, it starts once all have ended.
+ * Whether a Job that depends on other Jobs starts, waits or is cancelled. It starts once all its
+ * dependencies have succeeded, and is cancelled once one of them was cancelled or has expired. A
+ * failed dependency keeps the Job waiting, because a manual retry can still succeed.
  *
  * @example
  * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
  */
 export function decideDependencies(dependencies: readonly Dependency[]): DependencyDecision;
-/** The same under a policy, which is `Wait` if undefined. */
+/**
+ * Whether a Job that depends on other Jobs starts, waits, is cancelled or fails. With `Wait`, the
+ * default, a failed dependency keeps the Job waiting. With `Fail`, any dependency that ends without
+ * success fails the Job. With `Continue`, the Job starts once all have ended.
+ */
 export function decideDependencies(
   dependencies: readonly Dependency[],
   onFailure: DependencyFailurePolicy | undefined,

@@ -33,7 +33,9 @@ export function failureReasonOf(state: JobState<JobPolicy>): FailureReason | und
   return [...tasks].reverse().find(({ exitCode }) => exitCode !== undefined)?.failureReason;
 }
 
-/** A failure in one line: its reason and message, or else its exit code. Empty if it has none. */
+/**
+ * A failure in one line: its reason and message, or else its exit code, or else an empty string.
+ */
 export function explainFailure(failure: {
   readonly reason?: FailureReason | undefined;
   readonly message?: string | undefined;

@@ -13,16 +13,17 @@ import { attemptDeadlineOf } from "../policy/deadlines.ts";
 import { decideRetry, isLastAttempt } from "../policy/retry.ts";
 
 /**
- * The event that completes a Job whose attempt `taskId` was declared lost and then succeeded after
- * all. It ends the current attempt as a success, because the work is done. `undefined` if that
- * attempt was not lost, the Job has ended, or the current attempt is past its deadline.
+ * The event that completes a Job whose attempt `taskId` was declared lost, because its lease
+ * expired, and then succeeded after all. The event ends the current attempt as a success, because
+ * the work is done. `undefined` if `taskId` was not lost, the Job has ended, or the current attempt
+ * is past its deadline.
  */
 export function lateSuccess(
   state: JobState<JobPolicy>,
   attempt: {
     readonly taskId: string;
     readonly at: Instant;
-    /** The attempt was never stored, so it could not be declared lost either. */
+    /** True if the attempt's start was never stored. It then need not be marked as lost. */
     readonly isUnrecorded?: boolean | undefined;
   },
 ): JobEvent | undefined {
@@ -39,11 +40,13 @@ export function lateSuccess(
 }
 
 /**
- * For how many milliseconds the current attempt should run apart from other suspects, because the
- * Job may be what crashes its worker; 0 if it is not a suspect. A suspect lost its last two
- * attempts, or lost the last one and would fail on another loss. It is cleared once it has run
- * twice as long as those attempts took. A Job that was lost past its timeout is a suspect too, for
- * at least a minute.
+ * For how many milliseconds a worker should run this attempt without any other suspect: a Job that
+ * may be what crashes its worker. 0 if this Job is not a suspect.
+ *
+ * An attempt is lost if its worker disappeared (`nodeLost`). A Job is a suspect if its last two
+ * attempts were lost, or if the last one was lost and another loss would fail the Job. The
+ * isolation lasts twice as long as the longer lost attempt. A Job whose lost attempts together
+ * outlasted `attemptDeadlineSeconds` is a suspect too, for at least a minute.
  */
 export function crashIsolationMs(state: JobState<JobPolicy>): number {
   checkState(state);
@@ -57,8 +60,9 @@ export function crashIsolationMs(state: JobState<JobPolicy>): number {
 }
 
 /**
- * The due time that gives an interrupted Job its place in the queue back. After two lost attempts
- * in a row it is the time of the second loss, so that a Job that kills its workers lets others run.
+ * The due time by which a Job whose attempt was interrupted keeps its earlier position in the
+ * queue. After two lost attempts in a row, the result is the time of the latest loss instead, so
+ * that a Job that kills its workers lets other Jobs run first.
  */
 export function placeInQueue(state: JobState<JobPolicy>, startAt: Instant = 0): Instant {
   const { job, tasks } = state;
@@ -69,22 +73,34 @@ export function placeInQueue(state: JobState<JobPolicy>, startAt: Instant = 0): 
   return notBefore ?? (restartCount === 0 ? Math.max(createdAt, startAt) : createdAt);
 }
 
-/** How long a suspect runs alone at most, so that a long Job does not block its worker. */
+/**
+ * How long a Job that may freeze its worker is isolated. The limit keeps a long Job from blocking
+ * the worker for others.
+ */
 const FREEZE_ISOLATION_MS = 60_000;
 
 /** How to run the attempt of a Job that may block its worker's event loop for good. */
 export interface FreezeSuspicion {
   readonly isolationMs: number;
-  /** A timeout would fail the Job, so no other Job should be able to cause one. */
+  /**
+   * Whether the attempt must be its worker's only one. True for the Job's last attempt, so that
+   * another Job that freezes the worker cannot make this one time out and fail.
+   */
   readonly runsAlone: boolean;
-  /** It has had a second chance, so a loss counts even if it could not run alone. */
+  /**
+   * Whether several attempts in a row were lost. Another loss then counts as a timeout, even if the
+   * attempt did not run alone.
+   */
   readonly isRepeated: boolean;
 }
 
 /**
- * Defined if the Job's latest attempts were lost, and together outlasted its timeout: a frozen
- * worker cannot enforce that itself, and its lease may end first. A snooze or an ordinary failure
- * clears the Job, and a written `maxIgnored` replaces this rule.
+ * How to run a Job that is suspected of freezing its worker, or `undefined` if it is not.
+ *
+ * A Job is suspected if its latest attempts were lost and together outlasted
+ * `attemptDeadlineSeconds`. A frozen worker cannot enforce that timeout, so its attempts are lost
+ * instead. A snooze or an ordinary failure ends the suspicion. A Job that sets `maxIgnored` is
+ * never suspected, because it limits its lost attempts itself.
  */
 export function freezeSuspicion(state: JobState<JobPolicy>): FreezeSuspicion | undefined {
   const { job, tasks } = state;
@@ -96,7 +112,8 @@ export function freezeSuspicion(state: JobState<JobPolicy>): FreezeSuspicion | u
     const earlier = tasks[i - 1];
     if (earlier?.failureReason !== "deadlineExceeded" && !isLost(earlier)) break;
     if (isLost(earlier)) lostMs += durationOf(earlier);
-    // One that was asked to stop timed out on a worker that may have been healthy.
+    // Do not count an attempt that was asked to stop: it timed out, and its worker may have been
+    // healthy.
     if (earlier.desiredStatus === "running") count += 1;
   }
   if (lostMs < seconds * 1000) return undefined;
@@ -104,7 +121,10 @@ export function freezeSuspicion(state: JobState<JobPolicy>): FreezeSuspicion | u
   return { isolationMs: FREEZE_ISOLATION_MS, runsAlone, isRepeated: count > 1 };
 }
 
-/** Whether the current attempt, which ran apart and is lost at `at`, counts as timed out. */
+/**
+ * Whether the current attempt, which was isolated and is lost at `at`, counts as a timeout of the
+ * Job instead of a failure of its worker.
+ */
 export function isLossTimeout(state: JobState<JobPolicy>, at: Instant): boolean {
   const suspicion = freezeSuspicion(state);
   if (suspicion === undefined) return false;

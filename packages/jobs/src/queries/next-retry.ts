@@ -41,14 +41,14 @@ export interface NextRetryOptions {
 const OPTIONS = ["failures", "now", "createdAt", "seed", "retryAfterMs", "isPermanent"];
 const BACKOFF_FIELDS = ["kind", "delaySeconds", "factor", "maxSeconds", "jitter"];
 
-/** A spec or template has one of these fields, and any further ones that its owner likes. */
+/** A policy with one of these fields is a whole spec or template, so it may have custom fields. */
 const SPEC_FIELDS = ["name", "work", "image"];
 
 /** Matches the snake-case names that retry libraries give to a delay and its growth. */
 const DELAY_NAME =
   /delay|backoff|retry_?(after|wait|time|interval)|(min|max)_?(timeout|interval)|multiplier|jitter/;
 
-/** A name with one of these words is meant as the delay too. */
+/** A numeric field whose name has one of these words is taken for a misplaced retry delay. */
 const DURATION_WORDS = [
   "base",
   "cooldown",
@@ -69,7 +69,7 @@ const DURATION_WORDS = [
   "wait",
 ];
 
-/** A name with one of these words is a duration of the caller's own, as in `timeoutMs`. */
+/** A field whose name has one of these words is not a retry delay, as in `timeoutMs`. */
 const OTHER_DURATIONS = ["age", "deadline", "period", "timeout", "ttl"];
 
 const policyShape: Check = /* @__PURE__ */ later(shapeOfPolicy);
@@ -94,7 +94,10 @@ export function nextRetry<_Spec extends JobPolicy, InStub extends "failurePolicy
   | { readonly retry: false; readonly reason: "backoffLimit" | "deadlineExceeded" | InStub };
 // A stub or wrapper of type `typeof nextRetry` compiles only if both signatures have the same type
 // parameters. `InStub` lets such a function return any `NextRetry`, and is `never` in a call.
-/** The same where a rule or a permanent failure can be the reason why there is no retry. */
+/**
+ * Whether to retry work that has just failed, and when, for a call with a `failurePolicy` or
+ * `isPermanent`. Only such a call can return the reason `failurePolicy`.
+ */
 export function nextRetry<Spec extends JobPolicy, _InStub extends "failurePolicy" = never>(
   policy: Spec | Partial<JobPolicy>,
   options: NextRetryOptions,
@@ -131,7 +134,9 @@ export function nextRetry(
   return planRetry(job, now, fitDelayMs(options.retryAfterMs));
 }
 
-/** Checks the fields that decide a retry. Of the others, only the spelling matters. */
+/**
+ * Validates the fields of a policy that decide a retry. Other fields are only checked for typos.
+ */
 function shapeOfPolicy(): Check {
   const count = wholeNumber(0, Infinity);
   const backoffLimit: Check = (value, pointer, problems) => {
@@ -199,7 +204,9 @@ function shapeOfOptions(): Check {
     { open: true },
   );
   return openMapOf(fields, (options, problems) => {
-    // Beside unrelated fields, the options are a row of the caller's, whose delay may be its own.
+    // An unknown delay option is taken for `retryAfterMs` only if no unrelated field is present.
+    // Otherwise the options are probably a row of the caller's, and the delay is one of its
+    // columns.
     const others = namesIn(options).filter((name) => !isOption(name));
     const givesDelay = others.every(namesDelay);
     for (const name of Object.keys(options)) {
