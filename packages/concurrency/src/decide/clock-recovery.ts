@@ -6,8 +6,9 @@ import type { Interval } from "../model/window.ts";
 import { checkDecision, checkRows, checkState } from "../parse/arguments.ts";
 
 /**
- * A row of a ledger: what happened to one occurrence, or to several in a row. An instant or an
- * interval without an `outcome` means that they ran or were skipped.
+ * A row of a ledger, the stored history of a schedule's outcomes: what happened to one occurrence,
+ * or to several in a row. An instant or an interval without an `outcome` stands for occurrences
+ * that ran or were skipped.
  */
 export type DecidedRow =
   | Instant
@@ -24,18 +25,20 @@ export interface ClockRecovery {
   readonly aheadUntil?: Instant;
 }
 
-/** How many intervals are kept. */
+/** The most intervals that `rememberDecided` returns. */
 const KEPT_INTERVALS = 64;
 
 /**
- * The schedule with its checkpoint moved back to `now`, if a clock that was ahead had moved it into
- * the future. Otherwise nothing would come due until the clock reaches that time again. Occurrences
- * that already ran, or were skipped one by one, are returned in `decided` and do not run again. The
- * others come due again in their own time. If it was a clock behind that had moved the checkpoint
- * back, as on a machine that starts with an old date, the checkpoint returns to where it was as
- * soon as the clock is right again. Otherwise the schedule is returned unchanged: call this before
- * every decision. Pass as `decided` the ledger's rows after `now` or the checkpoint, whichever is
- * earlier.
+ * Repairs a schedule's checkpoint after the system clock was wrong. Call it before every decision:
+ * it changes nothing if the clock was right. Pass as `decided` the ledger's rows after `now` or
+ * after the checkpoint, whichever is earlier.
+ *
+ * A clock that was ahead leaves the checkpoint in the future, where nothing would come due. The
+ * checkpoint then moves back to `now`. Occurrences that already ran, or were skipped one by one,
+ * are returned in `decided` and do not run again. The others come due again at their own time.
+ *
+ * A clock that is behind, as on a machine that starts with an old date, also moves the checkpoint
+ * back. The checkpoint moves forward again as soon as the clock is right.
  *
  * @example
  * const { schedule, decided } = recoverClock(state, { now, decided: rows });
@@ -65,11 +68,12 @@ export function recoverClock(
 }
 
 /**
- * The occurrences that ran or were skipped, after one more decision. Use it if you have no ledger:
- * store the result, add the next decision to it, and pass it to {@link recoverClock} as `decided`.
- * Consecutive occurrences share one interval. There are at most 64 intervals: of more, the two that
- * are closest to each other become one. What lies between them does not run after a clock that ran
- * ahead, but nothing runs twice.
+ * Adds to `decided` the occurrences that a decision ran or skipped. Use it if you store no history
+ * of outcomes: store the result, and pass it to {@link recoverClock} as `decided`.
+ *
+ * Consecutive occurrences share one interval. Beyond 64 intervals, the two closest ones are merged.
+ * The occurrences between those two then count as decided, so a recovery can omit a run, but never
+ * repeats one.
  */
 export function rememberDecided(
   decided: readonly Interval[],
@@ -96,11 +100,15 @@ function decidedAfter(row: DecidedRow, from: Instant): readonly (Instant | Inter
   if (typeof row === "number") return row > from ? [row] : [];
   if (!("outcome" in row)) return row.lastAt > from ? [intervalOnly(row)] : [];
   if (row.outcome === "create") return row.at > from ? [row.at] : [];
-  // If several were skipped at once, they were a backlog that only the wrong clock had caused.
+  // Occurrences that were skipped together were a backlog that the wrong clock caused, so they may
+  // come due again.
   return row.outcome === "skip" && row.count === 1 && row.lastAt > from ? [row.lastAt] : [];
 }
 
-/** Adds an occurrence, to the interval that ends with the one before it if there is such one. */
+/**
+ * Adds the occurrence `at`. If an interval ends at the previous occurrence, `through`, that
+ * interval grows. Otherwise a new one starts.
+ */
 function remember(decided: readonly Interval[], at: Instant, through: Instant) {
   const before = decided.find(({ lastAt }) => lastAt === through);
   if (before !== undefined) {

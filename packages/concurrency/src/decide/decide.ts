@@ -56,7 +56,7 @@ export function stopRequest(decision: Decision): "deleteRequested" | "cancelRequ
   return schedule.spec.concurrencyPolicy === "Supersede" ? "cancelRequested" : "deleteRequested";
 }
 
-/** The decision for this evidence. It reads nothing else, which is what makes a replay exact. */
+/** Computes the decision from the evidence alone, so that a replay gives the same result. */
 function decideFrom(evidence: Evidence): Decision {
   const problems: Diagnostic[] = [];
   findContradictions(evidence, problems);
@@ -94,7 +94,10 @@ function addExpiredAndSuperseded(
   }
 }
 
-/** The next state. Its checkpoint is the last final occurrence before the first held one. */
+/**
+ * The schedule's next state. The checkpoint moves to the last decided occurrence before the first
+ * held one, so that held occurrences stay due.
+ */
 function advance(
   evidence: Evidence,
   outcomes: readonly Outcome[],
@@ -123,7 +126,10 @@ function lastOf(outcome: Outcome): Instant {
   return outcome.outcome === "create" ? outcome.at : outcome.lastAt;
 }
 
-/** After a run's end if a run holds an occurrence; at once if the limit left some out. */
+/**
+ * When to decide again: when a run ends, if occurrences wait for one; immediately, if
+ * `missedScheduleLimit` left some undecided; otherwise at the next occurrence or excluded date.
+ */
 function wakeAfter(
   { truncated, now, nextAt, nextExcludedAt }: Evidence,
   heldBecause: OutcomeReason | undefined,

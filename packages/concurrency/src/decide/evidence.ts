@@ -35,9 +35,9 @@ export interface DueSet {
 }
 
 /**
- * The occurrences that are due: later than the base and not later than `now`. These are the oldest
- * ones, at most `missedScheduleLimit`. The settings `missed` and `startingDeadlineSeconds` are not
- * applied. Nothing is due while the schedule is suspended.
+ * The occurrences that are due: later than `baseOf(state)` and not later than `now`. The list has
+ * the oldest ones, at most `missedScheduleLimit`. The settings `missed` and
+ * `startingDeadlineSeconds` are not applied. Nothing is due while the schedule is suspended.
  *
  * @example
  * dueSet(schedule, { now }).due;
@@ -108,7 +108,7 @@ export function collectEvidence(
   const window = openWindow(state.spec, zones, decided);
   const offsetMs = spreadOffsetMs(state);
   if (offsetMs > 0) facts.offsetMs = offsetMs;
-  // A spread schedule is decided as if the clock were behind by its offset.
+  // `spreadSeconds` delays every run by `offsetMs`, so decide as if it were that much earlier.
   const through = now - offsetMs;
   const nextAt = following(window, Math.max(through, baseAt));
   if (nextAt !== undefined) facts.nextAt = nextAt + offsetMs;
@@ -117,7 +117,10 @@ export function collectEvidence(
   return facts;
 }
 
-/** A date is recorded at its last occurrence, so a frequent schedule sleeps through it. */
+/**
+ * Adds the occurrences that fell on excluded dates, and when to wake for the next such date. That
+ * wake is at the date's last occurrence, so a frequent schedule wakes only once that day.
+ */
 function addExcluded(facts: Facts, window: Window, through: Instant): void {
   const { baseAt, due, truncated, nextAt = Infinity, offsetMs = 0 } = facts;
   const excluded = excludedIn(window, baseAt, truncated ? (due.at(-1) as Instant) : through);
@@ -164,7 +167,10 @@ function addInterval(
   if (interval !== undefined) facts[as] = interval;
 }
 
-/** While `Supersede` holds an occurrence, `None` does not apply: the newest one must still run. */
+/**
+ * The `missed` setting that applies. While `Supersede` waits for the old run to stop, `None` counts
+ * as `All`. Otherwise that wait would expire the occurrence that must replace the run.
+ */
 function missedOf({ spec, heldAt }: ScheduleState): MissedRuns {
   const waits = spec.concurrencyPolicy === "Supersede" && heldAt !== undefined;
   return waits && spec.missed === "None" ? "All" : (spec.missed ?? "All");

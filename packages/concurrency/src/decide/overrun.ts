@@ -3,15 +3,21 @@ import { checkInstant, type Instant } from "@mesh/input";
 import { type ScheduleState, spreadOffsetMs } from "../model/state.ts";
 import { MINUTE } from "../model/window.ts";
 
-/** How many occurrences after its successor a run may outlast, within the next two bounds. */
+/**
+ * A run is overdue this many occurrences after the next one was due. `MIN_TOLERANCE_MS` and
+ * `MAX_TOLERANCE_MS` bound that time.
+ */
 const TOLERATED_OCCURRENCES = 5;
 const MIN_TOLERANCE_MS = 5 * MINUTE;
 const MAX_TOLERANCE_MS = 60 * MINUTE;
 
 /**
- * The instant from which an active run has taken too long, under any policy: five occurrences after
- * its successor was due, but 5 to 60 minutes after that. A run with a deadline may take until 5
- * minutes after that. Suspension and `endAt` are ignored; `undefined` if there is no successor.
+ * The instant from which an active run of a schedule counts as taking too long, under any policy.
+ * The first occurrence after `startedAt` is the run's successor. The result is five occurrences
+ * after the successor, but at least 5 and at most 60 minutes after it. With `deadlineAt`, the
+ * result is at least 5 minutes after that deadline.
+ *
+ * Suspension and `endAt` are ignored. `undefined` if the run has no successor.
  *
  * @example
  * overrunAt(schedule, { startedAt: now });

@@ -51,12 +51,12 @@ export function addPolicyOutcomes(evidence: Evidence, outcomes: Outcome[]): read
 }
 
 /**
- * With `missed: "Latest"`: everything that was passed over since the last run, up to and including
- * this decision. The next run replaces all of it, even if that run has to wait.
+ * With `missed: "Latest"`: all occurrences that were missed since the last run, including those of
+ * this decision. The next run reports them as `standsFor`, even if that run has to wait.
  */
 export function passedOverIn({ rules, schedule, expired }: Evidence): Interval | undefined {
   const { spec, passedOver: before } = schedule;
-  // Version 1 of the rules did not have this.
+  // Version 1 of the rules has no `standsFor`, and its evidence must replay to the same decision.
   if (rules === 1 || spec.missed !== "Latest") return undefined;
   if (before === undefined || expired === undefined) return before ?? expired;
   return {
@@ -86,8 +86,9 @@ export function startableRuns(
 }
 
 /**
- * The policy by which occurrences are decided while a backfill or rerun is active. They wait for
- * it, because `Skip` would leave new gaps and `Supersede` would cancel the run that fills one.
+ * The policy to use for regular occurrences while a backfill or rerun is active. `Skip` and
+ * `Supersede` become `Queue`, because `Skip` would drop further occurrences and `Supersede` would
+ * cancel the backfill. The other policies stay the same.
  */
 export function policyBesideRequestedRun<P extends ScheduleSpec["concurrencyPolicy"]>(
   policy: P,

@@ -64,7 +64,8 @@ export function simulate(
     const { wake } = decision;
     const wakeAt = wake.kind === "at" ? wake.at : Infinity;
     const next = Math.min(wakeAt, runs[ended]?.endsAt ?? Infinity);
-    // If the next decision is due at once, this one has moved the checkpoint, so the loop ends.
+    // The loop ends even if `next` is now: a decision asks for that only after it has moved the
+    // checkpoint.
     if (next === Infinity) break;
     now = Math.max(next, at);
   }

@@ -11,7 +11,10 @@ import { MINUTE } from "../model/window.ts";
 const DAY = 1440 * MINUTE;
 /** More occurrences than the selected days of a month and of both its neighbours can have. */
 const MAX_OCCURRENCES = 4_600;
-/** The present month, and the first later ones with a newly excluded date. */
+/**
+ * The most months that an edit is checked for: the present one, and the first 24 with a newly
+ * excluded date.
+ */
 const MAX_MONTHS = 25;
 
 export interface CalendarEdit {
@@ -19,7 +22,7 @@ export interface CalendarEdit {
   readonly after: ScheduleSpec;
   readonly createdAt: Instant;
   readonly lastScheduleAt?: Instant | undefined;
-  /** The base of the schedule before and after the edit. */
+  /** `baseOf` the schedule before the edit. `newBaseAt` is the same after the edit. */
   readonly oldBaseAt: Instant;
   readonly newBaseAt: Instant;
   readonly now: Instant;
@@ -32,7 +35,10 @@ export const calendarWarnings = (edit: CalendarEdit): readonly Diagnostic[] => [
   ...monthWarnings(edit),
 ];
 
-/** A `startAt` that is set to the current time restarts the cycle with each deploy. */
+/**
+ * A warning if a new `startAt` makes `everyWeeks` or `everyDays` select other days. That happens
+ * with each deploy if a program sets `startAt` to the current time.
+ */
 function cycleWarnings({ before, after, now, zones }: CalendarEdit): readonly Diagnostic[] {
   const isSame = before.everyWeeks === after.everyWeeks && before.everyDays === after.everyDays;
   if (!hasCycle(after) || !isSame || before.startAt === after.startAt) return [];
@@ -66,8 +72,9 @@ function monthWarnings(edit: CalendarEdit): readonly Diagnostic[] {
 }
 
 /**
- * The edited schedule, with a checkpoint that the next edit cannot mistake for a run: if it lies on
- * a date that is no longer excluded, it moves back to the last occurrence. The base stays.
+ * The edited schedule, with its checkpoint moved back to the last real occurrence if it lies on a
+ * date that the edit stops excluding. Otherwise the next edit would take that checkpoint for a run
+ * of its month. `baseOf` the schedule does not change, so nothing comes due again.
  */
 export function withoutStaleCheckpoint(
   edited: ScheduleState,
@@ -89,7 +96,8 @@ export function withoutStaleCheckpoint(
 
 function warningFor(month: string, edit: CalendarEdit): Diagnostic | undefined {
   const { before, after, oldBaseAt, newBaseAt, zones } = edit;
-  // What new bounds add or remove is intended.
+  // Give the old spec the new `startAt` and `endAt`: a run that those add or remove is intended,
+  // and needs no warning.
   const { startAt } = hasCycle(before) ? before : after;
   const old = dayIn(month, { ...before, startAt, endAt: after.endAt }, zones);
   const next = dayIn(month, after, zones);
@@ -136,7 +144,7 @@ function countDecided(month: string, edit: CalendarEdit): number {
   if (!date.startsWith(month)) return 0;
   const own = dayIn(month, before, zones) ?? [];
   const count = own.filter((at) => at > createdAt && at <= lastScheduleAt).length;
-  // The checkpoint also moves over excluded dates.
+  // A checkpoint in this month proves a decided occurrence, unless it lies on an excluded date.
   return before.excludedDates?.includes(date) ? count : Math.max(count, 1);
 }
 

@@ -23,13 +23,17 @@ const YEAR = 366 * 1440 * MINUTE;
 /**
  * The errors and warnings for a spec, so that you can show them before you store it. Errors come
  * first: `createSchedule` throws for them. An empty list means that there are none.
- * There is a warning if the expression restricts both day fields, for a `startingDeadlineSeconds`
- * of 0, for an interval of whole days with a `timezone`, for a cycle from a midnight that is
- * another local date, and for `Queue` where `missed` is absent and defaults to `Latest`.
- * With `now` there is also one for each clock change of the next 366 days that affects the
- * schedule. It says when the schedule runs that day with each setting of `dst`, and in its dialect
- * if that differs. A schedule without an occurrence after `now` gets a warning
- * too: it can be updated, but created only with `allowEnded`.
+ *
+ * Beside the warnings about the expression, there is one for each of these:
+ * - a `startingDeadlineSeconds` of 0;
+ * - an `everySeconds` of whole days with a `timezone`;
+ * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`;
+ * - `Queue` where `missed` is absent and defaults to `Latest`.
+ *
+ * With `now`, each clock change of the next 366 days that affects the schedule gets a warning. It
+ * says when the schedule runs that day with each setting of `dst`, and in its dialect if that
+ * differs. A schedule without an occurrence after `now` gets a warning too: it can be updated, but
+ * created only with `allowEnded`.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
@@ -42,7 +46,8 @@ export function checkSchedule(
   if (now !== undefined) checkInstant(now, "now");
   const { copy, problems, warnings, recurrence } = inspectSpec(spec, zones);
   if (problems.length > 0) return [...problems, ...warnings];
-  // The copy has its bounds in UTC, without the offset that shows which date is meant.
+  // Check `startAt` as it was written. The copy has it in UTC, without the offset that shows which
+  // date the user meant.
   const written = typeof spec.startAt === "string" ? { ...copy, startAt: spec.startAt } : copy;
   const settings = [...warnings, ...ineffectiveSettings(written, recurrence, zones)];
   if (now === undefined) return settings;
@@ -54,7 +59,7 @@ export function checkSchedule(
   return [...settings, ...(isSkipped ? [alwaysSkipped(copy)] : ended), ...changes];
 }
 
-/** Calendars repeat after 28 years. */
+/** Whether the schedule has no occurrence in the next 28 years, after which calendars repeat. */
 const neverOccurs = (spec: ScheduleSpec, now: Instant, zones: ZoneSource): boolean =>
   timetable(spec, { zones }).first(now, now + 28 * YEAR) === undefined;
 
@@ -80,7 +85,8 @@ function clockChanges(
 ): readonly Diagnostic[] {
   const timeZone = spec.timezone ?? "UTC";
   if (timeZone === "UTC" || rule === undefined) return [];
-  // A schedule that runs in every hour, or every few hours, needs no warning about its own rule.
+  // A schedule that runs every hour, or every few hours, is expected to follow the clock, so it
+  // gets no warning. Quartz is the exception, because it treats a clock change differently.
   const [, hour = ""] = rule.cron.source.trim().split(/[ \t]+/);
   const isHourly = hour.includes("*") || rule.cron.hour.length === 24;
   if (isHourly && spec.dialect !== "quartz") return [];
@@ -129,7 +135,10 @@ function isOutOfBounds({ startAt, endAt }: ScheduleSpec, { at, jump }: Change): 
   return minutes.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
 }
 
-/** The times on the wall clock, read as if it were UTC, without the bounds. */
+/**
+ * The schedule's local times, as a timetable in UTC without `startAt` and `endAt`. It still has the
+ * times that a clock change skips.
+ */
 function wallTimetable(spec: ScheduleSpec, zones: ZoneSource): Timetable {
   const { timezone: timeZone = "UTC", startAt = "" } = spec;
   const first = hasCycle(spec) ? localTime(Date.parse(startAt), { timeZone, zones }) : undefined;
@@ -137,7 +146,7 @@ function wallTimetable(spec: ScheduleSpec, zones: ZoneSource): Timetable {
   return timetable({ ...spec, timezone: "UTC", startAt: midnight, endAt: undefined });
 }
 
-/** The matching minutes in a part of the day. */
+/** The scheduled local times, as `hh:mm`, in the `length` milliseconds that begin at `from`. */
 function wallTimes(wall: Timetable, from: number, length: number): readonly string[] {
   return minutesOf(wall, from, from + length, 60).map(timeOf);
 }

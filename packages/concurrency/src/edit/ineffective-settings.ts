@@ -47,7 +47,11 @@ function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagn
   return problem("schedule.interval-of-days", "/everySeconds", message, { help });
 }
 
-/** A midnight such as `new Date("2027-03-05")` means its date, but a cycle uses the local date. */
+/**
+ * A warning if `startAt` is a midnight that falls on another date in the schedule's zone. With
+ * `new Date("2027-03-05")` the user means 5 March, but in New York `everyWeeks` and `everyDays`
+ * would count from 4 March.
+ */
 function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnostic | undefined {
   const { startAt = "", timezone: timeZone = "UTC" } = spec;
   if (!hasCycle(spec) || (spec.everyWeeks ?? spec.everyDays) === 1) return undefined;

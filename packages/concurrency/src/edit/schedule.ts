@@ -20,9 +20,12 @@ export interface ScheduleEdit {
   readonly schedule: ScheduleState;
   /** Occurrences that were due before the edit and are never started now. */
   readonly passedOver?: Interval;
-  /** Why they are not started. Present only together with `passedOver`. */
+  /** Why the occurrences in `passedOver` are not started. Present only together with that field. */
   readonly reason?: "suspended" | "edited" | "restored";
-  /** Present if the edit makes a month lose its run or get a second one, or moves a cycle. */
+  /**
+   * Present if the edit makes a month lose its run or get a second one, or changes which days
+   * `everyWeeks` or `everyDays` selects.
+   */
   readonly warnings?: readonly Diagnostic[];
 }
 
@@ -130,9 +133,9 @@ export function resumeSchedule(
 }
 
 /**
- * The schedule with its base moved back to `at`, so that later occurrences come due again. Pass the
- * ones that already ran to `decideSchedule` as `decided`; otherwise they run twice. If the base is
- * not later than `at`, the schedule is returned unchanged.
+ * The schedule with its checkpoint moved back to `at`, so that later occurrences come due again.
+ * Pass the ones that already ran to `decideSchedule` as `decided`; otherwise they run twice. If
+ * `baseOf(state)` is not later than `at`, the schedule is returned unchanged.
  */
 export function resetCheckpoint(state: ScheduleState, options: { at: Instant }): ScheduleEdit {
   checkState(state);
@@ -185,7 +188,8 @@ function passOver(
   zones: ZoneSource | undefined,
 ): ScheduleEdit {
   const { heldAt: _, passedOver: __, ...rest } = edited;
-  // An occurrence that still waits for its delayed start is not due. It stays unless it changes.
+  // An occurrence that `spreadSeconds` still delays is not due yet. Keep it if the edited spec has
+  // the same occurrence.
   const after = Math.max(now - spreadOffsetMs(before), baseOf(before));
   const isKept =
     after < now && sameOccurrences(before.spec, edited.spec, { after, through: now, zones });
@@ -227,7 +231,7 @@ function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
   );
 }
 
-/** The values of a spec's expression, whatever their spelling and dialect. */
+/** A key that is equal for two expressions with the same values, in any spelling or dialect. */
 function meaningOf({ schedule, dialect }: ScheduleSpec): string {
   const admitted = admitSchedule(schedule, { dialect });
   if (!admitted.ok) return schedule;

@@ -6,21 +6,23 @@ import { checkFlowFacts, decideStarts, type FlowUsage } from "./starts.ts";
 export interface DueJobs {
   readonly count: number;
   readonly group?: FlowUsage | undefined;
-  /** The group's first Job in enqueue order is not due. */
+  /**
+   * True if the group's oldest Job is not due yet, so it blocks the others of an `ordered` group.
+   */
   readonly isStalled?: boolean | undefined;
 }
 
 /** How many of some due Jobs may start now, and why the others wait. */
 export interface BacklogDecision {
   readonly ready: number;
-  /** `ready` if there are no others. */
+  /** Why the remaining Jobs wait, or `ready` if all of them may start. */
   readonly reason: WaitReason;
 }
 
 /**
- * One decision for each entry of `due`, which all belong to one handler. The reason is that of
- * `decideWait` once the ready Jobs have started, so a slot that is free for a moment does not make
- * a whole backlog look ready.
+ * For each entry of `due`, how many of its Jobs may start now and why the rest wait. All entries
+ * belong to one handler. The reason is what `decideWait` returns after the ready Jobs have started,
+ * so that one free slot does not make a whole backlog look ready.
  *
  * @example
  * const workers = [{ freeSlots: 9, running: 1 }];
@@ -35,7 +37,8 @@ export function decideBacklog(
   checkWorkers(facts.workers);
   for (const jobs of checkList(due, "due")) checkNumber(jobs?.count, "due[].count");
   const { now } = facts;
-  // All workers count as one, with the slots that their limit per process leaves them.
+  // Treat all workers as one pool of slots. `perProcess` caps each worker's share of the pool, so
+  // it is left out of the limits.
   const { perProcess = Infinity, ...concurrency } = facts.limits.concurrency ?? {};
   const limits = { ...facts.limits, concurrency };
   const slotsOf = ({ freeSlots, running }: WaitFacts["workers"][number]): number =>

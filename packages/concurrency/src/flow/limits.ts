@@ -8,7 +8,10 @@ import {
   wholeNumber,
 } from "@mesh/input";
 
-/** The limits on one handler's Jobs. Those per group do not apply to Jobs without a group. */
+/**
+ * The concurrency and rate limits of one handler's Jobs. The `perGroup` limits do not apply to a
+ * Job without a group.
+ */
 export interface FlowLimits {
   /** The most attempts at a time. `perProcess` and `perGroup` must not exceed `global`. */
   readonly concurrency?:
@@ -30,7 +33,10 @@ export interface FlowLimits {
   readonly ordered?: boolean | undefined;
 }
 
-/** The problems of limits from untyped data, with JSON pointers below `pointer`; none if valid. */
+/**
+ * Validates untyped data as `FlowLimits`, and returns the errors: none if it is valid. `pointer` is
+ * the prefix of their JSON pointers.
+ */
 export function checkFlowLimits(value: unknown, pointer = ""): readonly Diagnostic[] {
   const problems: Diagnostic[] = [];
   limitsShape()(value, pointer, problems);

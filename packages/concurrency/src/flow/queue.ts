@@ -24,10 +24,13 @@ export function compareQueued(a: QueuePosition, b: QueuePosition): number {
   return b.priority - a.priority || a.dueAt - b.dueAt || a.seq - b.seq;
 }
 
-/** Merges the requests with one key into a run that starts after the last of them. */
+/**
+ * Merges the enqueue requests that have the same key into one run, which starts after the last of
+ * them.
+ */
 export interface Debounce {
   readonly key: string;
-  /** The quiet time after the last request. */
+  /** How long the run waits after the last request. Each new request restarts this wait. */
   readonly seconds: number;
   /** The longest delay after the first request: at least `seconds`, unlimited by default. */
   readonly maxSeconds?: number | undefined;
@@ -44,7 +47,7 @@ export function debouncedDueAt(
   return Math.ceil(Math.min(lastAt + seconds * 1000, firstAt + maxSeconds * 1000));
 }
 
-/** Why a Job has not started. `ready` means that only its turn is missing. */
+/** Why a Job has not started. `ready` means that nothing blocks it, and it only waits its turn. */
 export type WaitReason =
   | NonNullable<StartDecision["reason"]>
   | "delayed"
@@ -58,11 +61,11 @@ export type WaitReason =
 /** The arguments of `decideWait`. */
 export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly dueAt: Instant;
-  /** What set the due time. */
+  /** Why the Job is not due before `dueAt`. It is the reason while `dueAt` is in the future. */
   readonly delay: "delayed" | "backoff" | "snoozed" | "debounced";
-  /** An earlier Job of its group is still waiting. */
+  /** True if an earlier Job of the same group is still waiting. */
   readonly isBehindInGroup: boolean;
-  /** Another Job with its debounce key runs, or is earlier and unfinished. */
+  /** True if another Job with the same debounce key runs, or is earlier and unfinished. */
   readonly isBehindSameKey: boolean;
   /** The live processes that have the handler, and how many of its attempts each runs. */
   readonly workers: readonly { readonly freeSlots: number; readonly running: number }[];

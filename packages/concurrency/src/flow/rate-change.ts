@@ -2,13 +2,13 @@ import { checkNumber, checkTime, type Instant } from "@mesh/input";
 import type { FlowLimits } from "./limits.ts";
 import { checkStarts } from "./starts.ts";
 
-/** A start may be dated this far ahead, to cover the time until its handler is called. */
+/** How far in the future a start may be recorded, to cover the time until its handler is called. */
 const LEAD_MS = 50;
 const CLOCK_SKEW_MS = 1_000;
 
 /** Starts that count against a rate limit until `expiresAt`. */
 export interface CountedStarts {
-  /** Empty for those counted for the handler as a whole. */
+  /** The group of the started Jobs. Empty if the starts count for the handler as a whole. */
   readonly groupKey: string;
   readonly count: number;
   readonly expiresAt: Instant;
@@ -21,9 +21,12 @@ export interface RateChange {
 }
 
 /**
- * The starts that count under a changed rate limit: each for the new window from when it was made,
- * with one entry for each group and expiry. A limit for the whole handler counts those of all
- * groups. Starts that were counted without a group stay so, and are charged to none.
+ * Converts the recorded starts of a handler when its rate limit changes, so that they count against
+ * the new limit. Each start then expires one new window (`to.perSeconds`) after it was made. The
+ * result has one entry for each group and expiry, and omits expired starts.
+ *
+ * A limit for the whole handler counts the starts of all groups. A start that was recorded without
+ * a group counts against no group's limit.
  *
  * @example
  * const change = { from: { starts: 9, perSeconds: 20 }, to: { starts: 9, perSeconds: 5 } };
@@ -51,8 +54,11 @@ export function carryStarts(
 
 function newExpiry(expiresAt: Instant, { from, to }: RateChange, now: Instant): Instant {
   const [fromMs, toMs] = [(from?.perSeconds ?? 0) * 1000, to.perSeconds * 1000];
-  // A start that `from` cannot explain was counted under an unknown window, and is not postponed.
+  // A start's time is its expiry minus the old window. If there was no old limit, or the expiry is
+  // too far ahead for its window, the start was recorded under some other limit. Its time is then
+  // unknown, so its expiry is not extended.
   const isExplained = from !== undefined && expiresAt <= now + 2 * fromMs + CLOCK_SKEW_MS;
-  // Expiries are rounded up, so that a start can seem to lie in the future.
+  // Stored expiries are rounded up, so the computed time of a start can lie in the future. Cap the
+  // result at one new window from now.
   return Math.min(isExplained ? expiresAt - fromMs + toMs : expiresAt, now + LEAD_MS + toMs);
 }

@@ -1,13 +1,13 @@
 import { checkList, checkNumber, checkObject, checkTime, type Instant } from "@mesh/input";
 import type { FlowLimits } from "./limits.ts";
 
-/** What a handler, or one of its groups, is using now. */
+/** How much of its limits a handler, or one of its groups, is using now. */
 export interface FlowUsage {
-  /** Attempts that hold a lease. */
+  /** How many attempts are running: those that hold a lease. */
   readonly running: number;
   /** Starts that count against the rate limit, each until the end of its window. */
   readonly starts?: readonly { readonly count: number; readonly expiresAt: Instant }[] | undefined;
-  /** `Infinity` for a pause without an end. */
+  /** No Job may start before this instant. `Infinity` for a pause without an end. */
   readonly pausedUntil?: Instant | undefined;
 }
 
@@ -15,16 +15,19 @@ export interface FlowUsage {
 export interface FlowFacts {
   readonly limits: FlowLimits;
   readonly handler: FlowUsage;
-  /** Absent for Jobs without a group, and to decide for the handler as a whole. */
+  /**
+   * The usage of the Jobs' group. Omit it for Jobs without a group, or to check only the limits of
+   * the handler.
+   */
   readonly group?: FlowUsage | undefined;
-  /** The handler's attempts in the deciding process. */
+  /** How many of the handler's attempts run in this process, for the limit `perProcess`. */
   readonly runningInProcess?: number | undefined;
   readonly now: Instant;
 }
 
 /** How many Jobs may start. If none may, `reason` says why, and `until` when that ends. */
 export interface StartDecision {
-  /** `Infinity` if nothing limits it. */
+  /** How many Jobs may start now. `Infinity` if no limit applies. */
   readonly count: number;
   readonly reason?:
     | "paused"
@@ -37,8 +40,8 @@ export interface StartDecision {
 }
 
 /**
- * How many more Jobs the limits allow to start now. Of several exhausted limits, the reason is the
- * first in the order of its type.
+ * How many more Jobs the limits allow to start now. If several limits are exhausted, `reason` is
+ * the first of `paused`, `ordered`, `groupLimit`, `globalLimit`, `rateLimit` and `workersBusy`.
  *
  * @example
  * const limits = { concurrency: { global: 3 } };
@@ -71,8 +74,9 @@ export function decideStarts(facts: FlowFacts): StartDecision {
 }
 
 /**
- * Deals a finite `total` of starts to groups in turn, each up to its entry in `allowed`. Returns
- * the index of the group for each start. The next deal should begin after the last of them.
+ * Shares `total` starts among groups round-robin. `allowed` has the most starts that each group may
+ * get, and `total` must be finite. Returns the index of the group for each start. To stay fair,
+ * begin the next call's `allowed` with the group after the last one returned.
  *
  * @example
  * dealStarts(4, [9, 0, 1]); // [0, 2, 0, 0]
@@ -113,7 +117,10 @@ export function checkStarts(starts: NonNullable<FlowUsage["starts"]>): void {
   }
 }
 
-/** Counts from the newest start, so that `until` is also right after the limit was lowered. */
+/**
+ * How many more starts the rate limit allows, or until when it allows none. It counts from the
+ * newest start, so that `until` is correct even if a lowered limit is already exceeded.
+ */
 function withinRate(limit: number, { starts = [] }: FlowUsage, now: Instant): StartDecision {
   let left = limit;
   for (const { count, expiresAt } of [...starts].sort((a, b) => b.expiresAt - a.expiresAt)) {

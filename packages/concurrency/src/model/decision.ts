@@ -14,7 +14,7 @@ export interface Decision {
   /** The next state of the schedule. */
   readonly schedule: ScheduleState;
   readonly wake: Wake;
-  /** Present if the clock is behind the schedule's base, so that nothing could be decided. */
+  /** Present if `now` is before the schedule's checkpoint, so that nothing could be decided. */
   readonly clockBehind?: true;
   readonly evidence: Evidence;
 }
@@ -60,7 +60,7 @@ export interface Evidence {
   readonly schedule: ScheduleState;
   readonly active: readonly ActiveRun[];
   readonly now: Instant;
-  /** Occurrences after this instant were due. */
+  /** `baseOf` the schedule: only occurrences after this instant could be due. */
   readonly baseAt: Instant;
   /** The due occurrences on which the policy decided, oldest first. */
   readonly due: readonly Instant[];
@@ -70,13 +70,16 @@ export interface Evidence {
   readonly expired?: Interval;
   /** Occurrences that are not started because a newer one is due. */
   readonly superseded?: Interval;
-  /** The first occurrence after `now`, or after `baseAt` if that is later; plus `offsetMs`. */
+  /**
+   * When the next occurrence comes due, including the delay `offsetMs`. It is later than both `now`
+   * and `baseAt`.
+   */
   readonly nextAt?: Instant;
   /** With `spreadSeconds`: how long after an occurrence it comes due. */
   readonly offsetMs?: number;
   /** Occurrences on excluded dates since `baseAt`: one interval for each date. */
   readonly excluded?: readonly Interval[];
-  /** When the next excluded date can be recorded, if that is before `nextAt`. */
+  /** When to wake to record the next excluded date, if that is before `nextAt`. */
   readonly nextExcludedAt?: Instant;
   readonly namesInUse?: readonly string[];
   readonly decided?: readonly (Instant | Interval)[];

@@ -1,6 +1,9 @@
 import { argumentRangeError, checkInstant, checkString, type Instant, isLabel } from "@mesh/input";
 
-/** The maximum length of a schedule's name. A run's name then has 63, without its seconds. */
+/**
+ * The maximum length of a schedule's name. The longest run name then has the 63 characters of a DNS
+ * label, not counting a `secondsSuffix`.
+ */
 export const MAX_SCHEDULE_NAME = 40;
 const MAX_ID = 8;
 
@@ -17,8 +20,8 @@ export function occurrenceName(scheduleName: string, at: Instant): string {
 }
 
 /**
- * What follows the name of a run whose occurrence is not a whole minute, as with `everySeconds`:
- * `s01` to `s59`. Empty for a whole minute.
+ * The suffix that keeps the names of runs in the same minute apart, as with `everySeconds`: `s01`
+ * to `s59`, for the second of the occurrence. Empty for an occurrence on a whole minute.
  */
 export function secondsSuffix(at: Instant): string {
   const seconds = new Date(checkInstant(at, "at")).getUTCSeconds();
@@ -53,11 +56,12 @@ export function rerunName(scheduleName: string, id: string, at: Instant): string
 }
 
 /**
- * The schedule that gives this name to the run of an occurrence: the part before a hyphen and
- * twelve digits. `undefined` for every other name. It checks only the form of the name. With the
- * `origin` that the ledger has for a run, also for manual runs, backfills and reruns. A number as
- * `origin` is ignored, so that `names.map(scheduleOfRun)` works. A {@link secondsSuffix} may
- * follow the digits.
+ * The name of the schedule that a run belongs to, read from the run's name: the part before a
+ * hyphen, twelve digits and an optional {@link secondsSuffix}. `undefined` for a name of another
+ * form. Whether that schedule exists is not checked.
+ *
+ * For a manual run, a backfill or a rerun, also pass its `origin`, such as `trigger:x1`. A number
+ * as `origin` is ignored, so that `names.map(scheduleOfRun)` works.
  *
  * @example
  * scheduleOfRun("report-202610130900"); // "report"

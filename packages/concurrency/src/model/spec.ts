@@ -44,7 +44,10 @@ export interface ScheduleSpec extends Timing {
   /** An occurrence that came due longer ago than this is not started. No deadline if absent. */
   readonly startingDeadlineSeconds?: number | undefined;
   readonly suspended?: boolean | undefined;
-  /** How many ended runs you want to keep. This package stores it and does not use it. */
+  /**
+   * How many succeeded runs to keep; `failedJobsHistoryLimit` is the same for failed runs. This
+   * package only stores both, so delete the older runs yourself.
+   */
   readonly successfulJobsHistoryLimit?: number | undefined;
   readonly failedJobsHistoryLimit?: number | undefined;
 }
@@ -80,7 +83,7 @@ export function limitOf(spec: ScheduleSpec): number {
 export const defaultMissed = (recurrence: Recurrence | undefined): MissedRuns =>
   recurrence === undefined || recurrence.seconds.length > 1 ? "Latest" : "All";
 
-/** Whether the days of the expression are counted from `startAt`. */
+/** Whether the spec has a cycle: `everyWeeks` or `everyDays`, which count from `startAt`. */
 export const hasCycle = (spec: Timing): boolean =>
   (spec.everyWeeks ?? spec.everyDays) !== undefined;
 

@@ -21,7 +21,10 @@ export interface ScheduleState {
   readonly passedOver?: Interval;
 }
 
-/** The base: everything up to this instant is decided, and what comes after it can be due. */
+/**
+ * The schedule's base: the instant up to which every occurrence is decided, so that only later ones
+ * can be due. It is the checkpoint (`createdAt` at first), or `effectiveFrom` if that is later.
+ */
 export function baseOf(state: ScheduleState): Instant {
   const createdAt = checkTime(state?.createdAt, "state.createdAt");
   const base = checkTime(state.lastScheduleAt ?? createdAt, "state.lastScheduleAt");

@@ -9,7 +9,10 @@ export const MINUTE = 60_000;
 export interface Interval {
   readonly firstAt: Instant;
   readonly lastAt: Instant;
-  /** How many there are. Counting stops at `missedScheduleLimit`; `countIsExact` is false then. */
+  /**
+   * The number of occurrences. Counting stops at `missedScheduleLimit`, and `countIsExact` is then
+   * false.
+   */
   readonly count: number;
   readonly countIsExact: boolean;
 }
@@ -35,7 +38,10 @@ export function openWindow(
   };
 }
 
-/** The oldest occurrences after `after`, up to and including `through`: one more than the limit. */
+/**
+ * The oldest occurrences after `after`, up to and including `through`. It returns at most `limit` +
+ * 1, so that the caller can tell whether the limit cut the list short.
+ */
 export function earliest(window: Window, after: Instant, through: Instant): readonly Instant[] {
   const { times, limit, decided } = window;
   if (decided.length === 0) return times.between(after, through, limit + 1);
@@ -93,7 +99,10 @@ export function intervalOf(window: Window, after: Instant, through: Instant): In
   };
 }
 
-/** The excluded occurrences after `after`, up to and including `through`: one interval a date. */
+/**
+ * The occurrences on excluded dates after `after`, up to and including `through`, as one interval
+ * for each date.
+ */
 export function excludedIn(window: Window, after: Instant, through: Instant): readonly Interval[] {
   return window.times
     .excluded(after, through)

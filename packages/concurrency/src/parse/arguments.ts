@@ -103,7 +103,7 @@ export function checkDecision(decision: Decision, argument: string): void {
   if (wake.kind === "at") checkTimes(wake, `${argument}.wake`, ["at"]);
 }
 
-/** Checks the types of the instants. `findContradictions` checks their order. */
+/** Checks the types of the instants in the evidence. `findContradictions` checks their order. */
 export function checkEvidence(evidence: Evidence, argument: string): void {
   checkTimes(evidence, argument, ["now", "baseAt"], ["nextAt", "nextExcludedAt"]);
   const { due, excluded = [], expired, superseded } = evidence;
@@ -136,7 +136,10 @@ function checkRow(row: Row, argument: string): void {
   }
 }
 
-/** False for a `Date` or a Temporal value, which is meant as an instant and not as an interval. */
+/**
+ * Whether the row is an interval or an outcome. False for a `Date` or a Temporal value, so that the
+ * caller reports it as an invalid instant.
+ */
 function isRecord(row: Row): row is Exclude<Row, Instant> {
   return (
     typeof row === "object" && row !== null && !("getTime" in row || "epochMilliseconds" in row)

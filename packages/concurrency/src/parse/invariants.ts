@@ -7,9 +7,9 @@ import type { Interval } from "../model/window.ts";
 const STATUSES: readonly string[] = ["pending", "running", "stopping"];
 
 /**
- * Adds a problem where the facts contradict each other, so that no decision is made from broken
- * data. The rest of the code relies on this order: the base, what is passed over, the due
- * occurrences, `now`, and the next occurrence.
+ * Adds a problem for each contradiction in the evidence, so that no decision is made from broken
+ * data. The rest of the code relies on this order in time: `baseAt`, the expired occurrences, the
+ * superseded ones, the due ones, `now`, and `nextAt`.
  */
 export function findContradictions(evidence: Evidence, problems: Diagnostic[]): void {
   const { v, rules, schedule, now, baseAt, due, expired, superseded, nextAt } = evidence;
@@ -71,7 +71,7 @@ function checkEnum(
   problems.push(problem("shape.enum", `/schedule/spec/${field}`, message, { found, allowed }));
 }
 
-/** Whether the interval is in order, later than `after` and not later than `through`. */
+/** Whether the interval is absent, or is valid and lies after `after` and not after `through`. */
 function isAfter(interval: Interval | undefined, after: number, through: number): boolean {
   if (interval === undefined) return true;
   const { firstAt, lastAt, count } = interval;

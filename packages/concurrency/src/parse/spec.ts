@@ -74,7 +74,7 @@ export function admitSpec(
   };
 }
 
-/** A copy of the spec, with its errors and warnings. A valid one has the `dst` to be stored. */
+/** A copy of the spec, with its errors and warnings. If it is valid, the copy has its `dst` set. */
 export function inspectSpec(
   spec: unknown,
   zones: ZoneSource | undefined,
@@ -90,7 +90,7 @@ export function inspectSpec(
   // `Object` makes this safe for null and for numbers, which have no fields.
   const { schedule, dialect, timezone } = Object(copy) as Partial<ScheduleSpec>;
   let recurrence: Recurrence | undefined;
-  // The text cannot be judged in a dialect that the shape has refused.
+  // Do not parse the expression if the dialect is unknown. `specShape` has reported that error.
   const isReadable = dialect === undefined || CRON_DIALECTS.includes(dialect);
   if (typeof schedule === "string" && schedule !== "" && isReadable) {
     // This also refuses an expression that no date can match.
@@ -153,7 +153,10 @@ export const specShape: Check = /* @__PURE__ */ later(() => {
     (Object(value).everySeconds === undefined ? cron : interval)(value, pointer, problems);
 });
 
-/** The spec with valid bounds as ISO strings in UTC. Validation reports everything else. */
+/**
+ * The spec with `startAt` and `endAt` as ISO strings in UTC. An invalid value is left for the
+ * validation to report.
+ */
 function normalizeBounds(spec: unknown): unknown {
   try {
     if (!isPlainMap(spec) || !("startAt" in spec || "endAt" in spec)) return spec;
