@@ -21,7 +21,7 @@ import { encodeOrWarn } from "./attempt/warnings.ts";
 import { type Calls, callsOf, NOT_WATCHED, type Unmet, type Watcher } from "./calls/calls.ts";
 
 /** A running attempt, with everything that is needed to build its handler's context. */
-export interface AttemptSource extends AttemptHandle {
+export interface ContextHandle extends AttemptHandle {
   readonly spec: WorkSpec;
   tools: Tools | undefined;
   /** Tracks what the handler awaits. `runHandler` sets it. */
@@ -30,47 +30,47 @@ export interface AttemptSource extends AttemptHandle {
   readonly pause: (limit: RateLimit) => Promise<boolean>;
 }
 
-const SOURCE = Symbol("source");
-type WithSource = { readonly [SOURCE]: AttemptSource };
+const HANDLE = Symbol("handle");
+type WithHandle = { readonly [HANDLE]: ContextHandle };
 
 // `signal`, `idempotencyKey` and `isLastAttempt` are expensive, so they are computed on first use.
 // They are own properties, to survive `{ ...context }`, and all contexts share these getters.
 const SIGNAL: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
-  get(this: WithSource): AbortSignal {
-    return this[SOURCE].signal();
+  get(this: WithHandle): AbortSignal {
+    return this[HANDLE].signal();
   },
 };
 const IDEMPOTENCY_KEY: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
-  get(this: WithSource): string {
-    return idempotencyKeyOf(this[SOURCE].attempt.record);
+  get(this: WithHandle): string {
+    return idempotencyKeyOf(this[HANDLE].attempt.record);
   },
 };
 const IS_LAST_ATTEMPT: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
-  get(this: WithSource): boolean {
-    const { attempt, runtime } = this[SOURCE];
+  get(this: WithHandle): boolean {
+    const { attempt, runtime } = this[HANDLE];
     return isLastAttempt(readJob(attempt.record), runtime.store.now());
   },
 };
 
 type Functions = Pick<HandlerContext, (typeof FUNCTIONS)[number]>;
 
-function functionsOf(source: AttemptSource): Functions {
+function functionsOf(handle: ContextHandle): Functions {
   const tools = (): Tools => {
-    source.tools ??= toolsOf(source, attemptNumber(source.attempt.record));
-    return source.tools;
+    handle.tools ??= toolsOf(handle, attemptNumber(handle.attempt.record));
+    return handle.tools;
   };
   return {
     step: (name, run, options) => tools().calls.step(name, run, options),
     children: (name, jobs, options) => tools().calls.children(name, jobs, options),
     receive: (name, options) => tools().calls.receive(name, options),
-    enqueue: (job, options) => enqueueFrom(source, "enqueue", job, options),
-    enqueueMany: (jobs, options) => enqueueFrom(source, "enqueueMany", jobs, options),
+    enqueue: (job, options) => enqueueFrom(handle, "enqueue", job, options),
+    enqueueMany: (jobs, options) => enqueueFrom(handle, "enqueueMany", jobs, options),
     progress: (value) => tools().progress(value),
     log: (text) => tools().log(text),
     snooze: (options) => tools().snooze(options),
@@ -83,12 +83,12 @@ function functionsOf(source: AttemptSource): Functions {
  * a synchronous transaction of the caller would be over by then.
  */
 function enqueueFrom<Result>(
-  source: AttemptSource,
+  handle: ContextHandle,
   call: keyof HandlerCalls,
   jobs: unknown,
   options: EnqueueOptions = {},
 ): Promise<Result> {
-  const { runtime, attempt, tools } = source;
+  const { runtime, attempt, tools } = handle;
   if (tools?.calls.isSuspended()) return tools.calls.refuse();
   const namespace = options?.namespace ?? attempt.record.namespace;
   const own = isPlainMap(options) ? { ...options, namespace } : options;
@@ -97,7 +97,7 @@ function enqueueFrom<Result>(
   // Do not retry inside the handler's transaction, because an outage ends that transaction too.
   if (!isPlainMap(own) || own.transaction !== undefined) return send(own);
   const repeatable: EnqueueOptions & Repeatable = { ...own, [EARLIER_IDS]: [] };
-  return duringFailover(source, () => send(repeatable));
+  return duringFailover(handle, () => send(repeatable));
 }
 
 const FUNCTIONS = [
@@ -118,8 +118,8 @@ function inheritedFunctions(): object {
   const prototype = {};
   for (const name of FUNCTIONS) {
     Object.defineProperty(prototype, name, {
-      get(this: WithSource): unknown {
-        return functionsOf(this[SOURCE])[name];
+      get(this: WithHandle): unknown {
+        return functionsOf(this[HANDLE])[name];
       },
       set(this: object, value: unknown): void {
         Object.defineProperty(this, name, {
@@ -142,25 +142,25 @@ export const attemptNumber = (record: JobRecord): number =>
  * functions are own properties, which survive `{ ...context }`. Otherwise they are inherited,
  * because existing programs clone the context, and functions cannot be cloned.
  */
-export function contextOf(source: AttemptSource, ownsFunctions: boolean): HandlerContext {
-  const { record } = source.attempt;
+export function contextOf(handle: ContextHandle, ownsFunctions: boolean): HandlerContext {
+  const { record } = handle.attempt;
   const { scheduledAt, standsFor } = factsOf(record);
   const context: { -readonly [K in keyof HandlerContext]: HandlerContext[K] } = ownsFunctions
-    ? functionsOf(source)
+    ? functionsOf(handle)
     : Object.create(INHERITED);
-  context.input = decodeInput(source.spec).input;
+  context.input = decodeInput(handle.spec).input;
   context.id = record.id;
   context.runId = runIdOf(record);
   context.namespace = record.namespace;
   context.work = record.work;
   context.attempt = attemptNumber(record);
   context.snoozes = record.history === undefined ? 0 : (readJob(record).job.snooze?.count ?? 0);
-  context.group = source.spec.group;
-  context.priority = source.spec.priority ?? 0;
+  context.group = handle.spec.group;
+  context.priority = handle.spec.priority ?? 0;
   context.enqueuedAt = new Date(record.createdAt);
   context.scheduledAt = scheduledAt === undefined ? undefined : new Date(scheduledAt);
   context.missed = standsFor && { since: new Date(standsFor.firstAt), count: standsFor.count };
-  Object.defineProperty(context, SOURCE, { value: source });
+  Object.defineProperty(context, HANDLE, { value: handle });
   Object.defineProperty(context, "idempotencyKey", IDEMPOTENCY_KEY);
   Object.defineProperty(context, "isLastAttempt", IS_LAST_ATTEMPT);
   return Object.defineProperty(context, "signal", SIGNAL);
@@ -168,11 +168,11 @@ export function contextOf(source: AttemptSource, ownsFunctions: boolean): Handle
 
 /** The Job of a context that `contextOf` made. */
 export const recordOf = (context: JobContext): JobRecord =>
-  (context as JobContext & WithSource)[SOURCE].attempt.record;
+  (context as JobContext & WithHandle)[HANDLE].attempt.record;
 
 /** Calls `run`, the user's handler function, while tracking the promises that it awaits. */
 export function enterHandler(context: object, run: () => unknown): unknown {
-  const watcher = (context as Partial<WithSource>)[SOURCE]?.watcher;
+  const watcher = (context as Partial<WithHandle>)[HANDLE]?.watcher;
   return watcher === undefined ? run() : watcher.enter(run);
 }
 
@@ -216,7 +216,7 @@ const snoozeShape = /* @__PURE__ */ mapOf(
   { reason: /* @__PURE__ */ nameUpTo(200) },
 );
 
-function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
+function toolsOf(handle: ContextHandle, attemptNumber: number): Tools {
   checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
@@ -224,15 +224,15 @@ function toolsOf(handle: AttemptSource, attemptNumber: number): Tools {
   let repeatSnooze: (() => void) | undefined;
   let completing: Promise<JobWrite | undefined> | undefined;
   let lastSnooze: Unmet | undefined;
-  const host = {
+  const calls = callsOf({
     handle,
+    watcher: handle.watcher as Watcher,
     isCompleting: () => completing !== undefined,
     takeSnooze() {
       [snoozeUntil, repeatSnooze] = [undefined, undefined];
       return lastSnooze ?? { until: handle.runtime.store.now() };
     },
-  };
-  const calls = callsOf(host, handle.watcher as Watcher);
+  });
   return {
     calls,
     progress: (value) => reporter.progress(parseNow(handle, "progress", value)),

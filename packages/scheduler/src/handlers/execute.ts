@@ -14,37 +14,37 @@ import { type RateLimit, rateLimitOf } from "./attempt/rate-limit.ts";
 import { retryAfterMsOf } from "./attempt/retry-after.ts";
 import { encodeOrWarn, refuseObservable } from "./attempt/warnings.ts";
 import { nextTurn, watcherOf } from "./calls/calls.ts";
-import { type AttemptSource, contextOf, enterHandler } from "./context.ts";
+import { type ContextHandle, contextOf, enterHandler } from "./context.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
 
 /** Runs one attempt of the handler, and calls `onEnd` asynchronously with how it ended. */
 export function runHandler(
   handler: Handler,
-  source: AttemptSource,
+  handle: ContextHandle,
   onEnd: (ending: AttemptEnding) => void,
 ): void {
-  const { record } = source.attempt;
-  const around = source.runtime.telemetry?.around;
+  const { record } = handle.attempt;
+  const around = handle.runtime.telemetry?.around;
   const isOfDefinition = isDefinition(handler);
-  const context = contextOf(source, isOfDefinition);
+  const context = contextOf(handle, isOfDefinition);
   const own = ownFunctions.get(handler);
-  source.watcher = watcherOf(own ?? handler, record);
+  handle.watcher = watcherOf(own ?? handler, record);
   const call = (): unknown => (handler as Handler<unknown>)(context);
   const run = own ? call : () => enterHandler(context, call);
   const traced =
-    around && (() => around(context, record, () => asMeshHandler(run), source.attempt));
+    around && (() => around(context, record, () => asMeshHandler(run), handle.attempt));
   // The handler runs outside the worker's async context. So does a lazy thenable that it returns,
   // such as an ORM query.
   const result = inNeutralContext(() => asMeshHandler(traced ?? run));
   const report = (ending: AttemptEnding): void => {
-    source.watcher?.close();
-    source.hasSucceeded = ending.status === "stopped";
+    handle.watcher?.close();
+    handle.hasSucceeded = ending.status === "stopped";
     onEnd(ending);
   };
   const finish = (ending: AttemptEnding): unknown =>
-    source.tools ? source.tools.finish(ending, failureOf).then(report) : report(ending);
-  const { remoteClock } = source.runtime.store;
+    handle.tools ? handle.tools.finish(ending, failureOf).then(report) : report(ending);
+  const { remoteClock } = handle.runtime.store;
   let hasEnded = false;
   // Ends the attempt, once. A stale store clock is refreshed first, because a backoff, a snooze and
   // a TTL count from this moment.
@@ -52,21 +52,21 @@ export function runHandler(
     if (hasEnded) return undefined;
     hasEnded = true;
     const limit = rateLimitOf(ending.error);
-    if (limit !== undefined) return endRefused(source, ending, limit).then(report);
+    if (limit !== undefined) return endRefused(handle, ending, limit).then(report);
     if (remoteClock?.isStale())
       return Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending));
-    if (!source.tools?.calls.isSuspended()) return finish(ending);
+    if (!handle.tools?.calls.isSuspended()) return finish(ending);
     return void nextTurn().then(() => finish(ending));
   };
-  source.endAsSnoozed = () => end(failureOf(SNOOZE));
+  handle.endAsSnoozed = () => end(failureOf(SNOOZE));
   void result.then(
     (value) => {
       // Do not subscribe to a returned Observable: if the handler did too, its work would run
       // twice.
-      if (isObservable(value)) return end({ ...SUCCESS, result: refuseObservable(source) });
-      const checked = isOfDefinition ? encodeResult(source, value) : undefined;
+      if (isObservable(value)) return end({ ...SUCCESS, result: refuseObservable(handle) });
+      const checked = isOfDefinition ? encodeResult(handle, value) : undefined;
       if (checked) return checked.then((json) => end({ ...SUCCESS, result: json }));
-      return end(isOfDefinition ? successOf(source, value) : SUCCESS);
+      return end(isOfDefinition ? successOf(handle, value) : SUCCESS);
     },
     (error: unknown) => end(failureOf(error)),
   );
@@ -77,25 +77,25 @@ export function runHandler(
  * stored without waiting for running steps, and stays even if one of them fails the Job.
  */
 async function endRefused(
-  source: AttemptSource,
+  handle: ContextHandle,
   thrown: AttemptEnding,
   limit: RateLimit,
 ): Promise<AttemptEnding> {
-  const { runtime, attempt, tools } = source;
+  const { runtime, attempt, tools } = handle;
   const [isPaused, ending] = await Promise.all([
-    source.pause(limit),
+    handle.pause(limit),
     tools?.finish(thrown, failureOf) ?? thrown,
   ]);
   if (ending.error !== thrown.error) return ending;
   const refusal = { record: attempt.record, seconds: limit.seconds };
-  const run = { isPaused, hasProgressed: source.hasProgressed === true, now: runtime.store.now() };
+  const run = { isPaused, hasProgressed: handle.hasProgressed === true, now: runtime.store.now() };
   return { ...refusedEnding(refusal, run), completion: ending.completion };
 }
 
-function successOf(source: AttemptSource, value: unknown): AttemptEnding {
+function successOf(handle: ContextHandle, value: unknown): AttemptEnding {
   return value === undefined || value === SNOOZE
     ? SUCCESS
-    : { status: "stopped", exitCode: 0, result: encodeOrWarn(source, "the result", value) };
+    : { status: "stopped", exitCode: 0, result: encodeOrWarn(handle, "the result", value) };
 }
 
 function failureOf(error: unknown): AttemptEnding {
@@ -126,7 +126,7 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   const chain = [...shared, ...middleware];
   const enter = (context: JobContext): unknown =>
     enterHandler(context, () => definition.handler(context));
-  const handle = async (context: JobContext): Promise<unknown> => {
+  const parseAndEnter = async (context: JobContext): Promise<unknown> => {
     if (schema !== undefined) {
       const subject = { work: context.work, field: "input", value: context.input };
       const input = await parseValue(schema, subject, (message) => new PermanentError(message));
@@ -136,7 +136,7 @@ export function composeHandler(given: AnyHandler, shared: readonly Middleware[])
   };
   const runFrom = async (index: number, context: JobContext): Promise<unknown> => {
     const wrap = chain[index];
-    if (wrap === undefined) return handle(context);
+    if (wrap === undefined) return parseAndEnter(context);
     let inner: Promise<unknown> | undefined;
     let result: unknown;
     let isSettled = false;

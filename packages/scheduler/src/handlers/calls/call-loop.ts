@@ -55,31 +55,31 @@ export const newLoop = (isFirstRun: boolean): Loop => ({
 /**
  * Wakes the loop that hands outcomes to the handler. Call this after each change of a pending call.
  */
-export function changed(run: CallState): void {
-  const { loop } = run;
+export function changed(state: CallState): void {
+  const { loop } = state;
   loop.changes += 1;
   loop.changedAt = realTimers.now();
   loop.wake?.();
   if (loop.isPumping) return;
   loop.isPumping = true;
-  void inNeutralContext(() => pump(run));
+  void inNeutralContext(() => pump(state));
 }
 
 export const afterNextPoll = ({ loop }: CallState): Promise<void> =>
   new Promise((resume) => loop.deferred.push(resume));
 
-async function pump(run: CallState): Promise<void> {
-  const { loop } = run;
+async function pump(state: CallState): Promise<void> {
+  const { loop } = state;
   for (;;) {
     // Yield first, so that the handler runs as far as it can with the last outcome.
     await nextTurn();
     const { changes } = loop;
-    const mustPoll = await advance(run);
+    const mustPoll = await advance(state);
     if (loop.changes !== changes) continue;
-    if (pendingOf(run, "opening").length === 0) startDeferred(run);
-    if (!mustPoll || run.phase === "closed") break;
+    if (pendingOf(state, "opening").length === 0) startDeferred(state);
+    if (!mustPoll || state.phase === "closed") break;
     // Poll, because nothing signals the end of a promise outside any step.
-    const delayMs = Math.min(1 + quietMs(run) / 8, POLL_MS / 2);
+    const delayMs = Math.min(1 + quietMs(state) / 8, POLL_MS / 2);
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
       loop.wake = resolve;
@@ -94,37 +94,37 @@ async function pump(run: CallState): Promise<void> {
  * Takes one action: gives the handler an outcome, starts a call, or suspends the handler. Returns
  * whether the loop must poll, because something may change without a call of `changed`.
  */
-async function advance(run: CallState): Promise<boolean> {
-  const { loop, outcomes } = run;
-  if (pendingOf(run, "opening").length > 0) return false;
-  const next = nextOutcome(run);
+async function advance(state: CallState): Promise<boolean> {
+  const { loop, outcomes } = state;
+  if (pendingOf(state, "opening").length > 0) return false;
+  const next = nextOutcome(state);
   if (next !== undefined) {
-    if (next.handOver && !isEarly(run, next)) handOver(run, next);
+    if (next.handOver && !isEarly(state, next)) handOver(state, next);
     return next.handOver !== undefined;
   }
-  if (run.phase === "closed") return false;
-  if (run.phase === "closing" || loop.suspendedFor) {
-    if (workingOf(run).length > 0) return false;
-    await persistWaits(run);
-    run.onIdle?.();
-    return run.phase === "running" && awaitHandlerEnd(run);
+  if (state.phase === "closed") return false;
+  if (state.phase === "closing" || loop.suspendedFor) {
+    if (workingOf(state).length > 0) return false;
+    await persistWaits(state);
+    state.onIdle?.();
+    return state.phase === "running" && awaitHandlerEnd(state);
   }
-  const waiting = pendingOf(run, "waiting");
-  if (run.phase === "running" && waiting.length === 0) return false;
+  const waiting = pendingOf(state, "waiting");
+  if (state.phase === "running" && waiting.length === 0) return false;
   if (outcomes.signal?.aborted && waiting.length > 0) {
-    for (const item of waiting) throwFrom(run, item, outcomes.signal.reason);
+    for (const item of waiting) throwFrom(state, item, outcomes.signal.reason);
     return false;
   }
-  const isCatchingUp = !loop.hasCaughtUp && workingOf(run).length === 0;
-  if (isCatchingUp && isInPlainAwait(run)) return true;
+  const isCatchingUp = !loop.hasCaughtUp && workingOf(state).length === 0;
+  if (isCatchingUp && isInPlainAwait(state)) return true;
   // Untracked code may still be heading for a stored outcome that won against a waiting call. So
   // suspend, and replay the handler with tracking on.
-  if (isCatchingUp && mayLackBranch(run) && hasUnreplayed(run)) return suspend(run, []);
+  if (isCatchingUp && mayLackBranch(state) && hasUnreplayed(state)) return suspend(state, []);
   loop.hasCaughtUp = true;
   const { changes } = loop;
-  await startEarliest(run);
-  if (loop.changes === changes) await persistWaits(run);
-  if (loop.changes === changes) suspendIfIdle(run);
+  await startEarliest(state);
+  if (loop.changes === changes) await persistWaits(state);
+  if (loop.changes === changes) suspendIfIdle(state);
   return true;
 }
 
@@ -140,64 +140,64 @@ const hasUnreplayed = ({ outcomes: { lastOrder }, loop, phase }: CallState): boo
  * Ends the attempt if a suspended handler has not ended in time, for example because it caught the
  * snooze error. Returns true while it still has time.
  */
-function awaitHandlerEnd(run: CallState): boolean {
-  if (quietMs(run) < MAX_UNWINDING_MS) return true;
+function awaitHandlerEnd(state: CallState): boolean {
+  if (quietMs(state) < MAX_UNWINDING_MS) return true;
   const what = `the handler had not ended ${MAX_UNWINDING_MS / 1000} s after a wait had thrown`;
   const fix = 'rethrow an error with the code "snoozed"';
-  if (!mayLackBranch(run)) warn(run.handle, "suspensionCaught", `${what}: ${fix}`);
-  run.handle.endAsSnoozed?.();
+  if (!mayLackBranch(state)) warn(state.handle, "suspensionCaught", `${what}: ${fix}`);
+  state.handle.endAsSnoozed?.();
   return false;
 }
 
-function nextOutcome(run: CallState): PendingCall | undefined {
+function nextOutcome(state: CallState): PendingCall | undefined {
   const orderOf = ({ call, node, isReplayed, position }: PendingCall): number => {
-    const hasLost = (race: Node) => hasLostRace(run.outcomes.journal as Journal, race, call);
+    const hasLost = (race: Node) => hasLostRace(state.outcomes.journal as Journal, race, call);
     const isLast = isReplayed && call.kind === "children" && racesOf(node).some(hasLost);
     return isLast ? Number.MAX_SAFE_INTEGER : (position as Position).order;
   };
-  return pendingOf(run, "ending").toSorted((a, b) => orderOf(a) - orderOf(b))[0];
+  return pendingOf(state, "ending").toSorted((a, b) => orderOf(a) - orderOf(b))[0];
 }
 
 /**
  * Whether to hold back a replayed outcome, because a promise outside any step is pending that had
  * settled before this outcome originally. That keeps the original order.
  */
-function isEarly(run: CallState, { isReplayed, position }: PendingCall): boolean {
-  const { loop, outcomes } = run;
+function isEarly(state: CallState, { isReplayed, position }: PendingCall): boolean {
+  const { loop, outcomes } = state;
   const { order, timing } = position as Position;
-  if (!isReplayed || loop.interrupted || run.phase !== "running") return false;
+  if (!isReplayed || loop.interrupted || state.phase !== "running") return false;
   // The original timing does not bind a retry, which may take another path, and must be able to
   // beat a timer that failed the earlier attempt.
-  if (timing === undefined || !isCurrentRound(run.handle, timing)) return false;
+  if (timing === undefined || !isCurrentRound(state.handle, timing)) return false;
   const lacksFailure = outcomes.failures?.hasEarlier(order) === true;
   const lacksResult = timing.after > 0 && !loop.handed.has(timing.after);
   if (
-    mayLackBranch(run) &&
+    mayLackBranch(state) &&
     (lacksFailure || (lacksResult && outcomes.journal?.hasOrder(timing.after)))
   ) {
-    loop.hasWaitedInFull = quietMs(run) >= PLAIN_MS.awaited;
+    loop.hasWaitedInFull = quietMs(state) >= PLAIN_MS.awaited;
     return true;
   }
-  return (timing.isIdle || lacksFailure || lacksResult) && isInPlainAwait(run, PLAIN_MS.awaited);
+  return (timing.isIdle || lacksFailure || lacksResult) && isInPlainAwait(state, PLAIN_MS.awaited);
 }
 
-function handOver(run: CallState, item: PendingCall): void {
-  const { loop } = run;
-  startDeferred(run);
+function handOver(state: CallState, item: PendingCall): void {
+  const { loop } = state;
+  startDeferred(state);
   loop.handed.add((item.position as Position).order);
   loop.last = item;
   if (item.isReplayed) loop.hasCaughtUp = false;
   item.handOver?.();
-  changed(run);
+  changed(state);
 }
 
 /** The pending calls whose outcomes still matter, which excludes the losers of races. */
-function wanted(run: CallState): readonly PendingCall[] {
-  const calls = pendingOf(run).filter(({ node }) => useOf(node) !== "dropped");
-  if (run.phase !== "returned") return calls;
+function wanted(state: CallState): readonly PendingCall[] {
+  const calls = pendingOf(state).filter(({ node }) => useOf(node) !== "dropped");
+  if (state.phase !== "returned") return calls;
   // After the handler returns, its pending delays and children still keep the Job from finishing,
   // unless they may belong to a function that lost a race.
-  return hasLostBranch(run.watcher.graph)
+  return hasLostBranch(state.watcher.graph)
     ? []
     : calls.filter(({ call }) => call.kind !== "message");
 }
@@ -206,25 +206,25 @@ function wanted(run: CallState): readonly PendingCall[] {
  * Whether the handler awaits a promise outside any step. After a time limit, such a promise causes
  * a warning, and is ignored for the rest of this execution.
  */
-function isInPlainAwait(run: CallState, limitMs?: number): boolean {
-  const { loop, watcher, outcomes } = run;
+function isInPlainAwait(state: CallState, limitMs?: number): boolean {
+  const { loop, watcher, outcomes } = state;
   const plain = plainAwaitsIn(watcher.graph).filter(({ reaction }) => !loop.overdue.has(reaction));
-  if (plain.length === 0 || run.phase !== "running" || outcomes.signal?.aborted) return false;
+  if (plain.length === 0 || state.phase !== "running" || outcomes.signal?.aborted) return false;
   const waitMs = limitMs ?? PLAIN_MS[plain.every(({ isRaced }) => isRaced) ? "raced" : "awaited"];
-  if (quietMs(run) < waitMs) return true;
+  if (quietMs(state) < waitMs) return true;
   for (const { reaction } of plain) loop.overdue.add(reaction);
   loop.hasWaitedInFull ||= waitMs === PLAIN_MS.awaited;
   const what = `a promise outside any step was still pending after ${waitMs / 1000} s`;
   const fix = "put that work in a step, and use delaySeconds or timeoutSeconds instead of a timer";
-  warn(run.handle, "awaitOutsideStep", `${what}, and cannot go on while the Job waits: ${fix}`);
+  warn(state.handle, "awaitOutsideStep", `${what}, and cannot go on while the Job waits: ${fix}`);
   return false;
 }
 
 /** Checks the conditions, and starts the call whose condition was met first. */
-async function startEarliest(run: CallState): Promise<void> {
-  const { handle, loop } = run;
+async function startEarliest(state: CallState): Promise<void> {
+  const { handle, loop } = state;
   const { changes, lastPoll, unmet } = loop;
-  const waiting = wanted(run).filter(({ state }) => state === "waiting");
+  const waiting = wanted(state).filter((item) => item.state === "waiting");
   const isDue = (item: PendingCall) => (unmet.get(item)?.until ?? 0) <= handle.runtime.store.now();
   const isFresh =
     lastPoll?.changes === changes &&
@@ -234,13 +234,13 @@ async function startEarliest(run: CallState): Promise<void> {
   const poll = { now: await currentTime(handle).catch(() => handle.runtime.store.now()) };
   const met: (Met & { readonly item: PendingCall })[] = [];
   for (const item of waiting) {
-    const found = await item.condition?.check(poll).catch((error) => throwFrom(run, item, error));
+    const found = await item.condition?.check(poll).catch((error) => throwFrom(state, item, error));
     if (found === undefined) return;
     unmet.set(item, "run" in found ? { until: poll.now + POLL_MS } : found);
     if ("run" in found) met.push({ ...found, item });
   }
   if (loop.changes !== changes) return;
-  const working = workingOf(run);
+  const working = workingOf(state);
   // If a running call started late, hold back the other calls by the same lag, so that they do not
   // overtake the steps that follow it.
   const horizon = working.length > 0 ? poll.now - loop.lagMs : Infinity;
@@ -258,24 +258,24 @@ async function startEarliest(run: CallState): Promise<void> {
     .filter(({ item, at }) => started.length === 0 || !hasRival(item, at))
     .sort((a, b) => a.at - b.at || a.rank - b.rank);
   loop.lastPoll = { changes, count: waiting.length, at: realTimers.now() };
-  if (first) startMet(run, first.item, first, poll.now);
+  if (first) startMet(state, first.item, first, poll.now);
 }
 
-function startMet(run: CallState, item: PendingCall, met: Met, now: Instant): void {
+function startMet(state: CallState, item: PendingCall, met: Met, now: Instant): void {
   const { call, condition, node } = item;
-  run.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
+  state.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
   const races = racesOf(node);
   // Warn here too: on a late worker, a loser's call can start without the Job ever being suspended.
-  if (run.handle.attempt.record.history === undefined) warnOfRacingBranches(run);
+  if (state.handle.attempt.record.history === undefined) warnOfRacingBranches(state);
   const start: Met["run"] = async (control) => {
-    for (const race of races) await storeWinner(run.outcomes.journal as Journal, race, call);
+    for (const race of races) await storeWinner(state.outcomes.journal as Journal, race, call);
     return met.run(control);
   };
   // Children and messages get their position at once, so that no step that ends meanwhile wins the
   // race.
   item.start?.({ run: start }, call.kind !== "step");
-  startDeferred(run);
-  changed(run);
+  startDeferred(state);
+  changed(state);
 }
 
 function warnOfRacingBranches({ watcher, handle }: CallState): void {
@@ -290,8 +290,8 @@ function startDeferred({ loop }: CallState): void {
 }
 
 /** Stores the due time of each waiting call, and when its race ends at the latest. */
-async function persistWaits(run: CallState): Promise<void> {
-  const { loop, outcomes } = run;
+async function persistWaits(state: CallState): Promise<void> {
+  const { loop, outcomes } = state;
   const ends = new Map<Node, Instant>();
   const endOf = (race: Node): Instant => {
     const times = () => callsIn(race).map((call) => outcomes.pending.get(call)?.condition?.until);
@@ -301,61 +301,61 @@ async function persistWaits(run: CallState): Promise<void> {
   };
   // An earlier execution without promise tracking may have missed a race and stored a wrong end
   // time, so its stored times are not trusted.
-  const wasWatched = readJob(run.handle.attempt.record).job.snooze?.reason !== NOT_WATCHED;
+  const wasWatched = readJob(state.handle.attempt.record).job.snooze?.reason !== NOT_WATCHED;
   const isKnown = wasWatched && (loop.last === undefined || loop.last.isReplayed === true);
-  for (const item of pendingOf(run, "waiting")) {
+  for (const item of pendingOf(state, "waiting")) {
     const { persist, until = NO_TIMEOUT } = item.condition as Condition;
     const races = racesOf(item.node).filter(({ kind }) => kind === "race");
     const endsAt = useOf(item.node) === "dropped" ? DROPPED : Math.min(until, ...races.map(endOf));
-    await persist?.(endsAt, isKnown).catch((error) => throwFrom(run, item, error));
+    await persist?.(endsAt, isKnown).catch((error) => throwFrom(state, item, error));
   }
 }
 
-function suspendIfIdle(run: CallState): void {
+function suspendIfIdle(state: CallState): void {
   // A running step does not prevent suspension if it was abandoned long ago, or has long awaited an
   // unknown promise, which may belong to a function that is itself waiting.
   const isLong = (since: number): boolean => realTimers.now() - since > PLAIN_MS.awaited;
   const isStuck = ({ node, scope }: PendingCall): boolean =>
-    (quietMs(run) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
+    (quietMs(state) > MAX_ABANDONED_MS && useOf(node) === "dropped") ||
     (scope !== undefined &&
       awaitsCall(scope) === "unknown" &&
       [...scope.blockers.values()].some(isLong));
-  const all = wanted(run);
+  const all = wanted(state);
   // Do not suspend for a `receive` that nothing awaits yet: its outcome depends on when the message
   // is sent, not on when it is read.
   const waits = all.filter(
-    ({ state, call, node }) =>
-      state === "waiting" && (call.kind !== "message" || useOf(node) !== "unused"),
+    ({ state: own, call, node }) =>
+      own === "waiting" && (call.kind !== "message" || useOf(node) !== "unused"),
   );
-  const unmet = waits.flatMap((item) => run.loop.unmet.get(item) ?? []);
-  if (run.phase === "returned" && !all.some(({ call }) => call.mayWait)) run.onIdle?.();
+  const unmet = waits.flatMap((item) => state.loop.unmet.get(item) ?? []);
+  if (state.phase === "returned" && !all.some(({ call }) => call.mayWait)) state.onIdle?.();
   if (waits.length === 0 || unmet.length < waits.length) return;
-  if (run.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
+  if (state.phase === "running" && waits.every(({ node }) => useOf(node) === "unused")) return;
   // Do not suspend an aborted attempt: the next turn throws the abort reason from its waits.
-  if (run.outcomes.signal?.aborted) return;
-  if (workingOf(run).every(isStuck) && !isInPlainAwait(run)) suspend(run, unmet);
+  if (state.outcomes.signal?.aborted) return;
+  if (workingOf(state).every(isStuck) && !isInPlainAwait(state)) suspend(state, unmet);
 }
 
-function suspend(run: CallState, unmet: readonly Unmet[]): false {
-  const atOnce = { until: run.handle.runtime.store.now(), reason: NOT_WATCHED };
-  run.loop.suspendedFor = mayLackBranch(run) ? [atOnce] : unmet;
-  if (!mayLackBranch(run)) warnOfRacingBranches(run);
-  interruptAll(run);
+function suspend(state: CallState, unmet: readonly Unmet[]): false {
+  const atOnce = { until: state.handle.runtime.store.now(), reason: NOT_WATCHED };
+  state.loop.suspendedFor = mayLackBranch(state) ? [atOnce] : unmet;
+  if (!mayLackBranch(state)) warnOfRacingBranches(state);
+  interruptAll(state);
   return false;
 }
 
 /** Throws the snooze error from each waiting call, so that the handler's `finally` blocks run. */
-export function interruptAll(run: CallState): void {
-  run.loop.interrupted ??= new Map(
-    pendingOf(run, "running").map((item) => [item, item.scope ? awaitsCall(item.scope) : "no"]),
+export function interruptAll(state: CallState): void {
+  state.loop.interrupted ??= new Map(
+    pendingOf(state, "running").map((item) => [item, item.scope ? awaitsCall(item.scope) : "no"]),
   );
-  markHandled(run.watcher.graph);
-  for (const item of pendingOf(run, "waiting")) throwFrom(run, item, SNOOZE);
-  changed(run);
+  markHandled(state.watcher.graph);
+  for (const item of pendingOf(state, "waiting")) throwFrom(state, item, SNOOZE);
+  changed(state);
 }
 
 /** Ends a waiting call with an error. */
-export function throwFrom(run: CallState, item: PendingCall, error: unknown): undefined {
+export function throwFrom(state: CallState, item: PendingCall, error: unknown): undefined {
   item.start?.({ run: () => Promise.reject(error) });
-  changed(run);
+  changed(state);
 }

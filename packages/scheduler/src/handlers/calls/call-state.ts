@@ -7,15 +7,6 @@ import type { Failures } from "./failures.ts";
 import type { Journal, Position } from "./journal.ts";
 import type { Node, Scope, Watcher } from "./promise-graph.ts";
 
-/** What the calls need of their attempt. */
-export interface CallHost {
-  readonly handle: AttemptHandle;
-  /** Whether the attempt has called `complete`. */
-  isCompleting(): boolean;
-  /** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
-  takeSnooze(): Unmet;
-}
-
 /** A call whose outcome the handler does not have yet. Owned by `perform.ts`. */
 export interface PendingCall {
   readonly call: Call;
@@ -101,7 +92,12 @@ export interface Loop {
 }
 
 /** The state of all calls in one execution of a handler. `calls.ts` owns the mutable fields. */
-export interface CallState extends CallHost {
+export interface CallState {
+  readonly handle: AttemptHandle;
+  /** Whether the attempt has called `complete`. */
+  isCompleting(): boolean;
+  /** Cancels the snooze that a step has returned, and returns it as a time to wait for instead. */
+  takeSnooze(): Unmet;
   readonly watcher: Watcher;
   readonly outcomes: Outcomes;
   readonly loop: Loop;
@@ -109,15 +105,15 @@ export interface CallState extends CallHost {
   onIdle?: () => void;
 }
 
-export const pendingOf = (run: CallState, state?: PendingCall["state"]): readonly PendingCall[] =>
-  [...run.outcomes.pending.values()].filter((item) => item.state === (state ?? item.state));
+export const pendingOf = (state: CallState, only?: PendingCall["state"]): readonly PendingCall[] =>
+  [...state.outcomes.pending.values()].filter((item) => item.state === (only ?? item.state));
 
 /**
  * The calls that are doing work: neither waiting for a condition nor, as a step, for another call.
  */
-export const workingOf = (run: CallState): readonly PendingCall[] =>
-  pendingOf(run).filter(({ scope, state }) =>
-    state === "running" ? !scope || awaitsCall(scope) !== "yes" : state !== "waiting",
+export const workingOf = (state: CallState): readonly PendingCall[] =>
+  pendingOf(state).filter(({ scope, state: own }) =>
+    own === "running" ? !scope || awaitsCall(scope) !== "yes" : own !== "waiting",
   );
 
 /**

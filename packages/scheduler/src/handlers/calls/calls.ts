@@ -13,7 +13,7 @@ import { warn } from "../attempt/warnings.ts";
 import { isRace } from "./awaits.ts";
 import type { Call, Unmet } from "./call.ts";
 import { changed, interruptAll, MAX_ABANDONED_MS, NOT_WATCHED, newLoop } from "./call-loop.ts";
-import { type CallHost, type CallState, isStopping, pendingOf } from "./call-state.ts";
+import { type CallState, isStopping, pendingOf } from "./call-state.ts";
 import { childCallsOf, childrenCall } from "./children.ts";
 import { begin } from "./perform.ts";
 import type { Watcher } from "./promise-graph.ts";
@@ -90,21 +90,20 @@ export interface Calls extends Pick<HandlerContext, "step" | "children" | "recei
   ): Promise<CallsEnding>;
 }
 
-export function callsOf(host: CallHost, watcher: Watcher): Calls {
-  const { handle } = host;
-  const run: CallState = {
-    ...host,
-    watcher,
+export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): Calls {
+  const { handle, watcher } = given;
+  const state: CallState = {
+    ...given,
     outcomes: { pending: new Map(), made: new Map(), unused: [], lastOrder: 0, lastResult: 0 },
     loop: newLoop(handle.attempt.record.history === undefined),
     phase: "running",
   };
-  const { outcomes, loop } = run;
+  const { outcomes, loop } = state;
   const [childCalls, receiver] = [childCallsOf(handle), receiverOf(handle)];
   let refusals = 0;
   const refuse = (): Promise<never> => {
     markHandled(watcher.graph);
-    if (!watcher.graph.isComplete || run.phase === "closed") followUnwinding();
+    if (!watcher.graph.isComplete || state.phase === "closed") followUnwinding();
     if (++refusals <= MAX_CAUGHT_SNOOZES) return handled(Promise.reject(SNOOZE));
     handle.endAsSnoozed?.();
     return new Promise(() => {});
@@ -113,7 +112,7 @@ export function callsOf(host: CallHost, watcher: Watcher): Calls {
     if (handle.hasSucceeded) warn(handle, "stepNotAwaited", AFTER_RETURN);
     if (loop.interrupted) return refuse();
     try {
-      return begin(run, create()) as Promise<never>;
+      return begin(state, create()) as Promise<never>;
     } catch (error) {
       outcomes.unused.push({ error });
       followUnwinding();
@@ -121,9 +120,9 @@ export function callsOf(host: CallHost, watcher: Watcher): Calls {
     }
   };
   const untilIdle = (phase: CallState["phase"]): Promise<void> =>
-    new Promise((onIdle) => changed(Object.assign(run, { phase, onIdle })));
+    new Promise((onIdle) => changed(Object.assign(state, { phase, onIdle })));
   return {
-    step: (name, body, options) => make(() => stepCall(host, name, body, options)),
+    step: (name, body, options) => make(() => stepCall(state, name, body, options)),
     children: (name, jobs, options) =>
       make(() => childrenCall(childCalls, name, jobs as never, options)),
     receive: (name, options) => make(() => receiveCall(receiver, name, options)),
@@ -136,23 +135,23 @@ export function callsOf(host: CallHost, watcher: Watcher): Calls {
       const failure = hasCaughtStop ? { error: outcomes.signal?.reason } : ending;
       const isRefused = rateLimitOf(failure?.error) !== undefined;
       const lastOrder = loop.last?.position?.order ?? 0;
-      const isStopped = isStopping(run);
-      if (!failure && !loop.suspendedFor && pendingOf(run).some(({ call }) => call.mayWait))
+      const isStopped = isStopping(state);
+      if (!failure && !loop.suspendedFor && pendingOf(state).some(({ call }) => call.mayWait))
         await untilIdle("returned");
       // Wait for running steps, so that a retry or a resumption does not run them a second time.
       if ((failure || isSnoozed() || loop.interrupted) && outcomes.pending.size > 0)
         await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
-      run.phase = "closed";
+      state.phase = "closed";
       const { failures, late } = outcomes;
       // After a rate limit, ignore a late error that the handler may catch: the next execution
       // decides.
       const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
       const lateError = hasCaughtStop ? failure?.error : uncaught;
       const unmet = loop.suspendedFor;
-      if (watcher.graph.hasPlainWinner) warnOfPlainWinner(run);
-      if (!failure && !unmet && !isSnoozed()) warnOfUnawaited(run);
-      if (pendingOf(run).some(({ call, condition }) => call.mayWait || condition))
-        interruptAll(run);
+      if (watcher.graph.hasPlainWinner) warnOfPlainWinner(state);
+      if (!failure && !unmet && !isSnoozed()) warnOfUnawaited(state);
+      if (pendingOf(state).some(({ call, condition }) => call.mayWait || condition))
+        interruptAll(state);
       try {
         if (isRefused) await failures?.saveAtRateLimit(failure?.error, lastOrder);
         else if (unmet) await failures?.saveAtSuspension();
@@ -176,15 +175,15 @@ function warnOfPlainWinner({ outcomes, loop, handle }: CallState): void {
  * Warns of steps and failures that the handler did not await. The Job does not wait for such steps,
  * because without promise hooks they look the same as the losers of a race.
  */
-function warnOfUnawaited(run: CallState): void {
-  const report = (what: string): void => warn(run.handle, "stepNotAwaited", what);
-  for (const { call, node } of pendingOf(run)) {
+function warnOfUnawaited(state: CallState): void {
+  const report = (what: string): void => warn(state.handle, "stepNotAwaited", what);
+  for (const { call, node } of pendingOf(state)) {
     if (call.mayWait || [...node.users].some(({ into }) => into && isRace(into))) continue;
     report(`the step ${quote(call.name)} had not ended when the handler returned: await it`);
   }
-  for (const { error, node } of run.outcomes.unused) {
+  for (const { error, node } of state.outcomes.unused) {
     const { message } = headlineOf(error);
-    if (!node) run.handle.tools?.logOnce(`the handler went on after a refused call: ${message}`);
+    if (!node) state.handle.tools?.logOnce(`the handler went on after a refused call: ${message}`);
     else if (!node.isUsed) report(`the handler has ignored the failure of a call: ${message}`);
   }
 }

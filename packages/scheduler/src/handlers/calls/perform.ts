@@ -24,10 +24,10 @@ import { followUnwinding, handled, isUnwinding, markHandled, nextTurn } from "./
 type Settle = readonly [resolve: (value: unknown) => void, reject: (error: unknown) => void];
 
 /** Starts a call, and returns the promise that the handler awaits. */
-export function begin(run: CallState, call: Call): Promise<unknown> {
-  const { pending, made } = run.outcomes;
+export function begin(state: CallState, call: Call): Promise<unknown> {
+  const { pending, made } = state.outcomes;
   const step = `the step ${quote(call.stored)}`;
-  if (run.phase === "closed" || (run.phase === "closing" && workingOf(run).length === 0)) {
+  if (state.phase === "closed" || (state.phase === "closing" && workingOf(state).length === 0)) {
     throw new Error(`${step} did not start: its attempt has ended`);
   }
   const earlier = made.get(call.stored);
@@ -37,14 +37,14 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
     if (call.key !== undefined || (call.mayWait && hasLost)) return earlier.promise;
     throw new PermanentError(`${step} is used twice: give each step its own name, or a key`);
   }
-  if (run.isCompleting()) throw new Error(`${step} follows complete: move it before`);
+  if (state.isCompleting()) throw new Error(`${step} follows complete: move it before`);
   let settle: Settle;
   const executor = (...functions: Settle): void => {
     settle = functions;
   };
   const promise = handled(unseen(() => new Promise(executor)));
-  const { watcher } = run;
-  const steps = pendingOf(run, "running").flatMap(({ scope }) => scope ?? []);
+  const { watcher } = state;
+  const steps = pendingOf(state, "running").flatMap(({ scope }) => scope ?? []);
   const isNested = watcher.currentScope()?.isStep ?? (steps.length > 0 && isInStep());
   if (call.mayWait && watcher.open()) {
     // Promise tracking starts only now. A step that is already running may contain this wait, or
@@ -58,41 +58,41 @@ export function begin(run: CallState, call: Call): Promise<unknown> {
   pending.set(call, item);
   made.set(call.stored, { item, promise });
   // Clear only the promise-tracking scope, so that a step keeps the caller's `AsyncLocalStorage`.
-  void inScope(undefined, () => perform(run, item, settle));
+  void inScope(undefined, () => perform(state, item, settle));
   return promise;
 }
 
 async function perform(
-  run: CallState,
+  state: CallState,
   item: PendingCall,
   [resolve, reject]: Settle,
 ): Promise<void> {
-  const { outcomes, loop } = run;
+  const { outcomes, loop } = state;
   const { call } = item;
   try {
-    const value = await resultOf(run, item);
+    const value = await resultOf(state, item);
     item.handOver = () => {
       outcomes.pending.delete(call);
-      noteResult(run, item);
+      noteResult(state, item);
       resolve(value);
     };
   } catch (error) {
-    if (error === SNOOZE && isSnoozeAWait(run, item)) {
-      const unmet = run.takeSnooze();
-      await untilMet(run, item, { since: 0, check: async () => unmet });
+    if (error === SNOOZE && isSnoozeAWait(state, item)) {
+      const unmet = state.takeSnooze();
+      await untilMet(state, item, { since: 0, check: async () => unmet });
     }
     const isCutShort = loop.interrupted !== undefined || outcomes.signal?.aborted;
     const isOwn = item.position === undefined && error !== SNOOZE && !isCutShort;
     const wasNotStored = item.position !== undefined && !item.isReplayed && call.kind === "step";
-    const position = end(run, item);
+    const position = end(state, item);
     outcomes.hasSnoozed ||= error === SNOOZE;
     const isUnawaited =
-      run.phase === "returned" ? useOf(item.node) === "unused" : run.phase !== "running";
+      state.phase === "returned" ? useOf(item.node) === "unused" : state.phase !== "running";
     const joins = [...item.node.users].map(({ into }) => into);
     const hasLost = joins.length > 0 && joins.every((into) => into?.isSettled && isRace(into));
-    if (isUnawaited && !hasLost && isPermanentError(error) && !hasGotSuspension(run, item))
+    if (isUnawaited && !hasLost && isPermanentError(error) && !hasGotSuspension(state, item))
       outcomes.late ??= { error, mayBeCaught: joins.includes(undefined) };
-    if (isStopping(run) && !item.isReplayed && useOf(item.node) !== "dropped")
+    if (isStopping(state) && !item.isReplayed && useOf(item.node) !== "dropped")
       outcomes.isStopped = true;
     item.handOver = () => {
       outcomes.pending.delete(call);
@@ -101,43 +101,43 @@ async function perform(
       if (isOwn) outcomes.failures?.add(item, position, error);
       if (!isCutShort && (wasNotStored || !item.node.isUsed))
         outcomes.unused.push({ error, node: wasNotStored ? undefined : item.node });
-      const isMarked = run.watcher.graph.isComplete && !outcomes.signal?.aborted;
-      if (isCutShort ? !isMarked : wasNotStored || run.phase === "closed") followUnwinding();
+      const isMarked = state.watcher.graph.isComplete && !outcomes.signal?.aborted;
+      if (isCutShort ? !isMarked : wasNotStored || state.phase === "closed") followUnwinding();
       reject(error);
     };
   }
-  changed(run);
+  changed(state);
 }
 
-async function resultOf(run: CallState, item: PendingCall): Promise<unknown> {
-  const { outcomes } = run;
+async function resultOf(state: CallState, item: PendingCall): Promise<unknown> {
+  const { outcomes } = state;
   const { call } = item;
-  outcomes.loading ??= load(run);
+  outcomes.loading ??= load(state);
   const journal = await outcomes.loading;
   journal.admit(call.stored);
-  await saveFailures(run);
+  await saveFailures(state);
   // A new `children` call reads the abort signal in `open` already, so watch the signal from here.
-  if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(run);
+  if (call.kind === "children" && !journal.get(call.stored)) outcomes.signal ??= watchAbort(state);
   const found = outcomes.failures?.replay(call) ?? (await call.open(journal));
   if ("read" in found) {
     Object.assign(item, { state: "ending", position: found.position, isReplayed: true });
     outcomes.lastOrder = Math.max(outcomes.lastOrder, Math.ceil(found.position.order));
     return found.read();
   }
-  outcomes.signal ??= watchAbort(run);
+  outcomes.signal ??= watchAbort(state);
   // Throw before a wait stores its due time, so that the time counts from a live attempt.
   outcomes.signal.throwIfAborted();
-  const ready = "check" in found ? await untilMet(run, item, found) : found;
-  if (item.condition && !run.loop.interrupted) await saveFailures(run);
+  const ready = "check" in found ? await untilMet(state, item, found) : found;
+  if (item.condition && !state.loop.interrupted) await saveFailures(state);
   outcomes.signal.throwIfAborted();
   if (item.state === "opening") item.state = "running";
-  changed(run);
+  changed(state);
   // A step that races against a wait starts after the next poll, so that a message that has already
   // arrived wins, however quick the step is.
   const isWaiting = (rival: Call): boolean => rival.kind !== "step" && outcomes.pending.has(rival);
   if (!item.condition && racesOf(item.node).flatMap(callsIn).some(isWaiting))
-    await afterNextPoll(run);
-  return ready.run(controlOf(run, item));
+    await afterNextPoll(state);
+  return ready.run(controlOf(state, item));
 }
 
 async function load({ handle, outcomes }: CallState): Promise<Journal> {
@@ -151,10 +151,10 @@ async function load({ handle, outcomes }: CallState): Promise<Journal> {
  * Stores the call errors that the handler has caught. It waits one turn first: an uncaught error
  * has ended the handler by then, and needs no write.
  */
-async function saveFailures(run: CallState): Promise<void> {
-  if (!run.outcomes.failures?.hasUnsaved()) return;
+async function saveFailures(state: CallState): Promise<void> {
+  if (!state.outcomes.failures?.hasUnsaved()) return;
   await nextTurn();
-  if (run.phase === "running" || run.phase === "returned") await run.outcomes.failures.save();
+  if (state.phase === "running" || state.phase === "returned") await state.outcomes.failures.save();
 }
 
 /**
@@ -174,38 +174,38 @@ function watchAbort({ handle, watcher }: CallState): AbortSignal {
  * Whether a step that returned a snooze is treated as a wait, so that it interrupts no other call.
  * That is so if it has lost a race, or other waits are pending.
  */
-function isSnoozeAWait(run: CallState, item: PendingCall): boolean {
-  if (run.loop.interrupted) return false;
-  const hasOthers = pendingOf(run).some((other) => other !== item && other.call.mayWait);
-  return useOf(item.node) === "dropped" || (hasOthers && run.phase === "running");
+function isSnoozeAWait(state: CallState, item: PendingCall): boolean {
+  if (state.loop.interrupted) return false;
+  const hasOthers = pendingOf(state).some((other) => other !== item && other.call.mayWait);
+  return useOf(item.node) === "dropped" || (hasOthers && state.phase === "running");
 }
 
-function untilMet(run: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
+function untilMet(state: CallState, item: PendingCall, condition: Condition): Promise<Ready> {
   return new Promise((resolve) => {
     Object.assign(item, { state: "waiting", condition });
     item.start = (ready, isCertain) => {
       item.state = "running";
-      if (isCertain) controlOf(run, item).end();
+      if (isCertain) controlOf(state, item).end();
       resolve(ready);
     };
-    if (run.loop.interrupted || run.phase === "closed") throwFrom(run, item, SNOOZE);
-    changed(run);
+    if (state.loop.interrupted || state.phase === "closed") throwFrom(state, item, SNOOZE);
+    changed(state);
   });
 }
 
-function controlOf(run: CallState, item: PendingCall): CallControl {
+function controlOf(state: CallState, item: PendingCall): CallControl {
   return {
     end() {
-      const position = end(run, item);
-      noteResult(run, item);
+      const position = end(state, item);
+      noteResult(state, item);
       return position;
     },
     async enter(body) {
-      item.scope = newScope(run.watcher.graph, true);
-      const value = await run.watcher.enter(() => asMeshStep(body), item.scope);
+      item.scope = newScope(state.watcher.graph, true);
+      const value = await state.watcher.enter(() => asMeshStep(body), item.scope);
       // If the step caught the snooze error of a wait, its return value must not be stored as a
       // result.
-      return hasGotSuspension(run, item) ? SNOOZE : value;
+      return hasGotSuspension(state, item) ? SNOOZE : value;
     },
   };
 }

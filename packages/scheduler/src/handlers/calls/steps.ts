@@ -9,14 +9,14 @@ import { SNOOZE } from "../attempt/attempt.ts";
 import { currentTime } from "../attempt/outage.ts";
 import { encodeOrWarn } from "../attempt/warnings.ts";
 import { type Call, checkCallName, RANK, type Ready } from "./call.ts";
-import type { CallHost } from "./call-state.ts";
+import type { CallState } from "./call-state.ts";
 import { dueTime, type Entry, keyedName } from "./journal.ts";
 
 const MAX_STEP_BYTES = 64 * 1024;
 
 /** The call for `step`. It runs `body`, after waiting for the due time if the step is delayed. */
 export function stepCall(
-  { handle, isCompleting }: CallHost,
+  { handle, isCompleting }: CallState,
   name: string,
   body: () => unknown,
   options: StepOptions = {},
