@@ -6,7 +6,8 @@ import { isPostgres } from "./libraries/library.ts";
 import { assign, type Bench, runTask, type Subject, TIMEOUT_MS } from "./measure.ts";
 import { query } from "./storage.ts";
 import type { Load } from "./tasks/load.ts";
-import type { Command, Reading, Serve } from "./tasks/serve.ts";
+import type { Command, Reading } from "./tasks/serve.ts";
+import type { Serve } from "./tasks/task.ts";
 import { TASK_PROGRAM } from "./tasks/task.ts";
 
 export const SLOTS = 50;

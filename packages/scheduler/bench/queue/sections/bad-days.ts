@@ -19,8 +19,8 @@ import { formatNumber, ratio, summary, table } from "../report.ts";
 import { type Backlog, type Fixtures, query, withFixtures, withStorage } from "../storage.ts";
 import type { Load } from "../tasks/load.ts";
 import type { Obstacle } from "../tasks/obstacles.ts";
-import type { Serve } from "../tasks/serve.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
+import type { Serve } from "../tasks/task.ts";
 import {
   HANDLER_MS,
   jobsFor,

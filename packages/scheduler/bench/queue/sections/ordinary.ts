@@ -4,8 +4,8 @@ import { install, VERSIONS } from "../peers.ts";
 import { formatNumber, median, summary, table } from "../report.ts";
 import { withStorage } from "../storage.ts";
 import { INPUT_BYTES, TENANTS } from "../tasks/arrivals.ts";
-import type { Steady } from "../tasks/steady.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
+import type { Steady } from "../tasks/task.ts";
 
 const LIBRARIES = ["mesh", "graphile-worker", "pg-boss", "bullmq-postgres"];
 const BASE = {

@@ -4,19 +4,9 @@ import { openSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openQueue } from "../libraries/catalog.ts";
 import { type Handler, PLANNED_FAILURE, type StartOptions } from "../libraries/library.ts";
-import { jobAt, type Load } from "./load.ts";
+import { jobAt } from "./load.ts";
 import { type Sample, type Stop, startStopwatch } from "./stopwatch.ts";
-import type { Assignment } from "./task.ts";
-
-export interface Serve extends Load {
-  /** The slots of all processes together. */
-  readonly slots: number;
-  readonly processes: number;
-  readonly processIndex: number;
-  readonly prefetch?: StartOptions["prefetch"];
-  /** A file that gets one byte for every handler that returns, and so survives a kill. */
-  readonly journal?: string | undefined;
-}
+import type { Assignment, Serve } from "./task.ts";
 
 /**
  * Every command is answered with a reading. `flush` first publishes the statistics of the

@@ -5,21 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { openQueue } from "../libraries/catalog.ts";
 import { abort, type Handler, type Job } from "../libraries/library.ts";
-import { type Arrival, planArrivals, summarizeWaits, type Traffic } from "./arrivals.ts";
+import { type Arrival, planArrivals, summarizeWaits } from "./arrivals.ts";
 import { openCostMeter } from "./database-cost.ts";
 import { createTally } from "./load.ts";
 import { type Sample, startStopwatch } from "./stopwatch.ts";
-import { type Assignment, TASK_PROGRAM } from "./task.ts";
+import { type Assignment, type Steady, TASK_PROGRAM } from "./task.ts";
 
 /** Outlasts the slowest fallback poll, which is that of pg-boss at 30 s. */
 const START_TIMEOUT_MS = 35_000;
-
-export interface Steady extends Traffic {
-  readonly workers: number;
-  readonly slotsPerWorker: number;
-  /** Opens a snapshot before the warm-up, so that it is old when the window begins. */
-  readonly holdsSnapshot?: boolean;
-}
 
 interface Start {
   readonly input: Job["input"];

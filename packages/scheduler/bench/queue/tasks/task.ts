@@ -1,8 +1,7 @@
-import type { Target } from "../libraries/library.ts";
+import type { StartOptions, Target } from "../libraries/library.ts";
+import type { Traffic } from "./arrivals.ts";
 import type { Load } from "./load.ts";
 import type { Obstacle } from "./obstacles.ts";
-import type { Serve } from "./serve.ts";
-import type { Steady } from "./steady.ts";
 
 export interface Work extends Load {
   readonly concurrency: number;
@@ -14,6 +13,23 @@ export interface Work extends Load {
 export interface FanOut extends Load {
   readonly concurrency: number;
   readonly hasParent: boolean;
+}
+
+export interface Serve extends Load {
+  /** The slots of all processes together. */
+  readonly slots: number;
+  readonly processes: number;
+  readonly processIndex: number;
+  readonly prefetch?: StartOptions["prefetch"];
+  /** A file that gets one byte for every handler that returns, and so survives a kill. */
+  readonly journal?: string | undefined;
+}
+
+export interface Steady extends Traffic {
+  readonly workers: number;
+  readonly slotsPerWorker: number;
+  /** Opens a snapshot before the warm-up, so that it is old when the window begins. */
+  readonly holdsSnapshot?: boolean;
 }
 
 export interface Transactions {
