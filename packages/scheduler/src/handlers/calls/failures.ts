@@ -76,7 +76,7 @@ export interface Failures {
   saveAtSuspension(): Promise<void>;
   /**
    * Saves the failures after a `RateLimitError`, except the one that caused it. Replaying that
-   * failure would hit the rate limit path forever.
+   * failure would pause the queue in every replay.
    */
   saveAtRateLimit(error: unknown, lastOrder: number): Promise<void>;
 }
