@@ -9,7 +9,11 @@ import {
 } from "@mesh/input";
 import { decideStarts, type FlowFacts, type StartDecision } from "./starts.ts";
 
-/** A Job's position among those of its handler and group. */
+/**
+ * A Job's position among those of its handler and group.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export interface QueuePosition {
   readonly priority: number;
   readonly dueAt: Instant;
@@ -17,7 +21,11 @@ export interface QueuePosition {
   readonly seq: number;
 }
 
-/** Sorts due Jobs in the order in which they start, unless their handler is `ordered`. */
+/**
+ * Sorts due Jobs in the order in which they start, unless their handler is `ordered`.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export function compareQueued(a: QueuePosition, b: QueuePosition): number {
   checkPosition(a, "a");
   checkPosition(b, "b");
@@ -27,6 +35,8 @@ export function compareQueued(a: QueuePosition, b: QueuePosition): number {
 /**
  * Merges the enqueue requests that have the same key into one run, which starts after the last of
  * them.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
  */
 export interface Debounce {
   readonly key: string;
@@ -36,7 +46,11 @@ export interface Debounce {
   readonly maxSeconds?: number | undefined;
 }
 
-/** When a debounced Job is due, given the first and last request that it stands for. */
+/**
+ * When a debounced Job is due, given the first and last request that it stands for.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export function debouncedDueAt(
   debounce: Omit<Debounce, "key">,
   requests: { readonly firstAt: Instant; readonly lastAt: Instant },
@@ -47,7 +61,11 @@ export function debouncedDueAt(
   return Math.ceil(Math.min(lastAt + seconds * 1000, firstAt + maxSeconds * 1000));
 }
 
-/** Why a Job has not started. `ready` means that nothing blocks it, and it only waits its turn. */
+/**
+ * Why a Job has not started. `ready` means that nothing blocks it, and it only waits its turn.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export type WaitReason =
   | NonNullable<StartDecision["reason"]>
   | "delayed"
@@ -58,7 +76,11 @@ export type WaitReason =
   | "noWorker"
   | "ready";
 
-/** The arguments of `decideWait`. */
+/**
+ * The arguments of `decideWait`.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly dueAt: Instant;
   /** Why the Job is not due before `dueAt`. It is the reason while `dueAt` is in the future. */
@@ -71,7 +93,11 @@ export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly workers: readonly { readonly freeSlots: number; readonly running: number }[];
 }
 
-/** The first reason that keeps a waiting Job from starting, and when it ends if that is known. */
+/**
+ * The first reason that keeps a waiting Job from starting, and when it ends if that is known.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export function decideWait(facts: WaitFacts): {
   readonly reason: WaitReason;
   readonly until?: Instant;

@@ -78,6 +78,8 @@ export function decideStarts(facts: FlowFacts): StartDecision {
  * get, and `total` must be finite. Returns the index of the group for each start. To stay fair,
  * begin the next call's `allowed` with the group after the last one returned.
  *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ *
  * @example
  * dealStarts(4, [9, 0, 1]); // [0, 2, 0, 0]
  */

@@ -91,7 +91,11 @@ export interface AppliedState {
   readonly resources: readonly AppliedResource[];
 }
 
-/** The key that identifies a resource in its module, such as `container:web`. */
+/**
+ * The key that identifies a resource in its module, such as `container:web`.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export function resourceKey(
   resource:
     | { readonly type: "directory" | "file"; readonly path: string }
@@ -113,7 +117,11 @@ export function parseResourceKey(key: string): { type: HostResource["type"]; nam
   return { type, name: key.slice(colon + 1) };
 }
 
-/** What the owner of a host allows. It comes from the host's own file, never from the server. */
+/**
+ * What the owner of a host allows. It comes from the host's own file, never from the server.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export interface HostBound {
   /**
    * Root directories for modules, such as `/var/lib/mesh`. In each, a module has its own

@@ -1,6 +1,10 @@
 import { argumentTypeError, checkObject } from "@mesh/input";
 
-/** What is known of the Jobs that a parent has created in one call. */
+/**
+ * What is known of the Jobs that a parent has created in one call.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export interface ChildrenFacts {
   /** At least one child is pending or running. */
   readonly hasUnfinished: boolean;
@@ -10,6 +14,8 @@ export interface ChildrenFacts {
 
 /**
  * Whether a parent keeps waiting for its children, fails, or continues with their outcomes.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example decideChildren({ hasUnfinished: true, hasFailed: true }, "Continue"); // "wait"
  */

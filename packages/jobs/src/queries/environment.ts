@@ -9,7 +9,11 @@ import {
 import { checkState, type JobState } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 
-/** The metadata that a run can read from its environment. An absent field sets no variable. */
+/**
+ * The metadata that a run can read from its environment. An absent field sets no variable.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
+ */
 export interface RunFacts {
   /** The name of the Job, or of the module's container. */
   readonly name: string;
@@ -36,6 +40,8 @@ export interface RunFacts {
  * set. The others are set if the value is known: `MESH_RUN_ID`, `MESH_SCHEDULED_AT` (RFC 3339 in
  * UTC), `MESH_MISSED_SINCE` (also RFC 3339), `MESH_MISSED_COUNT`, `MESH_TASK_ID`, `MESH_NAMESPACE`
  * and `MESH_MODULE`. Throws a `RangeError` or `TypeError` for an invalid instant.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * runEnvironment({ name: "report", attempt: 2, runId: "j1" }).MESH_ATTEMPT; // "2"
@@ -70,6 +76,8 @@ function formatInstant(at: Instant, argument: string): string {
 /**
  * The variables of {@link runEnvironment} for one attempt of this Job. `MESH_RUN_ID` is the Job's
  * id. Throws a `RangeError` if the Job has no task `taskId`.
+ *
+ * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function attemptEnvironment(
   state: JobState<JobPolicy>,
