@@ -12,7 +12,7 @@ export function hideValues(text: string, values: readonly string[]): string {
 }
 
 /** The entry with no secret in its comments, but with a note about those that its work has. */
-export function withoutSecrets(entry: Entry): Entry {
+export function maskEntrySecrets(entry: Entry): Entry {
   const found = entry.manifests.slice(0, 1).flatMap(secretsOf);
   const values = found.flatMap(({ value }) => value ?? []);
   const original = entry.original.map((text) => hideValues(text, values));

@@ -1,5 +1,5 @@
 export { hideSecrets } from "@mesh/input";
-export { secretAdvice, withoutSecrets } from "./clear-secrets.ts";
+export { maskEntrySecrets, secretAdvice } from "./clear-secrets.ts";
 export { importCompose, importOfelia } from "./compose.ts";
 export { importCrontab } from "./crontab.ts";
 export type { Entry, HostMount, ImportOptions, RunAs, Search } from "./entry.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { importCrontab, importKubernetes, withoutSecrets } from "../src/index.ts";
+import { importCrontab, importKubernetes, maskEntrySecrets } from "../src/index.ts";
 import {
   composeFile,
   cronJob,
@@ -139,7 +139,7 @@ describe("a Kubernetes file", () => {
 
   it("keeps advice readable when a password is one of its words", () => {
     const container = { env: [{ name: "PASSWORD", value: "root" }] };
-    const entries = importKubernetes([cronJob({ container })]).map(withoutSecrets);
+    const entries = importKubernetes([cronJob({ container })]).map(maskEntrySecrets);
     expect(reportOf(entries)).toContain("not as root");
   });
 });

@@ -7,10 +7,10 @@ import {
   type Entry,
   hasMoved,
   hideSecrets,
+  maskEntrySecrets,
   type NextStart,
   nextStarts,
   secretAdvice,
-  withoutSecrets,
 } from "@mesh/importers";
 import { formatDiagnostic } from "@mesh/input";
 import { badInput, CommandError, cannot } from "../errors/command-error.ts";
@@ -47,7 +47,7 @@ export async function reportImport(
   { entries: given, ...source }: Source & { readonly entries: readonly Entry[] },
 ): Promise<void> {
   const { surroundings, json } = context;
-  const entries = given.map(withoutSecrets);
+  const entries = given.map(maskEntrySecrets);
   const limit = parseCount(options.count, { option: "--count", least: 0, most: 1000, usual: 3 });
   const search = { after: surroundings.now(), limit, zones: surroundings.zones };
   const next = entries.map((entry) => nextStarts(entry, search));

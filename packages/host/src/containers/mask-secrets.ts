@@ -2,7 +2,7 @@
 const LEAST_INNER_LENGTH = 4;
 
 /** A message or output with `$NAME` in place of each variable's value, or of a line of it. */
-export function withoutSecrets(
+export function maskSecretValues(
   message: string,
   variables: Readonly<Record<string, string>>,
 ): string {

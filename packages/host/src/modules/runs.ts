@@ -6,7 +6,7 @@ import {
   type SupervisorContext,
   supervise,
 } from "../containers/lifecycle.ts";
-import { withoutSecrets } from "../containers/mask-secrets.ts";
+import { maskSecretValues } from "../containers/mask-secrets.ts";
 import type { ContainerSpec } from "../engine/engine.ts";
 import { EngineError, messageOf } from "../engine/errors.ts";
 import { containerName, type Owner } from "../engine/labels.ts";
@@ -158,7 +158,7 @@ function begin(
     },
   });
   /** A variable's name can be longer than its value, so the result may exceed the limit. */
-  const mask = (text: string): string => withoutSecrets(text, secretEnvironment);
+  const mask = (text: string): string => maskSecretValues(text, secretEnvironment);
   const ended = supervised.end
     .finally(() => cancelLimit())
     .then(({ end, ...result }) => {

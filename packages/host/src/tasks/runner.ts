@@ -8,7 +8,7 @@ import {
   supervise,
   type Work,
 } from "../containers/lifecycle.ts";
-import { withoutSecrets } from "../containers/mask-secrets.ts";
+import { maskSecretValues } from "../containers/mask-secrets.ts";
 import { messageOf } from "../engine/errors.ts";
 import { containerName } from "../engine/labels.ts";
 import { retry } from "../engine/retry.ts";
@@ -242,7 +242,7 @@ function reportOf(result: ContainerResult, secrets: Variables): TaskReport {
   const hadExited = stopReason !== "removed" && !wasStopped && ranMs !== undefined;
   if (stopReason === undefined || hadExited) {
     // An engine can quote the environment of a container that it cannot start.
-    const message = end.message && withoutSecrets(end.message, secrets);
+    const message = end.message && maskSecretValues(end.message, secrets);
     return taskReportOf(message ? { ...end, message } : end);
   }
   if (stopReason === "removed") return { status: "removed" };

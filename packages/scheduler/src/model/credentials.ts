@@ -50,7 +50,7 @@ export function isRequest(name: string, value: unknown): boolean {
 export const mayHoldSecret = (text: string): boolean => /\/\/.*@|\?.*=|\s-/.test(text);
 
 /** The value of a field without the credentials of a URL, and without the options of a command. */
-export function withoutSecrets(text: string, field: string): string {
+export function redactErrorField(text: string, field: string): string {
   const masked = withoutUrlSecrets(text).replace(/\/\/[^\s/"]*@/g, `//${OMITTED}@`);
   const isCommand = /cmd|command|shortMessage/i.test(field);
   return isCommand ? masked.replace(/ --?[a-z].*/is, ` ${OMITTED}`) : masked;
