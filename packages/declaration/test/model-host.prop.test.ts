@@ -20,7 +20,7 @@ const DIRECTORIES = ["", "/db", "/db/wal", "/dbx"].map((path) => ROOT + path);
 const FILES = ["/a.conf", "/db/b.conf"].map((path) => ROOT + path);
 const KINDS = [{}, { "run-once": true }, { schedule: "0 3 * * *" }];
 
-const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
+const isInFolder = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
 
 const containers = fc.option(
   fc.record({
@@ -45,7 +45,7 @@ const versions = fc
         if (spec === null) return [];
         const { kind, edition, source } = spec;
         const exists = !FILES.includes(source) || files.includes(source);
-        const isValid = exists && directories.some((path) => isWithin(source, path));
+        const isValid = exists && directories.some((path) => isInFolder(source, path));
         const volumes = isValid ? [{ source, target: "/data" }] : [];
         const fields = { name: `c${index}`, image: IMAGE, command: [edition], volumes };
         return [{ type: "container", ...fields, ...kind }];
@@ -77,7 +77,7 @@ function createHost() {
       if (step.action === "remove") {
         if (step.type === "container") active.delete(step.name);
         else if (step.type === "file" || (step.removeData && !fails)) {
-          for (const path of disk.keys()) if (isWithin(path, step.name)) disk.delete(path);
+          for (const path of disk.keys()) if (isInFolder(path, step.name)) disk.delete(path);
         }
         return;
       }

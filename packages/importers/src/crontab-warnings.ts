@@ -1,10 +1,9 @@
 // What a line may do differently here although it starts as under cron. The tests read the text
 // of a shell command, so they prefer a needless warning to a missing one.
-import { hideSecrets } from "@mesh/input";
+import { hideSecrets, isPathWithin } from "@mesh/input";
 import type { CronCommand } from "./cron-process.ts";
 import type { HostMount, ImportOptions, RunAs } from "./entry.ts";
 import { listPaths, pathsOfCommand } from "./host-command.ts";
-import { isWithin } from "./offers.ts";
 
 /** Where the imported lines run. */
 export interface Destination extends ImportOptions {
@@ -146,7 +145,7 @@ function pathWarnings(line: CronCommand, to: Destination): readonly string[] {
   const command = withSettings(line);
   const outside = to.imageGiven ? (` ${command}`.match(OUTSIDE) ?? []) : [];
   const uncovered = [...new Set([...pathsOfCommand(command), ...outside])].filter(
-    (path) => !to.folders?.some(({ target }) => isWithin(path, target)),
+    (path) => !to.folders?.some(({ target }) => isPathWithin(path, target)),
   );
   if (uncovered.length === 0) return [];
   if (to.imageGiven) {

@@ -2,6 +2,7 @@
 // so a concurrency policy takes over where the lock covers one line, and a warning where not.
 // A watchdog, which looks for the process of an earlier run, gets a policy for the same reason.
 import type { CronJobManifest } from "@mesh/declaration";
+import { isPathWithin } from "@mesh/input";
 import { normalizeMountPath } from "@mesh/kubernetes";
 import {
   type Destination,
@@ -9,7 +10,6 @@ import {
   MAX_COMMAND,
   withSettings,
 } from "./crontab-warnings.ts";
-import { isWithin } from "./offers.ts";
 
 interface Line {
   readonly command?: string | undefined;
@@ -44,7 +44,7 @@ export function exclusionsOf(lines: readonly Line[], to: Destination): (line: Li
     }
   }
   const isOnHost = ({ file = "" }: Lock): boolean =>
-    !to.imageGiven || (to.folders ?? []).some(({ target }) => isWithin(file, target));
+    !to.imageGiven || (to.folders ?? []).some(({ target }) => isPathWithin(file, target));
   return (line) => {
     const own = locks.get(line) ?? [];
     const lock = own.find((one) => !isOnHost(one));

@@ -1,4 +1,4 @@
-export { hideSecrets } from "@mesh/input";
+export { hideSecrets, isPathWithin } from "@mesh/input";
 export { maskEntrySecrets, secretAdvice } from "./clear-secrets.ts";
 export { importCompose, importOfelia } from "./compose.ts";
 export { importCrontab } from "./crontab.ts";
@@ -7,5 +7,5 @@ export { formatOf } from "./file-format.ts";
 export { importKubernetes } from "./kubernetes.ts";
 export { asStored, isSamePlacement, machineName, selectsNodes } from "./machine-names.ts";
 export { hasMoved, type NextStart, nextStarts } from "./next-starts.ts";
-export { isWithin, offersOf } from "./offers.ts";
+export { offersOf } from "./offers.ts";
 export { isUserName } from "./user-column.ts";

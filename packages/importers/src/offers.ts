@@ -1,6 +1,7 @@
 // A Job cannot name a path or a network of a host. What imported work used there becomes names in
 // its manifest, and offers for the host's policy that follow the agent's rules about nesting.
 import type { JobManifest, JobTemplate, Manifest } from "@mesh/declaration";
+import { isPathWithin } from "@mesh/input";
 import { checked, type Entry, type HostMount, type OfferedFolder, type Offers } from "./entry.ts";
 import { createNames, plainName } from "./names.ts";
 
@@ -30,11 +31,6 @@ export function offersOf(entries: readonly Entry[]): Offers {
   return { folders: Object.fromEntries(folders), networks: Object.fromEntries(networks) };
 }
 
-/** Whether `path` is `folder` or lies in it. */
-export function isWithin(path: string, folder: string): boolean {
-  return path === folder || path.startsWith(folder === "/" ? "/" : `${folder}/`);
-}
-
 /** Keeps the outermost of nested mounts, and leaves out what an agent refuses to offer. */
 function withMountsApart(entry: Entry): Entry {
   if (entry.needs === undefined) return entry;
@@ -43,11 +39,13 @@ function withMountsApart(entry: Entry): Entry {
   const wanted = entry.needs.mounts;
   for (const mount of wanted) {
     const { path, target } = mount;
-    const outer = wanted.find((one) => one.target !== target && isWithin(target, one.target));
-    const own = AGENT_FOLDERS.find((folder) => isWithin(folder, path) || isWithin(path, folder));
+    const outer = wanted.find((one) => one.target !== target && isPathWithin(target, one.target));
+    const own = AGENT_FOLDERS.find(
+      (folder) => isPathWithin(folder, path) || isPathWithin(path, folder),
+    );
     if (outer !== undefined) {
       warnings.push(...nestedWarning(mount, outer));
-    } else if (own !== undefined && isWithin(path, own)) {
+    } else if (own !== undefined && isPathWithin(path, own)) {
       warnings.push(`${path} is not mounted at ${target}: it belongs to the agent`);
     } else if (SOCKET_FOLDERS.includes(path)) {
       warnings.push(`${path} is not mounted at ${target}: it contains the engine's socket`);
@@ -82,7 +80,7 @@ function withoutMountsIn(writable: readonly HostMount[], entry: Entry): Entry {
   if (entry.needs === undefined) return entry;
   const warnings = [...(entry.warnings ?? [])];
   const mounts = entry.needs.mounts.filter(({ path, target }) => {
-    const outer = writable.find((one) => one.path !== path && isWithin(path, one.path));
+    const outer = writable.find((one) => one.path !== path && isPathWithin(path, one.path));
     if (outer === undefined) return true;
     warnings.push(
       `${path} is not mounted at ${target}: a host cannot offer it beside the writable\n` +
@@ -148,5 +146,5 @@ function withNames(entry: Entry, names: { folder: OfferName; network: OfferName 
 }
 
 function areNested(one: string, other: string): boolean {
-  return isWithin(one, other) || isWithin(other, one);
+  return isPathWithin(one, other) || isPathWithin(other, one);
 }

@@ -18,6 +18,7 @@ export { checkInstant, type Instant, instant, isInstant } from "./instant.ts";
 export { isLabel } from "./label.ts";
 export { editDistance, foldWord, nearestName, renameHelp } from "./nearest-name.ts";
 export { type ParsedInstant, parseInstant } from "./parse-instant.ts";
+export { isPathWithin } from "./path-within.ts";
 export { hideSecrets, isSecretVariable } from "./secret-text.ts";
 export {
   type Check,

@@ -103,7 +103,7 @@ export function warnOfHostPaths(reporter: Reporter, { resources }: ModuleManifes
     const { type, path, mode } = resource;
     const code = type === "file" ? "kubernetes.file" : "kubernetes.volume";
     const isMounted = sources.some((source) =>
-      type === "file" ? isWithin(path, source) : isWithin(source, path),
+      type === "file" ? isInDirectory(path, source) : isInDirectory(source, path),
     );
     if (!isMounted) {
       reporter.warn(code, ["resources", index, "path"], {
@@ -147,7 +147,7 @@ function fileModes(
   return isCorrected ? { items: [...modes].map(([key, mode]) => ({ key, path: key, mode })) } : {};
 }
 
-function isWithin(path: string, directory: string): boolean {
+function isInDirectory(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`);
 }
 
@@ -176,7 +176,7 @@ function filesAt({ resources }: ModuleManifest, source: string): readonly Mounte
   return resources
     .filter((resource): resource is FileResource => resource.type === "file")
     .flatMap(({ path, mode }, index) =>
-      isWithin(path, source)
+      isInDirectory(path, source)
         ? { key: `file-${index}`, suffix: path.slice(source.length), mode: modeOf(mode) }
         : [],
     );
@@ -199,7 +199,7 @@ function claimFor(
 function directoriesAround({ resources }: ModuleManifest, source: string): readonly string[] {
   return resources
     .flatMap((resource) => (resource.type === "directory" ? [resource.path] : []))
-    .filter((path) => isWithin(source, path))
+    .filter((path) => isInDirectory(source, path))
     .sort((a, b) => b.length - a.length);
 }
 

@@ -79,8 +79,10 @@ async function tooManyAttempts({ read, table }) {
     const counted = JSON.parse(history).tasks.filter(
       ({ failureReason }) => failureReason !== "nodeLost",
     );
-    const isWithin = counted.length <= backoffLimit + 1;
-    return isWithin ? [] : [`${id}: ${counted.length} attempts, with backoffLimit ${backoffLimit}`];
+    const isWithinLimit = counted.length <= backoffLimit + 1;
+    return isWithinLimit
+      ? []
+      : [`${id}: ${counted.length} attempts, with backoffLimit ${backoffLimit}`];
   });
 }
 

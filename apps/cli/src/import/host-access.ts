@@ -3,8 +3,8 @@ import { formatYaml } from "@mesh/declaration/yaml";
 import {
   type Entry,
   type HostMount,
+  isPathWithin,
   isUserName,
-  isWithin,
   offersOf,
   type RunAs,
 } from "@mesh/importers";
@@ -17,7 +17,7 @@ export function parseHostAccess(flags: {
 }): { readonly folders: readonly HostMount[]; readonly runAs: RunAs | undefined } {
   const folders = (flags.folder ?? []).map(parseFolder);
   for (const inner of folders) {
-    const outer = folders.find((one) => one !== inner && isWithin(inner.path, one.path));
+    const outer = folders.find((one) => one !== inner && isPathWithin(inner.path, one.path));
     if (outer === undefined) continue;
     const message = `--folder: ${inner.path} is part of ${outer.path}, and mounts cannot be nested`;
     throw badInput("usage.volume", message, "name only the outer one, or folders side by side");

@@ -3,6 +3,7 @@ import {
   checkNumber,
   copyPlain,
   type Diagnostic,
+  isPathWithin,
   type ParseResult,
   type Path,
   quote,
@@ -39,7 +40,7 @@ import { buildDeclarationSchema } from "../shape/declaration-schema.ts";
 import { checkEnvironment } from "../values/environment.ts";
 import { readImageReference } from "../values/image-reference.ts";
 import { accountOf, checkLabel, checkReserved, checkScoped } from "../values/names.ts";
-import { checkMode, checkModulePath, checkPath, isWithin } from "../values/paths.ts";
+import { checkMode, checkModulePath, checkPath } from "../values/paths.ts";
 import { type QuantityKind, readQuantity } from "../values/quantity.ts";
 import { contentHash } from "./content-hash.ts";
 
@@ -299,7 +300,7 @@ function checkSource(
   { roots }: HostBound,
 ): Problem | undefined {
   const own = roots.map((root) => `${root}/${module}`);
-  if (own.some((root) => isWithin(source, root))) return checkDeclared(source, directories);
+  if (own.some((root) => isPathWithin(source, root))) return checkDeclared(source, directories);
   return {
     code: "volume.outside-root",
     message: "volume source is outside the module's directories",

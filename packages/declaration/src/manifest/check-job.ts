@@ -1,6 +1,6 @@
 import { ineffectiveSettings } from "@mesh/concurrency/settings";
 import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
-import { type Path, quote } from "@mesh/input";
+import { isPathWithin, type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
 import { checkEnvironment } from "../values/environment.ts";
@@ -11,7 +11,7 @@ import {
   checkPlacementWord,
   MAX_SCHEDULE_NAME,
 } from "../values/names.ts";
-import { checkTarget, isWithin } from "../values/paths.ts";
+import { checkTarget } from "../values/paths.ts";
 import { DEFAULT_REQUESTS, memoryWarning, readQuantity } from "../values/quantity.ts";
 import {
   checkCommand,
@@ -84,7 +84,7 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   checkTargets(findings, [...path, "volumeClaims"], template.volumeClaims);
   if (template.secrets !== undefined && template.secrets.length > 0) {
     template.volumeClaims?.forEach(({ target }, index) => {
-      if (!isWithin(target, SECRETS_FOLDER)) return;
+      if (!isPathWithin(target, SECRETS_FOLDER)) return;
       findings.add([...path, "volumeClaims", index, "target"], coversSecrets(target));
     });
   }
@@ -117,7 +117,7 @@ function checkHostFolders(findings: Findings, path: Path, template: JobTemplate)
     const place = [...path, "hostFolders", index];
     findings.add([...place, "name"], checkOfferName(name, "a host folder's name"));
     if (findings.add([...place, "target"], checkTarget(target))) return;
-    const other = targets.find((one) => isWithin(one, target) || isWithin(target, one));
+    const other = targets.find((one) => isPathWithin(one, target) || isPathWithin(target, one));
     targets.push(target);
     if (other === undefined) return;
     findings.add([...place, "target"], {

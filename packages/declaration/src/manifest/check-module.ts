@@ -1,4 +1,4 @@
-import { type Path, quote } from "@mesh/input";
+import { isPathWithin, type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type {
   ContainerResource,
@@ -9,7 +9,7 @@ import type {
 import { checkEnvironment } from "../values/environment.ts";
 import { readImageReference } from "../values/image-reference.ts";
 import { checkLabel, checkReserved, checkScoped } from "../values/names.ts";
-import { checkMode, checkModulePath, checkPath, isWithin } from "../values/paths.ts";
+import { checkMode, checkModulePath, checkPath } from "../values/paths.ts";
 import { checkCommand, checkResources, checkSchedule, checkTargets } from "./check-container.ts";
 import { checkStepSecrets } from "./check-secrets.ts";
 
@@ -38,7 +38,8 @@ function checkStepOrder(findings: Findings, resources: readonly ModuleResource[]
   resources.forEach((step, index) => {
     if (step.type !== "container" || step["run-once"] !== true) return;
     const file = files.find(
-      ({ path, at }) => at > index && step.volumes?.some(({ source }) => isWithin(path, source)),
+      ({ path, at }) =>
+        at > index && step.volumes?.some(({ source }) => isPathWithin(path, source)),
     );
     if (file === undefined) return;
     findings.all.push({
@@ -150,7 +151,7 @@ export function checkSources(
 
 /** Checks that a volume's source is a directory that the module declares, or a path in one. */
 export function checkDeclared(source: string, directories: readonly string[]): Problem | undefined {
-  if (directories.some((directory) => isWithin(source, directory))) return undefined;
+  if (directories.some((directory) => isPathWithin(source, directory))) return undefined;
   return {
     code: "volume.undeclared",
     message: "the volume's source is not in a directory that this module declares",

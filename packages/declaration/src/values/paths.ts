@@ -1,4 +1,4 @@
-import { quote, utf8Length } from "@mesh/input";
+import { isPathWithin, quote, utf8Length } from "@mesh/input";
 import type { Problem } from "../model/finding.ts";
 
 /** The folders on a host for the files and directories of modules. */
@@ -54,7 +54,7 @@ export function checkModulePath(
   roots: readonly string[] = MODULE_ROOTS,
 ): Problem | undefined {
   const own = roots.map((root) => `${root}/${module}`);
-  if (own.some((root) => isWithin(path, root))) return undefined;
+  if (own.some((root) => isPathWithin(path, root))) return undefined;
   return {
     code: "path.outside-root",
     message: "files and directories of a module must be in its own directories",
@@ -68,18 +68,14 @@ export function checkModulePath(
 export function checkTarget(target: string): Problem | undefined {
   const invalid = checkPath(target);
   if (invalid !== undefined) return invalid;
-  if (target !== "/" && !FORBIDDEN_TARGETS.some((tree) => isWithin(target, tree))) return undefined;
+  if (target !== "/" && !FORBIDDEN_TARGETS.some((tree) => isPathWithin(target, tree)))
+    return undefined;
   return {
     code: "volume.target",
     message: "a volume cannot be mounted at / or in /proc, /sys or /dev",
     found: quote(target),
     help: "use a path such as /data",
   };
-}
-
-/** Whether `path` is `root` or a path in it. `/a/b-2` is not in `/a/b`. */
-export function isWithin(path: string, root: string): boolean {
-  return path === root || path.startsWith(root === "/" ? "/" : `${root}/`);
 }
 
 /** Checks a file mode: four octal digits, the first one 0, without write permission for others. */

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { isLabel } from "@mesh/input";
-import { isWithin, resolveAsWritten, resolveOwnPath } from "../runtime/paths.ts";
+import { isInFolder, resolveAsWritten, resolveOwnPath } from "../runtime/paths.ts";
 import type { HostOffers, OfferedFolder, OfferedUser } from "../runtime/settings.ts";
 import { StartError } from "../runtime/start-error.ts";
 import { unsafeOffer } from "../tasks/offered-folders.ts";
@@ -49,7 +49,7 @@ export function readOffers(config: OffersConfig, host: Surroundings): HostOffers
 
 /** A folder of the agent that Jobs can read through this one, as far as its permissions allow. */
 export function exposedFolder({ ownFolders }: HostOffers, source: string): string | undefined {
-  return ownFolders.find(({ path }) => isWithin(path, source))?.path;
+  return ownFolders.find(({ path }) => isInFolder(path, source))?.path;
 }
 
 function checkName(setting: string, name: string): void {

@@ -48,6 +48,6 @@ export function followLinks(
 }
 
 /** Whether the path is the folder or lies in it, as written. */
-export function isWithin(path: string, folder: string): boolean {
+export function isInFolder(path: string, folder: string): boolean {
   return `${path}/`.startsWith(join(folder, "/"));
 }

@@ -1,5 +1,5 @@
 import { EngineError } from "../engine/errors.ts";
-import { isWithin, type ResolvedPath, resolveAsWritten } from "../runtime/paths.ts";
+import { isInFolder, type ResolvedPath, resolveAsWritten } from "../runtime/paths.ts";
 import type { HostOffers, OfferedFolder } from "../runtime/settings.ts";
 import type { FolderProbe, Probed } from "./folder-probe.ts";
 
@@ -38,7 +38,7 @@ export function folderCheck(offers: HostOffers, probe: FolderProbe): FolderCheck
       const message = `folder ${name} at ${path} cannot be mounted: ${reason}`;
       throw new EngineError("unavailable", message);
     }
-    earlierMounts.set(path, mounts?.mounted.filter((one) => isWithin(resolved.path, one)) ?? []);
+    earlierMounts.set(path, mounts?.mounted.filter((one) => isInFolder(resolved.path, one)) ?? []);
     return resolved.path;
   };
 }
@@ -66,7 +66,7 @@ export function unsafeOffer(
     };
   }
   // A read-only mount does not prevent a connection.
-  if (socketPath === undefined || !isWithin(socketPath, path)) return undefined;
+  if (socketPath === undefined || !isInFolder(socketPath, path)) return undefined;
   return {
     problem: `it contains the engine's socket ${socketPath}`,
     help: "offer smaller folders: the socket gives access to the whole host",
@@ -80,7 +80,7 @@ function missingMount(
   earlier: readonly string[],
 ): string | undefined {
   const isMissing = (point: string): boolean =>
-    point !== "/" && isWithin(path, point) && !mounted.includes(point);
+    point !== "/" && isInFolder(path, point) && !mounted.includes(point);
   const [expected, lost] = [listed.find(isMissing), earlier.find(isMissing)];
   if (expected !== undefined) {
     return `/etc/fstab lists ${expected}, but it is not mounted; mount it, or remove that line`;

@@ -108,7 +108,7 @@ export function withOffers(report: QueueReport, claimed: Claimed): QueueReport {
   const wakes = members.filter(
     (work) => offered.includes(work) || (hasFreed && !(queue.works ?? [name]).includes(work)),
   );
-  const wakesAll = offered.includes(SHARE) && !isWithin(now, before.sharedAt, OFFER_MS);
+  const wakesAll = offered.includes(SHARE) && !isInTimeWindow(now, before.sharedAt, OFFER_MS);
   const cursor: Cursor = {
     offers,
     hasBacklog: state === "full" || state === "backlog",
@@ -126,10 +126,10 @@ const cursorOf = ({ cursor }: QueueRequest | QueueReport): Cursor =>
   (cursor as Cursor | undefined)?.offers instanceof Map ? (cursor as Cursor) : FIRST_CURSOR;
 
 const isDeclined = ({ declinedAt = Infinity }: Offer, now: Instant): boolean =>
-  isWithin(now, declinedAt, OVERTAKE_MS);
+  isInTimeWindow(now, declinedAt, OVERTAKE_MS);
 
 /**
  * Whether `now` is less than `ms` after `from`. False if the clock was set back to before `from`.
  */
-export const isWithin = (now: Instant, from: Instant, ms: number): boolean =>
+export const isInTimeWindow = (now: Instant, from: Instant, ms: number): boolean =>
   now >= from && now < from + ms;

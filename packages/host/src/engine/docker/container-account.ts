@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isWithin } from "../../runtime/paths.ts";
+import { isInFolder } from "../../runtime/paths.ts";
 import type { Mount } from "../engine.ts";
 import { messageOf } from "../errors.ts";
 import { readLabels } from "../labels.ts";
@@ -70,7 +70,7 @@ function planAccount(
   image: ImageUser | undefined,
 ): { readonly spec: DockerSpec; readonly files: AccountFiles } {
   const isFree = (path: string): boolean =>
-    !spec.mounts.some(({ target }) => isWithin(path, target) || isWithin(target, path));
+    !spec.mounts.some(({ target }) => isInFolder(path, target) || isInFolder(target, path));
   const given = spec.environment.HOME ?? (image && writableHome(image, spec.mounts));
   const privateHome = given === undefined ? HOMES.find(isFree) : undefined;
   const home = given ?? privateHome ?? "/";
@@ -88,9 +88,9 @@ function planAccount(
 function writableHome(image: ImageUser, mounts: readonly Mount[]): string | undefined {
   const { home, isHomeWritable } = image;
   if (home === undefined) return undefined;
-  const mount = mounts.find(({ target }) => isWithin(home, target));
+  const mount = mounts.find(({ target }) => isInFolder(home, target));
   if (mount !== undefined) return mount.readOnly ? undefined : home;
-  return isHomeWritable || mounts.some(({ target }) => isWithin(target, home)) ? home : undefined;
+  return isHomeWritable || mounts.some(({ target }) => isInFolder(target, home)) ? home : undefined;
 }
 
 /** The image's accounts with one for these ids. An existing one keeps all but its home. */

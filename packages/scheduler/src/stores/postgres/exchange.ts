@@ -15,7 +15,7 @@ import {
   type ReservedJob,
   storedFlags,
 } from "../exchange.ts";
-import { fairnessOf, isWithin, type LeftFor, withOffers } from "../fairness.ts";
+import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
 import type { Scope } from "../flow.ts";
 import { HAS_NOTICES } from "../notifications.ts";
 import { type Findings, limitsReport, stateOf } from "../queue-state.ts";
@@ -301,7 +301,7 @@ function reportsOf({ request, now }: Claim, report: Report): readonly QueueRepor
 
 function bookmarkOf({ cursor }: QueueRequest, now: Instant): Bookmark | undefined {
   const bookmark = (cursor as { readonly bookmark?: Bookmark } | undefined)?.bookmark;
-  return bookmark && isWithin(now, bookmark.setAt, BOOKMARK_MS) ? bookmark : undefined;
+  return bookmark && isInTimeWindow(now, bookmark.setAt, BOOKMARK_MS) ? bookmark : undefined;
 }
 
 export function postgresGroupWaker({ run, table, now }: SqlDatabase): JobDriver["wakeGroups"] {
