@@ -25,7 +25,7 @@ function parts<T extends object, K extends keyof T>(
 
 const strings = new Map<string, Arbitrary<string>>();
 
-/** Strings of these letters. They are slow to build, and `chain` asks for them in every run. */
+/** Random strings from `alphabet`. Cached: they are slow to build, and `chain` asks on each run. */
 function letters(alphabet: string, minLength: number, maxLength: number): Arbitrary<string> {
   const key = `${minLength} ${maxLength} ${alphabet}`;
   const built =
@@ -36,7 +36,7 @@ function letters(alphabet: string, minLength: number, maxLength: number): Arbitr
   return built;
 }
 
-/** Random DNS labels. They begin with `k`, as no reserved name does. */
+/** Random DNS labels. Each begins with `k`, so that none is a reserved name. */
 export function labels(maxLength = 12): Arbitrary<string> {
   return letters("abcdefghijklmnopqrstuvwxyz0123456789", 0, maxLength - 1).map((end) => `k${end}`);
 }
@@ -196,7 +196,7 @@ function templateModel() {
     secrets: fc.uniqueArray(secret, { maxLength: 3, selector: ({ name, file = name }) => file }),
     placement: fc.array(fc.record({ key: labels(), operator, value: labels() }), { maxLength: 3 }),
     volumeClaims: mounts,
-    // No other generated target has a dot.
+    // Only these targets have a dot, so they never overlap another generated mount.
     hostFolders: fc
       .uniqueArray(labels(), { maxLength: 2 })
       .map((names) => names.map((name) => ({ name, target: `/host.${name}` }))),

@@ -109,7 +109,10 @@ function takeSecrets(value: unknown): Taken {
   return secrets.length === 0 ? { template: {}, notes: [] } : { template: { secrets }, notes };
 }
 
-/** A limit of Docker reserves nothing. */
+/**
+ * The requests and limits of a compose service. A Docker limit caps usage but reserves no capacity,
+ * so a service without a reservation gets the smallest request, not one equal to its limit.
+ */
 export function resourcesOf(service: Service): NonNullable<JobTemplate["resources"]> {
   const { cpu, memory } = AMOUNTS;
   return {

@@ -99,7 +99,7 @@ interface CheckedCopy {
 function checkCopy(value: unknown, bound: HostBound): CheckedCopy {
   checkList(bound?.roots, "bound.roots");
   checkList(bound.registries ?? [], "bound.registries");
-  // Nothing compares as greater than a missing maximum, so it would allow everything.
+  // Each maximum must be a number: any comparison with a missing one would silently be false.
   for (const name of MAXIMA) checkNumber(bound.maximum?.[name], `bound.maximum.${name}`);
   const plain = copyPlain(value);
   if (plain.problem !== undefined) return { diagnostics: [toDiagnostic(plain.problem)] };
@@ -310,7 +310,10 @@ function checkSource(
   };
 }
 
-/** A wrong hash could hide a change, or make a run-once container run again. */
+/**
+ * Checks that a resource's hash matches its content. A wrong hash could hide a change from
+ * `planApply`, or make a run-once container run again.
+ */
 function checkHash(resource: HostResource): Problem | undefined {
   const { hash, ...content } = resource;
   if (contentHash(content) === hash) return undefined;

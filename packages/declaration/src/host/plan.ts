@@ -102,9 +102,9 @@ export function isCurrent(plan: Plan): boolean {
 }
 
 /**
- * What is applied after a step. `at` is when the step ended, in epoch milliseconds. Set `hasFailed`
- * for a step that has failed, and may have stopped a service or damaged a file: no later plan then
- * keeps that resource, also after a rollback. A run-once container that has run stays recorded.
+ * The applied state after a step of a plan. `at` is when the step ended, in epoch milliseconds. Set
+ * `hasFailed` if the step failed. It may have stopped a service or damaged a file, so no later plan
+ * keeps that resource, even after a rollback. A run-once container that has run stays recorded.
  */
 export function recordStep(
   applied: AppliedState,
@@ -136,12 +136,17 @@ export function emptyAppliedState(): AppliedState {
   return { v: 1, generation: 0, resources: [] };
 }
 
-/** No resource has this hash. */
+/**
+ * The hash recorded after a failed step. It matches no resource, so no plan can `keep` that one.
+ */
 const UNKNOWN_HASH = "";
 
 const REMOVAL_ORDER = { container: 0, file: 1, directory: 2 } as const;
 
-/** A time that is `null` would count as present, so that its container would never run. */
+/**
+ * Validates the times in an applied state. A `null` in `ranOnceAt` or `installedAt` would count as
+ * done, and the container would never run.
+ */
 function checkApplied(applied: AppliedState): void {
   for (const record of checkList(applied?.resources, "applied.resources")) {
     checkTimes(record, "applied.resources[]", [], ["ranOnceAt", "installedAt"]);
@@ -193,14 +198,17 @@ function containerStep(
   return { ...target, action: "update", resource, previous };
 }
 
-/** Whether a container has run or was installed: its record then has the time. */
+/** Whether a run-once container has run, or a scheduled one is installed. True for a service. */
 function isDone(kind: ReturnType<typeof containerKind>, previous: AppliedResource): boolean {
   if (kind === "runOnce") return previous.ranOnceAt !== undefined;
   if (kind === "scheduled") return previous.installedAt !== undefined;
   return true;
 }
 
-/** The directories that are declared or mounted, and all that contain those or a declared file. */
+/**
+ * The paths whose data must not be deleted: every declared or mounted directory, and all parents of
+ * those directories and of declared files.
+ */
 function directoriesInUse(steps: readonly DeclaredStep[]): ReadonlySet<string> {
   const inUse = new Set<string>();
   for (const { resource } of steps) {
@@ -214,12 +222,15 @@ function directoriesInUse(steps: readonly DeclaredStep[]): ReadonlySet<string> {
       }
     }
   }
-  // A file can take the place of a directory only once that is gone.
+  // A directory that a declared file replaces is not in use: it must be deleted to free the path.
   for (const { resource } of steps) if (resource.type === "file") inUse.delete(resource.path);
   return inUse;
 }
 
-/** `inUse` is absent unless the caller has asked to remove data. */
+/**
+ * The step that removes a resource. `inUse` lists the directories whose data must be kept, and is
+ * `undefined` if the caller has not asked to remove any data.
+ */
 function removeStep(previous: AppliedResource, inUse: ReadonlySet<string> | undefined): RemoveStep {
   const { module, key } = previous;
   const { type, name } = parseResourceKey(key);

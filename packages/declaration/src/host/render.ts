@@ -88,7 +88,7 @@ function renderContainer(
   });
 }
 
-/** Equal amounts get the same text, so that they have the same hash. */
+/** Normalizes `cpu` and `memory`, so that equal amounts (`1000m` and `1`) give the same hash. */
 function renderResources(place: Path, { cpu, memory }: ContainerResource["resources"] = {}) {
   const amount = (text: string, kind: QuantityKind): string =>
     formatAmount(valueAt([...place, kind], readQuantity(text, kind)).units, kind);
@@ -98,7 +98,10 @@ function renderResources(place: Path, { cpu, memory }: ContainerResource["resour
   };
 }
 
-/** Throws with the path of the value, which a module that was written in code may have wrong. */
+/**
+ * The parsed value, or throws a `DeclarationError` that points to `path`. A module that was built
+ * in code, without `parseManifest`, can contain an invalid value.
+ */
 function valueAt<T>(path: Path, reading: Reading<T>): T {
   if (reading.problem === undefined) return reading.value;
   throw new DeclarationError([toDiagnostic({ ...reading.problem, path })]);

@@ -8,7 +8,8 @@ import { memoryWarning, readQuantity } from "../values/quantity.ts";
 
 /**
  * Checks a cron expression. It is an error if no date can match, and a warning if both day fields
- * are restricted. A CronJob passes the result of its own reading as `admitted`.
+ * are restricted. A CronJob may have a dialect, so its caller parses the expression and passes the
+ * result as `admitted`.
  */
 export function checkSchedule(
   findings: Findings,
@@ -23,7 +24,10 @@ export function checkSchedule(
   }
 }
 
-/** Removes the advice for a caller of `@mesh/cron`, which a manifest cannot follow. */
+/**
+ * Replaces help that names an option of `@mesh/cron` (`seed`, `timeZone`), because the author of a
+ * manifest cannot set those options.
+ */
 function forManifest(diagnostic: Diagnostic): Diagnostic {
   const { help } = diagnostic;
   if (help?.includes("a seed")) return { ...diagnostic, help: "choose a number" };
@@ -31,7 +35,10 @@ function forManifest(diagnostic: Diagnostic): Diagnostic {
   return { ...diagnostic, help: "remove it and set timezone instead" };
 }
 
-/** Like `admitCron`, but a help names no field that only a CronJob has. */
+/**
+ * Like `admitCron`, for the schedule of a module's container. Rewrites help that suggests a field
+ * that only a CronJob has, such as `timezone`.
+ */
 function admitForContainer(text: string): ParseResult<unknown> {
   const result = admitCron(text);
   if (result.ok) return { ...result, warnings: result.warnings.map(forContainer) };
@@ -47,7 +54,7 @@ function forContainer(diagnostic: Diagnostic): Diagnostic {
   return { ...diagnostic, help: CRONJOB_FIELD.test(help) ? instead : help };
 }
 
-/** What there is instead of `@reboot`. */
+/** The help for the schedule `@reboot`, which is not supported. */
 const AT_START =
   "in a module, a container without schedule starts with the machine; with run-once: true, once";
 

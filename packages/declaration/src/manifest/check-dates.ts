@@ -6,8 +6,9 @@ import type { Manifest } from "../model/manifest.ts";
 const DATED = ["timing.never", "schedule.clock-change", "schedule.dialect-clock-change"];
 
 /**
- * The warnings of `checkSchedule` that depend on the date, for a CronJob from `parseManifest`: no
- * occurrence is left, or a clock change skips or doubles one. `dst: Once` prevents the latter.
+ * The warnings of `checkSchedule` that depend on the current date, for a CronJob from
+ * `parseManifest`: the schedule has no future occurrence, or a daylight saving change skips or
+ * doubles an occurrence. `dst: Once` prevents the latter.
  */
 export function checkManifestDates(
   manifest: Manifest,

@@ -97,7 +97,10 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   });
 }
 
-/** Only a counted retry waits for the backoff; one that a failure rule ignores starts at once. */
+/**
+ * Warns of a `backoff` that has no effect because `backoffLimit` is 0. Only retries that count
+ * against that limit wait; a retry after an `Ignore` rule starts at once.
+ */
 function checkBackoff({ backoff, backoffLimit = 0 }: JobTemplate): Problem | undefined {
   if (backoffLimit > 0 || backoff === undefined || backoff.kind === "None") return undefined;
   return {
@@ -108,7 +111,10 @@ function checkBackoff({ backoff, backoffLimit = 0 }: JobTemplate): Problem | und
   };
 }
 
-/** No mount lies in a host folder, where a link could redirect it, and none lies around one. */
+/**
+ * Checks the names and targets of a Job's host folders. A target must not contain another mount,
+ * which a symbolic link in the host folder could redirect, and must not lie inside one.
+ */
 function checkHostFolders(findings: Findings, path: Path, template: JobTemplate): void {
   const { hostFolders = [], volumeClaims = [], secrets = [] } = template;
   const targets = volumeClaims.map(({ target }) => target);
@@ -193,7 +199,9 @@ function coversSecrets(target: string): Problem {
   };
 }
 
-/** Checks that a rule has a condition, and a condition on exit codes either `in` or `notIn`. */
+/**
+ * Checks that a rule has a condition, and that `onExitCodes` has exactly one of `in` and `notIn`.
+ */
 function checkFailureRule(findings: Findings, path: Path, rule: Rule): void {
   if (rule.onExitCodes === undefined && rule.onReasons === undefined) {
     findings.add(path, {

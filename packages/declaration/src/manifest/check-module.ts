@@ -32,7 +32,10 @@ export function checkModule(manifest: ModuleManifest): readonly Finding[] {
   return findings.all;
 }
 
-/** Warns of a run-once container that mounts a later file, which is written only after it. */
+/**
+ * Warns if a run-once container mounts a file that the module lists after it. Resources are applied
+ * in order, so the container would run before the file is written.
+ */
 function checkStepOrder(findings: Findings, resources: readonly ModuleResource[]): void {
   const files = resources.flatMap((one, at) => (one.type === "file" ? [{ ...one, at }] : []));
   resources.forEach((step, index) => {
@@ -73,7 +76,7 @@ function checkFileOrDirectory(
   if (resource.type === "file") findings.add([...path, "content"], checkContent(resource.content));
 }
 
-/** Checks the content of a file. It is written as UTF-8, which has no half surrogate pairs. */
+/** Rejects file content with an unpaired UTF-16 surrogate, which UTF-8 cannot encode. */
 export function checkContent(content: string): Problem | undefined {
   if (!/\p{Surrogate}/u.test(content)) return undefined;
   const message = "the content has an unpaired UTF-16 surrogate";
@@ -115,7 +118,7 @@ export function notPinned(image: string): Problem {
   };
 }
 
-/** Checks that a container has not both `run-once` and `schedule`, and that a schedule is valid. */
+/** Checks that a container does not set both `run-once` and `schedule`, and checks its schedule. */
 export function checkRun(
   findings: Findings,
   path: Path,
@@ -169,7 +172,7 @@ export function declaredDirectories(
   );
 }
 
-/** Checks that no resource is inside a file. */
+/** Checks that no resource has a declared file as a parent in its path. */
 function checkBelowFiles(
   findings: Findings,
   path: Path,
@@ -196,8 +199,8 @@ function checkBelowFiles(
 }
 
 /**
- * The paths above `path`, the nearest first. Only those whose length is in `lengths` are returned,
- * which makes it fast for deep paths.
+ * The parent paths of `path`, the nearest first. To be fast for deep paths, it returns only parents
+ * whose string length is in `lengths`, the lengths of the paths that the caller looks for.
  */
 function parentsOf(path: string, lengths: ReadonlySet<number>): readonly string[] {
   const parents: string[] = [];

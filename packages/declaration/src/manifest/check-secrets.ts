@@ -10,13 +10,16 @@ type Consumer = Pick<JobTemplate, "secrets" | "environment">;
 /** The folder in which a Job finds its secrets, as files. */
 export const SECRETS_FOLDER = "/run/secrets";
 
-/** Checks the secrets of the Job or step at `path`. */
+/** Checks the secrets of the Job or module container at `path`. */
 export function checkSecrets(findings: Findings, path: Path, consumer: Consumer): void {
   checkNames(findings, [...path, "secrets"], consumer.secrets);
   checkVariables(findings, path, consumer);
 }
 
-/** Checks the secrets of a module's container, which must be a step to have any. */
+/**
+ * Checks the secrets of a module's container. Only a step (a run-once or scheduled container) can
+ * have secrets; a service cannot.
+ */
 export function checkStepSecrets(
   findings: Findings,
   path: Path,
@@ -61,7 +64,10 @@ function checkNames(findings: Findings, path: Path, secrets: JobTemplate["secret
   });
 }
 
-/** Checks that each variable from a secret has a valid name, and no other source. */
+/**
+ * Checks that each environment variable from a secret has a valid name, and is not also set by
+ * `environment` or by another secret.
+ */
 function checkVariables(findings: Findings, path: Path, template: Consumer): void {
   const { secrets = [], environment = {} } = template;
   const sources = new Map<string, Path>(

@@ -31,8 +31,8 @@ export interface ManifestComparison {
 /**
  * What changes if `after` replaces `before`, which has the same kind and name. The comparison is
  * semantic: a default that is written out, another spelling of a schedule, an image or a quantity,
- * and the order of fields are no change. A CronJob that does not say `suspended` leaves it as it
- * is. Both manifests must come from `parseManifest`.
+ * and the order of fields are no change. If `after` omits `suspended`, that field counts as
+ * unchanged. Both manifests must come from `parseManifest`.
  */
 export function compareManifests(before: Manifest, after: Manifest): ManifestComparison {
   checkParsed(before, "before");
@@ -45,7 +45,7 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   const kept = "suspended" in after && after.suspended !== undefined ? { suspended } : {};
   const [was, is] = [timingDefaults(before), timingDefaults(after)];
   const defaults = after.kind === "CronJob" ? { ...CRONJOB, ...is } : JOB;
-  // Each side has its own default where the two differ.
+  // `defaults` are those of `after`. Where a default of `before` differs, write it into `before`.
   const own = Object.entries(was).filter(([field, value]) => fieldOf(is, field) !== value);
   const aligned = align(changes, {
     before: { ...Object.fromEntries(own), ...others, ...kept },
@@ -65,7 +65,7 @@ function timingDefaults(manifest: Manifest): Fields {
   return { missed: seconds.length > 1 ? "Latest" : "All", dst };
 }
 
-/** The defaults of absent fields. A test compares them with what the other packages fill in. */
+/** The defaults of a Job's fields. A test compares them with what the other packages fill in. */
 const JOB = {
   waitForBackground: false,
   backoffLimit: 0,
@@ -81,7 +81,7 @@ const CRONJOB = {
   suspended: false,
   jobTemplate: JOB,
 };
-/** The same for each item of a list. */
+/** The defaults for the fields of a list's items, by the name of the list. */
 const ITEMS: Readonly<Record<string, unknown>> = {
   secrets: { key: "value" },
   volumeClaims: { readOnly: false },
@@ -100,7 +100,10 @@ interface Pair {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Adds the differences to `changes`, and returns `before` with the spelling of `after`. */
+/**
+ * Compares `pair.before` with `pair.after`, and adds each difference to `changes`. Returns
+ * `before`, with each unchanged value spelled as in `after`.
+ */
 function align(changes: ManifestChange[], pair: Pair): unknown {
   const { before, after, defaults, path } = pair;
   if (isPlainMap(before ?? after) && isPlainMap(after ?? before)) return alignMap(changes, pair);
@@ -120,7 +123,7 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
       after: fieldOf(is, key),
       defaults:
         key === "maxSeconds" && [was, is].some(isUncapped) ? undefined : fieldOf(defaults, key),
-      // In a dialect, even `*` and `1-31` can differ in meaning.
+      // Compare a dialect's schedule as text: there, even `*` and `1-31` can differ in meaning.
       isVerbatim: key === "schedule" && (was.dialect ?? is.dialect) !== undefined,
     };
     const childPath = [...path, key];
@@ -130,14 +133,18 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
         : align(changes, { ...own, path: childPath });
     if (value !== undefined) setOwn(aligned, key, value);
   }
-  // The fields of these maps depend on each other, so a mix of two shapes would not be valid.
+  // If `backoff` or `failurePolicy` is added, removed or changes its `kind`, return one side whole:
+  // its fields depend on each other, so a mix of both sides would be invalid.
   const isReshaped = before === undefined || after === undefined || was.kind !== is.kind;
   const isWhole = isReshaped && ["backoff", "failurePolicy"].includes(path.at(-1) ?? "");
   if (!isWhole && Object.keys(aligned).length > 0) return aligned;
   return changes.length === known ? after : before;
 }
 
-/** A backoff that starts at or above the default cap does not get it. */
+/**
+ * Whether a backoff has no maximum: the default `maxSeconds` applies only if `delaySeconds` is
+ * below that default.
+ */
 const isUncapped = ({ delaySeconds, maxSeconds }: Fields): boolean =>
   maxSeconds === undefined && Number(delaySeconds) >= JOB.backoff.maxSeconds;
 
@@ -241,7 +248,7 @@ function alignModule(
     const own = { before: one, after: next, defaults: defaultsOf(one, module), path: childPath };
     return next === undefined ? one : (align(changes, own) as ModuleResource);
   });
-  // The order counts: a container that runs once blocks what comes after it.
+  // Reordering resources is a change, because a run-once container blocks the resources after it.
   const kept = [...known.keys()].filter((key) => wanted.has(key));
   const order = [...wanted.keys()].filter((key) => known.has(key));
   if (kept.join("\n") !== order.join("\n")) {

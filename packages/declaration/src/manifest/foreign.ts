@@ -4,8 +4,8 @@ import type { Finding } from "../model/finding.ts";
 export const FOREIGN = "manifest.foreign";
 
 /**
- * The finding for a manifest of another program, `undefined` for any other map. It is the only one,
- * because every key of such a file would be unknown.
+ * The finding for a Kubernetes manifest or a compose file, `undefined` for any other map. The
+ * caller reports only this finding, instead of an error for every unknown key.
  */
 export function checkForeign(value: Readonly<Record<string, unknown>>): Finding | undefined {
   const has = (key: string) => Object.hasOwn(value, key);

@@ -50,7 +50,10 @@ export function safeParseManifest(value: unknown): ParseResult<Manifest> {
   return { ok: true, value: manifest, warnings: diagnostics };
 }
 
-/** Checks the kind, shape and semantics of plain data that no other code can change. */
+/**
+ * Checks the kind, shape and semantics of a manifest. Unlike `safeParseManifest` it makes no copy,
+ * so `value` must be plain data that no other code can change.
+ */
 export function checkPlain(
   value: unknown,
   { isLarge }: { readonly isLarge: boolean } = { isLarge: false },
@@ -64,7 +67,7 @@ export function checkPlain(
     return { findings: capped([...shape, ...more]) };
   }
   const written = { kind, ...(plain as object) } as Manifest;
-  // A CronJob with an interval has no expression.
+  // A CronJob with `everySeconds` may omit `schedule`, which then becomes the empty string.
   const manifest =
     written.kind === "CronJob" ? { ...written, schedule: written.schedule ?? "" } : written;
   const findings = checkSemantics(manifest);
@@ -72,7 +75,7 @@ export function checkPlain(
   return isValid ? { manifest, findings } : { findings: capped(findings) };
 }
 
-/** `$schema` tells an editor where the JSON Schema is, and is no part of the manifest. */
+/** Removes the key `$schema`, which only tells an editor where the JSON Schema is. */
 function withoutSchema(value: unknown): unknown {
   if (!isPlainMap(value) || typeof value.$schema !== "string") return value;
   const { $schema: _, ...manifest } = value;

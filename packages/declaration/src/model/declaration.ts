@@ -33,11 +33,14 @@ export interface HostContainer {
   readonly name: string;
   /** The module's account. */
   readonly account: string;
-  /** The full name, with registry and digest. */
+  /** The image's full name, with registry and digest. */
   readonly image: string;
   readonly command?: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Names only, so that a new value changes no hash. Absent if the container has none. */
+  /**
+   * References to secrets, without their values, so that a new value does not change the
+   * container's hash. Absent if the container has no secrets.
+   */
   readonly secrets?: readonly {
     readonly name: string;
     readonly key: string;
@@ -57,7 +60,7 @@ export type HostResource = HostDirectory | HostFile | HostContainer;
 /** A module in a declaration. Its resources have the same order as in the manifest. */
 export interface HostModule {
   readonly module: string;
-  /** `mesh-<module>`. The host gives it a user id from the range that its owner has set. */
+  /** The module's account, `mesh-<module>`. The host gives it a user id from `accountRange`. */
   readonly account: string;
   readonly resources: readonly HostResource[];
 }
@@ -74,7 +77,7 @@ export interface HostDeclaration {
 /** A resource that the host has applied successfully. */
 export interface AppliedResource {
   readonly module: string;
-  /** The type with the path or name: `file:/etc/mesh/web/a.conf`, `container:web`. */
+  /** Identifies the resource in its module: `file:/etc/mesh/web/a.conf`, `container:web`. */
   readonly key: string;
   readonly hash: string;
   /** When a run-once container succeeded, in epoch milliseconds. */

@@ -82,7 +82,7 @@ export function capped<T extends { readonly code: string; readonly message: stri
   return [...findings.slice(0, MAX_FINDINGS - 1), { ...last, message }];
 }
 
-/** The kind of a value, as messages call it. */
+/** The type of a value in the words of an error message, such as "a list". */
 function kindOf(value: unknown): string {
   if (value === null) return "nothing (null)";
   if (Array.isArray(value)) return "a list";
@@ -102,15 +102,15 @@ function kindOf(value: unknown): string {
   }
 }
 
-/** The kind of a value and, unless it is a list or map, the value itself. */
+/** Describes a value for an error message: its type and, for a scalar, the value itself. */
 export function describe(value: unknown): string {
   const kind = kindOf(value);
   return typeof value === "object" ? kind : `${kind}, ${quote(value)}`;
 }
 
 /**
- * The help for a number or boolean that must be a string, `undefined` for other values. `written`
- * is its spelling in the source: `1.10` is the number 1.1, but the string "1.10".
+ * The help "quote it" for a number or boolean where a string is required, `undefined` for other
+ * values. `written` is the value's source text, which keeps digits that the number loses: `1.10`.
  */
 export function quotedHelp(value: unknown, written = String(value)): string | undefined {
   return typeof value === "number" || typeof value === "boolean"

@@ -45,14 +45,14 @@ export interface ContainerResources {
 export interface ContainerResource {
   readonly type: "container";
   readonly name: string;
-  /** Pinned by its sha256 digest. */
+  /** The image, which must be pinned by its sha256 digest. */
   readonly image: string;
   /** The arguments for the container, instead of those in the image. */
   readonly command?: readonly string[] | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
   /**
-   * Variables from secrets of the namespace `default`; `key` is `value` if absent. A service cannot
-   * have any.
+   * Environment variables that are read from secrets in the namespace `default`. `key` defaults to
+   * `"value"`. Only a run-once or scheduled container can have secrets.
    */
   readonly secrets?:
     | readonly { readonly name: string; readonly key?: string | undefined; readonly env: string }[]
@@ -118,7 +118,10 @@ export function scheduleFromManifest(cronJob: CronJobManifest): {
   return { schedule, jobTemplate };
 }
 
-/** Throws a `TypeError` for the usual mistakes in a manifest that `parseManifest` has not seen. */
+/**
+ * Throws a `TypeError` for common mistakes in a manifest that was built in code and did not pass
+ * through `parseManifest`: `timeZone` for `timezone`, or a `startAt` or `endAt` that is no string.
+ */
 export function checkParsed(manifest: Manifest, argument: string): void {
   checkObject(manifest, argument);
   if (manifest.kind !== "CronJob") return;

@@ -68,7 +68,10 @@ function translate(
   }
 }
 
-/** Whether a part of a CronJob is missing only because its fields are at the wrong level. */
+/**
+ * Whether a CronJob lacks `jobTemplate` only because the Job's fields are at the top level. The
+ * misplaced fields get their own finding, so the missing key is not reported too.
+ */
 function isElsewhere(path: Path, holder: IssuePathItem | undefined): boolean {
   if (path.at(-1) !== "jobTemplate") return false;
   return checkMisplaced("CronJob", Object.keys(holder?.input ?? {}), []).moved.length > 0;
@@ -84,7 +87,7 @@ function unknownKeys(
   const input = (holder?.input ?? {}) as object;
   const parent = path.slice(0, -1);
   const unknown = Object.keys(input).filter((key) => !known.includes(key));
-  // An inherited property is refused too, but it is not in the list of keys.
+  // The schema also rejects an inherited property, which `Object.keys` does not list.
   if (unknown.length === 0) unknown.push(String(path.at(-1)));
   const { moved, findings } = checkMisplaced(title, unknown, parent);
   const others = unknown.filter((key) => !moved.includes(key));

@@ -19,7 +19,7 @@ export function closedMap<const E extends v.ObjectEntries>(title: string, entrie
   return refuseLists(v.strictObject(own, title));
 }
 
-/** The same schema, but it refuses lists. Otherwise an empty list would be accepted as a map. */
+/** Wraps a map's schema so that it rejects arrays. Valibot would accept an empty array as a map. */
 function refuseLists<const S extends v.GenericSchema>(schema: S): S {
   const run = schema["~run"];
   return {
@@ -110,7 +110,7 @@ const backoff = v.variant("kind", [
 
 const exitCodes = v.pipe(v.array(whole(-0x8000_0000, 0xffff_ffff)), v.nonEmpty());
 
-/** `check-job.ts` checks that there is exactly one of the two, which has its own error code. */
+/** Both keys are optional here: `check-job.ts` requires exactly one, with a specific error code. */
 const onExitCodes = closedMap("onExitCodes", {
   in: v.optional(exitCodes),
   notIn: v.optional(exitCodes),

@@ -3,7 +3,10 @@ import type { Finding } from "../model/finding.ts";
 import { KNOWN_KEYS } from "./manifest-schema.ts";
 import { isBoundOption } from "./suggestion.ts";
 
-/** Where a misplaced field may belong, by the title of the map in which it was found. */
+/**
+ * Where a misplaced field may belong, by the title of the map in which it was found. `homes` are
+ * the titles of the other maps, `of` ends the message, and `%` in `help` becomes "it" or "them".
+ */
 const ELSEWHERE: Readonly<Record<string, { homes: string[]; of: string; help: string }>> = {
   CronJob: {
     homes: ["jobTemplate"],
@@ -33,8 +36,8 @@ const ELSEWHERE: Readonly<Record<string, { homes: string[]; of: string; help: st
 };
 
 /**
- * The keys among these that are fields of another map, and one finding for all of them: they
- * have one cause.
+ * Finds the `keys` that are unknown in the map `title` but are fields of another map, such as
+ * `image` at the top of a CronJob. Returns them as `moved`, with a single finding for all of them.
  */
 export function checkMisplaced(
   title: string,
@@ -47,12 +50,12 @@ export function checkMisplaced(
   const names = elsewhere.homes
     .flatMap((home) => KNOWN_KEYS.get(home) ?? [])
     .filter(
-      // The Jobs of a schedule get their names from it.
+      // Never suggest moving `name`: the Jobs of a CronJob are named after the CronJob.
       (name) => name !== "name" && !known.includes(name),
     );
   const moved = keys.filter((key) => {
     if (known.includes(key)) return false;
-    // For a module these are outside the host's bound, which has its own error.
+    // In a module's container, an option that the host decides is reported as `bound.option`.
     if (title === "container" && isBoundOption(key)) return false;
     const there = nearestName(key, names);
     if (there === undefined) return false;

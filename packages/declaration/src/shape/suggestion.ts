@@ -17,7 +17,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   enabled: "write suspended: true to stop a schedule",
 };
 
-/** Keys of other systems for what the host decides, not the manifest. */
+/** Container options of Docker and similar systems that only the host decides, not a manifest. */
 const BOUND_OPTIONS: ReadonlySet<string> = new Set(
   (
     "privileged network pid ipc uts userns cgroupns devices gpus cap_add cap_drop security_opt " +
@@ -29,12 +29,14 @@ const BOUND_OPTIONS: ReadonlySet<string> = new Set(
 
 const FOLDED_BOUND_OPTIONS: ReadonlySet<string> = new Set([...BOUND_OPTIONS].map(foldWord));
 
-/** Resource types that would change more on a host than a manifest can. */
+/**
+ * Resource types that a module must not declare, because they would give it control of the host.
+ */
 const BOUND_SHAPES: ReadonlySet<string> = new Set(
   "command exec run timer unit package user symlink mount device socket".split(" "),
 );
 
-/** Whether a key is one of these, in any spelling: `cap-add`, `capAdd` or `CAP_ADD`. */
+/** Whether a key is an option that only the host decides, in any spelling: `cap-add`, `capAdd`. */
 export function isBoundOption(key: string): boolean {
   return FOLDED_BOUND_OPTIONS.has(foldWord(key));
 }

@@ -10,7 +10,10 @@ export function nameOf(path: Path): string {
   return typeof last === "number" ? `item ${last + 1} of ${nameOf(path.slice(0, -1))}` : last;
 }
 
-/** The finding for a value of the wrong kind. For common mistakes it has a code of its own. */
+/**
+ * The finding for a value of the wrong type. A variable, a mode and a quantity each have their own
+ * error code; any other value gets `shape.type`.
+ */
 export function wrongType(path: Path, wanted: string, input: unknown): Finding {
   const key = path.at(-1);
   const found = describe(input);
@@ -44,7 +47,7 @@ function modeHelp(input: unknown): string {
   return /^[0-7]{3}$/.test(digits) ? `write "0${digits}"` : 'write it in quotes, such as "0640"';
 }
 
-/** How to write the fields that people most often write in another way. */
+/** Help that shows the correct form, for the fields that users most often give the wrong type. */
 const FORMS: Readonly<Record<string, string>> = {
   backoff: "write {kind: Constant, delaySeconds: 10}",
   command: 'write a list of arguments, such as ["sh", "-c", "echo hello"]',
@@ -74,7 +77,7 @@ function typeHelp(path: Path, wanted: string, input: unknown): string {
   return Object.hasOwn(FORMS, key) ? (FORMS[key] as string) : `write ${wanted}`;
 }
 
-/** The fields that can also have a fraction. */
+/** The numeric fields that need not be whole numbers. */
 const WITH_FRACTION: ReadonlySet<unknown> = new Set([
   "delaySeconds",
   "factor",
@@ -90,7 +93,10 @@ const SECONDS_IN: Readonly<Record<string, number>> = {
   w: 604_800,
 };
 
-/** The wording for a value that must be a number: `1h` of seconds is 3600. */
+/**
+ * The message and help for a field that must be a number. The help suggests the number that was
+ * probably meant: 3600 for `1h` in a field of seconds.
+ */
 function numberWording(
   name: string,
   field: unknown,
@@ -111,7 +117,7 @@ function numberWording(
   };
 }
 
-/** The number in a string such as `90`, `1m30s` or `5 min`; `NaN` if there is none. */
+/** The number in a string, or `NaN`. With `isSeconds`, also reads a duration such as `1m30s`. */
 function readNumber(text: string, isSeconds: boolean): number {
   if (!isSeconds || /^\s*[\d.]+(e\d+)?\s*$/i.test(text)) return Number(text);
   let seconds = 0;

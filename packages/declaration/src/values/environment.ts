@@ -22,7 +22,9 @@ export function variableTypeProblem(name: string, value: unknown): Problem {
   };
 }
 
-/** Checks that a name is valid for a variable, and is not one of the host's. */
+/**
+ * Checks that a variable's name is valid, and lacks the prefix `MESH_`, which the host reserves.
+ */
 export function checkVariableName(name: string): Problem | undefined {
   if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(name) || name === "__proto__") {
     const message = "this is not a valid name for a variable";
@@ -50,8 +52,8 @@ function checkVariable(name: string, value: unknown): Problem | undefined {
 }
 
 /**
- * Whether a string has a control character other than tab and line break, or half a surrogate pair.
- * These are not passed to a process.
+ * Whether a string has a character that is not allowed in a process's arguments or environment: a
+ * control character other than a tab or line break, or an unpaired surrogate.
  */
 export function hasForbiddenCharacter(text: string): boolean {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it finds

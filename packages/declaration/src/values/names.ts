@@ -5,7 +5,9 @@ const RESERVED: ReadonlySet<string> = new Set(["root", "daemon", "docker", "sudo
 const OF_SCHEDULES = /-[0-9]{12}$/;
 const MAX_LABEL = 63;
 
-/** The greatest length of a schedule's name. The names of its runs also include a time. */
+/**
+ * The maximum length of a schedule's name. It leaves room for the time in the names of its runs.
+ */
 export const MAX_SCHEDULE_NAME = 40;
 
 /** The account of a module on its host. */
@@ -37,7 +39,9 @@ export function checkLabel(
   };
 }
 
-/** Checks a Job's name. A schedule names its runs itself, so such names are not allowed. */
+/**
+ * Checks a Job's name. An ending of a hyphen and 12 digits is reserved for the runs of schedules.
+ */
 export function checkJobName(name: string): Problem | undefined {
   const invalid = checkLabel(name, "a Job's name");
   if (invalid !== undefined || !OF_SCHEDULES.test(name)) return invalid;
@@ -53,7 +57,10 @@ function isReserved(name: string): boolean {
   return RESERVED.has(name) || name.startsWith("mesh-");
 }
 
-/** Checks that a name is not reserved. Call it first, so that a reserved name gets this message. */
+/**
+ * Rejects a name that the host reserves, such as `root` or `mesh-*`. Call it before the other
+ * checks of a name, so that its more specific message is the one reported.
+ */
 export function checkReserved(name: string, what: string): Problem | undefined {
   if (!isReserved(name)) return undefined;
   return {

@@ -64,7 +64,7 @@ export function checkModulePath(
   };
 }
 
-/** Checks where a volume is mounted in a container: not at the root or in a kernel's folder. */
+/** Checks a volume's mount path in a container: valid, not `/`, and not in /proc, /sys or /dev. */
 export function checkTarget(target: string): Problem | undefined {
   const invalid = checkPath(target);
   if (invalid !== undefined) return invalid;

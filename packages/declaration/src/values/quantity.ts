@@ -22,7 +22,7 @@ export interface MemoryQuantity {
 
 export type QuantityKind = "cpu" | "memory";
 
-/** An amount in thousandths of a core or in bytes, and how it was written. */
+/** A validated quantity: `units` is in millicores or bytes, and `exact` keeps its notation. */
 export interface Amount {
   readonly units: number;
   readonly exact: ExactQuantity;
@@ -153,19 +153,27 @@ export function quantityTypeProblem(value: unknown, kind: QuantityKind): Problem
   };
 }
 
-/** A number that is too small to be the bytes of a container is taken for mebibytes. */
+/**
+ * The help for memory that was written as a number. A number too small to be a container's memory
+ * in bytes probably means mebibytes, so the help suggests `Mi`.
+ */
 function memoryHelp(value: unknown): string | undefined {
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value <= 0) return undefined;
   return value < SMALLEST_CONTAINER_BYTES ? `write ${value}Mi` : quotedHelp(value);
 }
 
-/** A quantity of any kind: its value in billionths, and how it was written. */
+/**
+ * A parsed quantity: `nano` is its value in billionths, and `family` the notation of its suffix.
+ */
 export interface ExactQuantity {
   readonly nano: bigint;
   readonly family: "decimal" | "binary" | "exponent";
 }
 
-/** Reads a quantity of any kind. Parts smaller than a billionth are rounded away from zero. */
+/**
+ * Parses the syntax of a Kubernetes quantity, without a range check; `kind` is only for messages.
+ * Parts smaller than a billionth are rounded away from zero.
+ */
 export function readExact(text: string, kind: QuantityKind): Reading<ExactQuantity> {
   const help = EXAMPLE[kind];
   if (text === "") return refuse(text, "quantity.empty", `${kind} is empty`, help);

@@ -3,11 +3,11 @@ import { FOREIGN } from "../manifest/foreign.ts";
 import type { YamlFinding, YamlText } from "./finding.ts";
 
 /**
- * The one mistake that explains all errors in invalid input: it is a crontab, or it has a character
- * that only looks like a space. `undefined` if neither applies.
+ * A root cause to report instead of all other errors in invalid input: the input is a crontab, or
+ * it has a character that only looks like a space. `undefined` if neither applies.
  */
 export function findCause(text: string, { findings }: YamlText): YamlFinding | undefined {
-  // Input that was refused before it was parsed to its end is not scanned again.
+  // Do not run the lexer on input that was rejected for its size, depth or a control character.
   const isUnread = findings.some(({ code }) => /^yaml\.(too-|control-char)/.test(code));
   return checkCrontab(text) ?? (isUnread ? undefined : findLookalikeSpace(text));
 }
@@ -34,7 +34,10 @@ function checkCrontab(text: string): YamlFinding | undefined {
 
 const LOOKALIKE = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000]/;
 const SPACE = LOOKALIKE.source;
-/** At the start of a line or value, after a list's hyphen, or next to a colon. */
+/**
+ * Matches a lookalike space where YAML needs a real one: at the start or end of a line or value,
+ * after a list's hyphen, or next to a colon.
+ */
 const AS_SYNTAX = new RegExp(`(?<=^ {0,200}-?|:)${SPACE}|${SPACE}$`, "m");
 
 /**

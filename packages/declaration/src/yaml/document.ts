@@ -9,8 +9,8 @@ const MAX_DEPTH = 32;
 const MAX_LEXEMES = 65_536;
 
 /**
- * Characters that are not allowed in a manifest: control characters, line breaks that only some
- * programs know, a byte order mark inside the text, and half a surrogate pair.
+ * Characters that are not allowed in a manifest: control characters, line breaks other than LF and
+ * CRLF, a byte order mark inside the text, and an unpaired surrogate.
  */
 export const CONTROL =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it finds
@@ -78,8 +78,8 @@ function compose(text: string, lines: LineCounter, findings: YamlFinding[]): rea
 }
 
 /**
- * The error for too many levels. It is checked while the text is parsed, because the next step, the
- * composer, is recursive: many levels could end the process there. The root is not counted.
+ * The error for nesting deeper than `MAX_DEPTH`, not counting the root. It is checked during
+ * parsing, because the composer that runs next is recursive and could overflow the stack.
  */
 function tooDeep(stack: readonly CST.Token[]): YamlFinding | undefined {
   if (stack.length <= MAX_DEPTH + 1) return undefined;
@@ -107,7 +107,10 @@ function directive({ offset, source }: CST.Token & { source: string }): YamlFind
   };
 }
 
-/** The error for too many parts, each of which takes time. A thousand containers have fewer. */
+/**
+ * The error for more than `MAX_LEXEMES` tokens, a limit that bounds the parsing time. A module with
+ * a thousand containers stays below it.
+ */
 function tooMany(offset: number): YamlFinding {
   return {
     code: "yaml.too-large",
@@ -152,7 +155,10 @@ function firstSyntaxError(text: string, documents: readonly Composed[]): YamlFin
   return first === undefined ? undefined : syntaxError(text, first);
 }
 
-/** A schedule without quotes, which ends at a comment or at the next entry of a map in braces. */
+/**
+ * With `AFTER_SCHEDULE`, the text around an unquoted `schedule` value in a line. The value ends at
+ * the end of the line, at a comment, or at the next entry of a map in braces.
+ */
 const BEFORE_SCHEDULE = /(?:[\s-]*|[^#"']*[{,]\s*)["']?schedule["']?\s*:\s*/;
 const AFTER_SCHEDULE = /$|\s#|\}|,\s*["']?[A-Za-z-]+["']?\s*:/;
 const STAR_SCHEDULE = new RegExp(

@@ -29,9 +29,9 @@ export function formatYaml(value: object): string {
       }
     },
   });
-  // A quoted string stays on one line: when `yaml` folds it, a line of one space becomes a `\`.
+  // Never fold a quoted string: when `yaml` folds one, a line of a single space becomes a `\`.
   const text = document.toString({ lineWidth: 0, doubleQuotedMinMultiLineLength: Infinity });
-  // Such characters are always inside double quotes here, where they can be written as escapes.
+  // Escaping is safe here: `needsQuotes` put each string with such a character in double quotes.
   return text.replace(new RegExp(ESCAPED, "gu"), (unit) => escapeOf(unit));
 }
 
@@ -49,8 +49,8 @@ const NUMBER =
   /^[-+]?(?:0x[\da-f]*|0[bo][-+]?\d*|\.inf|\.nan|(?=.)\d*(?::[0-5]?\d)*(?:\.\d*)?(?:e[-+]?\d+)?)$/i;
 
 /**
- * White space that an unquoted line cannot keep. PyYAML refuses a tab, and `trim` also removes the
- * Unicode spaces that YAML reads as text.
+ * White space that requires quotes around a one-line string: a tab, which PyYAML rejects, and a
+ * Unicode space at either end, which YAML reads as text but `trim` would remove.
  */
 const FRAGILE_SPACE = /\t|^[^\S ]|[^\S ]$/;
 

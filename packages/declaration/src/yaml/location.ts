@@ -65,7 +65,10 @@ export function withRange(source: Source, root: Node, finding: Finding): Located
   };
 }
 
-/** The help to quote a value, with the digits of the source: a number has forgotten some. */
+/**
+ * Rewrites the help "quote it" to show the value's source text, because parsing a number can lose
+ * digits: `1.10` becomes 1.1. Returns no fields for any other help.
+ */
 function asWritten({ text }: Source, node: Node | null, { help }: Finding): { help?: string } {
   if (help === undefined || !isScalar(node) || !node.range) return {};
   const [start, end] = node.range;

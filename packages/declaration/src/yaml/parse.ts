@@ -13,9 +13,12 @@ import { fromYaml, type LocatedDiagnostic, type Source, withRange } from "./loca
 export interface YamlOptions {
   /** The name of the file, which each diagnostic then includes. */
   readonly file?: string | undefined;
-  /** Also warns of a CronJob that has ended by then, or that a clock change skips or doubles. */
+  /**
+   * The current time. If set, adds a warning for a CronJob that has no future occurrence, or whose
+   * occurrence a daylight saving change skips or doubles.
+   */
   readonly now?: Instant | undefined;
-  /** Where those checks look up time zones; the data of the JavaScript engine if absent. */
+  /** The time zone data for the checks that `now` enables. Defaults to the JavaScript engine's. */
   readonly zones?: ZoneSource | undefined;
 }
 
@@ -61,7 +64,7 @@ function parseDocuments(text: string, yaml: YamlText, options: YamlOptions): Par
   for (const document of yaml.documents) {
     const { manifest, findings } = checkPlain(document.value);
     diagnostics.push(...findings.map((finding) => withRange(source, document.root, finding)));
-    // Every document of such a file would get the same error.
+    // Stop at a Kubernetes or compose file: each of its documents would get the same error.
     if (findings[0]?.code === "manifest.foreign") break;
     if (manifest === undefined) continue;
     for (const found of now === undefined ? [] : checkManifestDates(manifest, { now, zones })) {
@@ -84,7 +87,10 @@ function parseDocuments(text: string, yaml: YamlText, options: YamlOptions): Par
   return { manifests: isValid ? manifests : [], places: isValid ? places : [], diagnostics: named };
 }
 
-/** The error if this manifest is the second with its kind and name in one file. */
+/**
+ * The error to report if an earlier manifest in the file has the same kind and name. It is built
+ * for every manifest, because its range also locates the name.
+ */
 function repeatedName(
   source: Source,
   document: YamlDocument,
