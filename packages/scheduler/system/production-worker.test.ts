@@ -37,8 +37,9 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the productio
     expect(await web.schedules()).toMatchObject([{ name: "nightly-report" }]);
     expect(worker.log.filter(({ code }) => code?.startsWith("schedule."))).toEqual([]);
 
-    // The API never responds to this Job.
+    // The API never responds to this Job, whose timeout passes during the next two parts.
     await enqueue("hangs");
+    await api.requestOf("hangs", 1);
 
     await enqueue("flaky");
     const first = await api.requestOf("flaky", 1);
@@ -51,14 +52,14 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the productio
     await worker.logs({ level: "info", type: "job.succeeded", jobId: "flaky" }, /2 attempts/);
     expect([first.key, second.key]).toEqual([expect.any(String), first.key]);
 
-    await worker.logs({ level: "warn", type: "job.retried", jobId: "hangs" }, /deadline/);
-    await web.cancel("hangs");
-
     proxy.cut();
     await worker.logs({ level: "error", type: "store.unreachable" }, /./);
     expect(await probe()).toBe("200 running");
     await proxy.restore();
     await worker.logs({ level: "info", type: "store.reachable" }, /./);
+
+    await worker.logs({ level: "warn", type: "job.retried", jobId: "hangs" }, /deadline/);
+    await web.cancel("hangs");
 
     await enqueue("draining");
     const last = await api.requestOf("draining", 1);
