@@ -3,28 +3,15 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   Application,
+  Comment,
   type DeclarationReflection,
   ReflectionGroup,
-  ReflectionKind,
   type TypeDocOptions,
 } from "typedoc";
 import type { PluginOptions } from "typedoc-plugin-markdown";
+import { apiGroups, groupProblems, isGrouped, namesIn } from "./api-groups.ts";
 import { entryPoints } from "./entry-points.ts";
 import { root } from "./markdown.ts";
-
-/**
- * The functions and constants that most users of a pure package need, by generated page and in
- * reading order. The API reference lists them first, and the others apart.
- */
-const mainExports: Readonly<Record<string, string>> = {
-  cron: `parseSchedule safeParseSchedule parseCron safeParseCron CRON_DIALECTS nextOccurrence
-    previousOccurrence occurrences occurrencesBetween matchesCron describeCron formatCron
-    isSatisfiable timetable`,
-  jobs: "nextRetry createJob transitionJob parseJobState",
-  concurrency: `createSchedule decideSchedule explainDecision updateSchedule suspendSchedule
-    resumeSchedule parseScheduleState`,
-  declaration: "parseManifest safeParseManifest renderDeclaration planApply emptyAppliedState",
-};
 
 const out = join(root, "docs/reference/api/generated");
 const options: TypeDocOptions & PluginOptions = {
@@ -63,8 +50,7 @@ const project = await app.convert();
 if (project === undefined) throw new Error("TypeDoc could not read the source");
 for (const module of project.children ?? []) {
   module.name = module.name.replace("/src", "").replace("/", "-");
-  const names = mainExports[module.name]?.split(/\s+/);
-  if (names !== undefined) module.groups = groupsOf(module, names);
+  if (isGrouped(module.name)) module.groups = groupsOf(module);
 }
 await app.generateOutputs(project);
 if (app.logger.hasErrors()) throw new Error("TypeDoc could not write the API reference");
@@ -75,22 +61,22 @@ for (const { specifier, page } of entryPoints) {
   writeFileSync(file, `# ${specifier}\n\n${readFileSync(file, "utf8")}`);
 }
 
-/** The sections of a page that starts with the exports of these names. */
-function groupsOf(module: DeclarationReflection, names: readonly string[]): ReflectionGroup[] {
+/** The sections of a pure package's page. Throws unless each of its exports is in exactly one. */
+function groupsOf(module: DeclarationReflection): ReflectionGroup[] {
+  const groups = apiGroups[module.name] ?? {};
   const all = module.children ?? [];
-  const main = names.map((name) => {
-    const found = all.find((child) => child.name === name);
-    if (found === undefined) throw new Error(`mainExports: ${module.name} does not export ${name}`);
-    return found;
+  const problems = groupProblems(groups, new Map(all.map((one) => [one.name, commentOf(one)])));
+  if (problems.length > 0) {
+    const help = "help: the groups are in docs/.vitepress/api-groups.ts";
+    throw new Error([...problems.map((problem) => `${module.name}: ${problem}`), help].join("\n"));
+  }
+  return Object.entries(groups).map(([title, names]) => {
+    const children = namesIn(names).flatMap((name) => all.filter((one) => one.name === name));
+    return Object.assign(new ReflectionGroup(title, module), { children });
   });
-  const errors = all.filter(({ name }) => name.endsWith("Error"));
-  const rest = all.filter((child) => !main.includes(child) && !errors.includes(child));
-  const helpers = rest.filter((child) =>
-    child.kindOf([ReflectionKind.Function, ReflectionKind.Variable]),
-  );
-  const types = rest.filter((child) => !helpers.includes(child));
-  const sections = { "Main API": main, Errors: errors, "Engine helpers": helpers, Types: types };
-  return Object.entries(sections).map(([title, children]) =>
-    Object.assign(new ReflectionGroup(title, module), { children }),
-  );
+}
+
+/** The text of an export's doc comment. TypeDoc keeps a function's comment with its signature. */
+function commentOf({ comment, signatures }: DeclarationReflection): string {
+  return Comment.combineDisplayParts((comment ?? signatures?.[0]?.comment)?.summary);
 }
