@@ -12,4 +12,12 @@ export const moved: Readonly<Record<string, string>> = {
   "library/production.md#schedules": "library/schedules.md",
   "library/production.md#troubleshooting": "library/troubleshooting.md",
   "library/schedules.md#timing": "library/schedule-timing.md",
+  "pure/concurrency.md#errors-and-limits": "pure/concurrency-state.md#errors-and-limits",
+  "pure/concurrency.md#guarantees": "pure/concurrency-state.md#guarantees",
+  "pure/cron.md#dialects": "pure/cron-dialects.md",
+  "pure/cron.md#functions": "reference/api/index.md",
+  "pure/cron.md#time-zones": "pure/cron-time-zones.md",
+  "pure/index.md#example": "pure/build-a-scheduler.md",
+  "pure/jobs.md#errors-and-limits": "pure/jobs-state-machine.md#errors-and-limits",
+  "pure/jobs.md#guarantees": "pure/jobs-lifecycle.md#guarantees",
 };

@@ -20,7 +20,8 @@ const sections: readonly Section[] = [
   {
     text: "Pure packages",
     folders: ["pure"],
-    order: "cron jobs concurrency declaration build-a-scheduler",
+    order: `cron cron-dialects cron-time-zones jobs jobs-state-machine jobs-lifecycle concurrency
+      concurrency-state declaration declaration-hosts build-a-scheduler`,
   },
   {
     text: "Library",

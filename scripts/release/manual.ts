@@ -2,14 +2,18 @@
 import { posix } from "node:path";
 import { addressOnSite } from "./site.ts";
 
+const CRON = ["pure/cron.md", "pure/cron-dialects.md", "pure/cron-time-zones.md"];
+const JOBS = ["pure/jobs.md", "pure/jobs-state-machine.md", "pure/jobs-lifecycle.md"];
+const CONCURRENCY = ["pure/concurrency.md", "pure/concurrency-state.md"];
+const DECLARATION = ["pure/declaration.md", "pure/declaration-hosts.md"];
 const PURE = ["install.md", "pure/index.md", "concepts/glossary.md"];
 const SERVICE = [
   "install.md",
   "upgrade.md",
   "concepts/",
-  "pure/cron.md",
-  "pure/jobs.md",
-  "pure/concurrency.md",
+  ...CRON,
+  ...JOBS,
+  ...CONCURRENCY,
   "reference/limits.md",
 ];
 const FLEET = [
@@ -23,22 +27,17 @@ const FLEET = [
 
 /** Files and folders under docs/, by workspace. */
 const SHIPPED: Readonly<Record<string, readonly string[]>> = {
-  "packages/cron": [...PURE, "pure/cron.md", "reference/errors/cron.md"],
-  "packages/jobs": [
-    ...PURE,
-    "pure/jobs.md",
-    "pure/build-a-scheduler.md",
-    "reference/errors/jobs.md",
-  ],
+  "packages/cron": [...PURE, ...CRON, "reference/errors/cron.md"],
+  "packages/jobs": [...PURE, ...JOBS, "pure/build-a-scheduler.md", "reference/errors/jobs.md"],
   "packages/concurrency": [
     ...PURE,
-    "pure/concurrency.md",
+    ...CONCURRENCY,
     "pure/build-a-scheduler.md",
     "reference/errors/concurrency.md",
   ],
   "packages/declaration": [
     "install.md",
-    "pure/declaration.md",
+    ...DECLARATION,
     "reference/manifest.md",
     "reference/errors/declaration.md",
   ],

@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it } from "vitest";
 
-const text = ["../README.md", "../../../docs/pure/concurrency.md"]
+const text = [
+  "../README.md",
+  "../../../docs/pure/concurrency.md",
+  "../../../docs/pure/concurrency-state.md",
+]
   .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))
   .join("\n");
 const examples = [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code]) => code as string);

@@ -8,7 +8,12 @@ import * as cron from "../src/index.ts";
 // An `import` would scan the whole compiler for its exports first.
 const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
-const readme = ["../README.md", "../../../docs/pure/cron.md"]
+const readme = [
+  "../README.md",
+  "../../../docs/pure/cron.md",
+  "../../../docs/pure/cron-dialects.md",
+  "../../../docs/pure/cron-time-zones.md",
+]
   .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))
   .join("\n");
 const examples = [...readme.matchAll(/```ts\n([\s\S]*?)```/g)].map((match) => match[1] as string);
@@ -59,11 +64,4 @@ describe("the README and guide", () => {
       expect(noted).toHaveLength(comments.length);
     },
   );
-
-  it("names every function of the package, and no other", () => {
-    const table = readme.slice(readme.indexOf("## Functions"), readme.indexOf("## Guarantees"));
-    const named = [...table.matchAll(/`([a-zA-Z]+)\(/g)].map((match) => match[1] as string);
-    const functions = Object.keys(cron).filter((name) => !/^[A-Z]|Error$/.test(name));
-    expect([...new Set(named)].sort()).toEqual(functions.sort());
-  });
 });

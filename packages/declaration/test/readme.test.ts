@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { inspect } from "node:util";
+import * as concurrency from "@mesh/concurrency";
 import { describe, expect, it } from "vitest";
 import * as root from "../src/index.ts";
 import * as yaml from "../src/yaml.ts";
@@ -8,13 +9,18 @@ import * as yaml from "../src/yaml.ts";
 // An `import` would scan the whole compiler for its exports first.
 const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
-const text = ["../README.md", "../../../docs/pure/declaration.md"]
+const text = [
+  "../README.md",
+  "../../../docs/pure/declaration.md",
+  "../../../docs/pure/declaration-hosts.md",
+]
   .map((path) => readFileSync(new URL(path, import.meta.url), "utf8"))
   .join("\n");
 const examples = [...text.matchAll(/```ts\n(.*?)```\n\n```text\n(.*?)```/gs)].map(
   ([, code = "", output = ""], index) => ({ index, code, output }),
 );
 const modules: Readonly<Record<string, unknown>> = {
+  "@mesh/concurrency": concurrency,
   "@mesh/declaration": root,
   "@mesh/declaration/yaml": yaml,
 };

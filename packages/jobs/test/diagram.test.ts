@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from "vitest";
 import type { JobEvent, JobPolicy, JobState, Task, Transition } from "../src/index.ts";
 import { explore, policies } from "./explore.ts";
 
-const page = readFileSync(new URL("../../../docs/pure/jobs.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/pure/jobs-lifecycle.md", import.meta.url), "utf8");
 const diagrams = [...page.matchAll(/```mermaid\n([\s\S]*?)```/g)].map(([, text]) => text);
 
 const jobMoves = new Set<string>();
@@ -69,7 +69,7 @@ beforeAll(() => {
   for (const policy of policies) explore(policy, note, 2);
 }, 120_000);
 
-describe("docs/pure/jobs.md", () => {
+describe("docs/pure/jobs-lifecycle.md", () => {
   it("draws each move that a Job makes in the explored world, and no other (J2 to J9)", () => {
     expect([...movesOf(diagrams[0])].sort()).toEqual([...jobMoves].sort());
   });

@@ -5,7 +5,9 @@ import { transitionJob } from "../src/index.ts";
 import { after, assigned, atlas, failed, stopped } from "./atlas.ts";
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), "utf8");
-const readme = read("README.md") + read("../../docs/pure/jobs.md");
+const readme = ["README.md", "../../docs/pure/jobs.md", "../../docs/pure/jobs-state-machine.md"]
+  .map(read)
+  .join("\n");
 const examples = [...readme.matchAll(/```ts\n([\s\S]*?)```/g)].map(([, code]) => code ?? "");
 
 afterEach(() => {
