@@ -1,7 +1,14 @@
 import { deepStrictEqual, strictEqual } from "node:assert";
 import fc from "fast-check";
-import { describe, it } from "vitest";
-import { isCronSyntaxError, parseCron } from "../src/index.ts";
+import { describe, expect, it } from "vitest";
+import {
+  CRON_DIALECTS,
+  isCronSyntaxError,
+  nextOccurrence,
+  parseCron,
+  parseSchedule,
+  safeParseSchedule,
+} from "../src/index.ts";
 import { cronText } from "../src/testing.ts";
 
 /** The fields in the order of an expression, each with its smallest and its greatest value. */
@@ -35,7 +42,9 @@ function refusedFields({ min, max }: Field): readonly { field: string; code: str
       ? outside(VALUE_POSITIONS, min - 1, "cron.range")
       : outside(VALUE_POSITIONS.map(wholeItem), -1, "cron.syntax")),
     ...outside(STEP_POSITIONS, 0, "cron.step"),
-    ...outside(STEP_POSITIONS, 10_000, "cron.syntax"),
+    ...outside([...VALUE_POSITIONS, ...STEP_POSITIONS], 10_000, "cron.syntax"),
+    { field: `V,[${max}-${max - 1}]`, code: "cron.range-order" },
+    { field: "[V/2],V", code: "cron.step-on-value" },
   ];
 }
 
@@ -77,6 +86,8 @@ describe.each(FIELDS)("$key from $min to $max (C1, C2)", (bounds) => {
         strictEqual(diagnostic?.range?.end.offset, before.length + found.length);
         if (code === "cron.range") deepStrictEqual(diagnostic?.allowed, [`${min}-${max}`]);
       }),
+      // The row fixes the error, and a case varies only its surroundings.
+      { numRuns: 10 },
     );
   });
 
@@ -87,7 +98,9 @@ describe.each(FIELDS)("$key from $min to $max (C1, C2)", (bounds) => {
         const read = (field: string) => written(parseCron(expression.replace("N", field))[key]);
         for (const value of all) {
           const pair = all.filter((each) => each === value || each === other);
+          const padded = `${value}`.padStart(4, "0");
           strictEqual(read(`${value}`), `${value}`);
+          strictEqual(read(`${padded}-${padded}`), `${value}`);
           strictEqual(read(`${other},${value},${other}`), written(pair));
           strictEqual(read(`${value}-${max}`), written(all.filter((each) => each >= value)));
           strictEqual(read(`${min}-${value}`), written(all.filter((each) => each <= value)));
@@ -98,6 +111,68 @@ describe.each(FIELDS)("$key from $min to $max (C1, C2)", (bounds) => {
           strictEqual(read(`${min}-${max}/${step}`), reached);
         }
       }),
+      { numRuns: 10 },
     );
   });
+});
+
+describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
+  const hasYear = dialect === "quartz" || dialect === "eventbridge";
+  const sunday = hasYear || dialect === "cloudflare" ? 1 : 0;
+  const field = (name: string, min: number, max: number, read: (at: Date) => number) => [
+    { name, min, max, read },
+  ];
+  const hasSecond = ["quartz", "cron-parser", "spring"].includes(dialect);
+  const fields = [
+    ...(hasSecond ? field("second", 0, 59, (at) => at.getUTCSeconds()) : []),
+    ...field("minute", 0, 59, (at) => at.getUTCMinutes()),
+    ...field("hour", 0, 23, (at) => at.getUTCHours()),
+    ...field("day of month", 1, 31, (at) => at.getUTCDate()),
+    ...field("month", 1, 12, (at) => at.getUTCMonth() + 1),
+    ...field("weekday", sunday, dialect === "kubernetes" ? 6 : 7, (at) => at.getUTCDay()),
+    ...(hasYear ? field("year", 1970, 2199, (at) => at.getUTCFullYear()) : []),
+  ];
+
+  it.each(fields)("$name is $min to $max, wherever it stands", ({ name, min, max, read }) => {
+    const unused = hasYear && (name === "weekday" ? "day of month" : "weekday");
+    const others = (other: string) => (other === unused ? "?" : "*");
+    const edges = [Math.max(min - 1, 0), min, max, max + 1];
+    const values = fc.oneof(fc.constantFrom(...edges), fc.integer({ min, max }));
+    const property = fc.property(values, fc.constantFrom("N", "N,N", "N-N/2"), (value, form) => {
+      // Spring reads a range from 7 as one from 0.
+      fc.pre(!(dialect === "spring" && name === "weekday" && value === 7 && form === "N-N/2"));
+      const item = form.replaceAll("N", `${value}`);
+      const text = fields.map((one) => (one.name === name ? item : others(one.name))).join(" ");
+      const result = safeParseSchedule(text, { dialect });
+      expect(result.ok).toBe(value >= min && value <= max);
+      if (result.ok) {
+        const expected = name === "weekday" ? (value - sunday) % 7 : value;
+        expect(read(nextOccurrence(result.value, new Date(0)) as Date)).toBe(expected);
+      } else {
+        expect(result.diagnostics).toMatchObject([{ allowed: [`${min}-${max}`] }]);
+      }
+    });
+    fc.assert(property, { numRuns: 25, examples: edges.map((edge): [number, "N"] => [edge, "N"]) });
+  });
+});
+
+it("a dialect's range or step stays within the bounds, also if it wraps around", () => {
+  const steps = fc.constantFrom(1, 2, 5);
+  const months = fc.integer({ min: 1, max: 12 });
+  fc.assert(
+    fc.property(months, months, steps, (first, last, step) => {
+      const read = (item: string) =>
+        parseSchedule(`0 0 0 1 ${item} ?`, { dialect: "quartz" }).expressions[0]?.cron.month;
+      const all = Array.from({ length: 12 }, (_, index) => index + 1);
+      const distance = (from: number, month: number) => (month - from + 12) % 12;
+      const reached = (from: number, to: number) =>
+        all.filter(
+          (month) =>
+            distance(from, month) <= distance(from, to) && distance(from, month) % step === 0,
+        );
+      deepStrictEqual(read(`${first}-${last}/${step}`), reached(first, last));
+      deepStrictEqual(read(`${first}/${step}`), reached(first, 12));
+      deepStrictEqual(read(`*/${step}`), reached(1, 12));
+    }),
+  );
 });

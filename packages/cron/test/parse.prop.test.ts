@@ -54,8 +54,14 @@ const nearMiss = fc
     }, text),
   );
 
+/** A well-formed text with white space around it, up to about the greatest length. */
+const padded = fc
+  .tuple(cronText(), fc.constantFrom(" ", "\t", "\r", "\n"), fc.constantFrom(255, 256, 257))
+  .map(([text, space, length]) => (space + text).padEnd(length, space));
+
 const anyText = fc.oneof(
   { weight: 4, arbitrary: nearMiss },
+  padded,
   fc.string({ maxLength: 300, unit: "binary" }),
   fc.array(fc.constantFrom(...ALPHABET), { maxLength: 60 }).map((parts) => parts.join("")),
 );

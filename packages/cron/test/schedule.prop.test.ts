@@ -2,7 +2,6 @@ import { CronExpressionParser } from "cron-parser";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
-  CRON_DIALECTS,
   describeCron,
   formatCron,
   isSatisfiable,
@@ -13,7 +12,6 @@ import {
   parseCron,
   parseSchedule,
   previousOccurrence,
-  safeParseSchedule,
   timetable,
 } from "../src/index.ts";
 import { cronText } from "../src/testing.ts";
@@ -131,46 +129,6 @@ describe("a parsed schedule of any dialect", () => {
         expect(schedule).toEqual(cron);
       }),
     );
-  });
-});
-
-describe.each(CRON_DIALECTS)("the bounds of the fields of %s", (dialect) => {
-  const hasYear = dialect === "quartz" || dialect === "eventbridge";
-  const sunday = hasYear || dialect === "cloudflare" ? 1 : 0;
-  const field = (name: string, min: number, max: number, read: (at: Date) => number) => [
-    { name, min, max, read },
-  ];
-  const hasSecond = ["quartz", "cron-parser", "spring"].includes(dialect);
-  const fields = [
-    ...(hasSecond ? field("second", 0, 59, (at) => at.getUTCSeconds()) : []),
-    ...field("minute", 0, 59, (at) => at.getUTCMinutes()),
-    ...field("hour", 0, 23, (at) => at.getUTCHours()),
-    ...field("day of month", 1, 31, (at) => at.getUTCDate()),
-    ...field("month", 1, 12, (at) => at.getUTCMonth() + 1),
-    ...field("weekday", sunday, dialect === "kubernetes" ? 6 : 7, (at) => at.getUTCDay()),
-    ...(hasYear ? field("year", 1970, 2199, (at) => at.getUTCFullYear()) : []),
-  ];
-
-  it.each(fields)("$name is $min to $max, wherever it stands", ({ name, min, max, read }) => {
-    const unused = hasYear && (name === "weekday" ? "day of month" : "weekday");
-    const others = (other: string) => (other === unused ? "?" : "*");
-    const edges = [Math.max(min - 1, 0), min, max, max + 1];
-    const values = fc.oneof(fc.constantFrom(...edges), fc.integer({ min, max }));
-    const property = fc.property(values, fc.constantFrom("N", "N,N", "N-N/2"), (value, form) => {
-      // Spring reads a range from 7 as one from 0.
-      fc.pre(!(dialect === "spring" && name === "weekday" && value === 7 && form === "N-N/2"));
-      const item = form.replaceAll("N", `${value}`);
-      const text = fields.map((one) => (one.name === name ? item : others(one.name))).join(" ");
-      const result = safeParseSchedule(text, { dialect });
-      expect(result.ok).toBe(value >= min && value <= max);
-      if (result.ok) {
-        const expected = name === "weekday" ? (value - sunday) % 7 : value;
-        expect(read(nextOccurrence(result.value, new Date(0)) as Date)).toBe(expected);
-      } else {
-        expect(result.diagnostics).toMatchObject([{ allowed: [`${min}-${max}`] }]);
-      }
-    });
-    fc.assert(property, { numRuns: 25, examples: edges.map((edge): [number, "N"] => [edge, "N"]) });
   });
 });
 
