@@ -1,9 +1,19 @@
-import { strictEqual } from "node:assert";
+import { deepStrictEqual, ok, strictEqual, throws } from "node:assert";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createJob, isJobSpecError, type JobPolicy, type JobState } from "../src/index.ts";
-import { jobPolicies } from "../src/testing.ts";
-import { after, at, atlas, failed, stopped } from "./atlas.ts";
+import {
+  createJob,
+  currentTask,
+  isJobSpecError,
+  isLastAttempt,
+  type JobPolicy,
+  type JobState,
+  nextRetry,
+  retryDelaySeconds,
+} from "../src/index.ts";
+import { backoffs, jobPolicies } from "../src/testing.ts";
+import { after, at, atlas, failed, step, stopped } from "./atlas.ts";
+import { delayMsOf, type Failure, failureRuns, retriesOf, retryPolicies } from "./retry-ledger.ts";
 
 /** The spec as the Job keeps it, or what is wrong with it and where. */
 function keptOrRefused(spec: JobPolicy): unknown {
@@ -114,6 +124,133 @@ describe("a Job with a limit (J4, J7)", () => {
         const counted = some.filter((ending) => ending === "fails").length;
         expect(job).toMatchObject({ status: "succeeded", attempts: counted + 1 });
         expect(tasks).toHaveLength(some.length + 1);
+      }),
+    );
+  });
+});
+
+const START = at("09:00");
+
+function fail(state: JobState, failure: Failure, now: number) {
+  const taskId = currentTask(state).id;
+  return step(state, { type: "taskReported", taskId, at: now, status: "failed", ...failure });
+}
+
+describe("the retries of any policy (J4, J6, J7)", () => {
+  it("a lost worker is forgiven maxIgnored times, 10 by default, and then counts", () => {
+    const losses = fc.constantFrom<Failure>({ isWorkerError: true }, { reason: "nodeLost" });
+    const rules = [{ action: "Ignore", onReasons: ["nodeLost"] }] as const;
+    const limits = fc.option(fc.nat(12), { nil: undefined, freq: 2 });
+    fc.assert(
+      fc.property(fc.nat(3), limits, losses, (backoffLimit, maxIgnored, loss) => {
+        let state = atlas({ backoffLimit, failurePolicy: { rules, maxIgnored } });
+        for (let left = (maxIgnored ?? 10) + backoffLimit + 1; left > 0; left -= 1) {
+          strictEqual(state.job.status, "pending");
+          state = fail(state, loss, START).state as JobState;
+        }
+        deepStrictEqual([state.job.status, state.job.reason], ["failed", "backoffLimit"]);
+      }),
+    );
+  });
+
+  it("each failure is counted, ignored or final as the ledger of retries says", () => {
+    const law = fc.property(retryPolicies, failureRuns, (policy, failures) => {
+      let state = atlas(policy);
+      for (const { failure, elapsedMs, ...expected } of retriesOf(policy, failures)) {
+        const { state: next, effects } = fail(state, failure, START + elapsedMs);
+        state = next as JobState;
+        const { status, attempts, ignoredFailures, reason } = state.job;
+        const { notBefore } = currentTask(state);
+        const isRetried = expected.reason === undefined;
+        const delayMs = isRetried && notBefore ? notBefore - START - elapsedMs : undefined;
+        deepStrictEqual({ attempts, ignoredFailures, reason, delayMs }, expected);
+        deepStrictEqual([status, effects.length], isRetried ? ["pending", 1] : ["failed", 0]);
+        strictEqual(state.tasks.length, attempts + ignoredFailures);
+      }
+    });
+    fc.assert(law, { numRuns: 300 });
+  });
+
+  it("nextRetry and isLastAttempt agree with that ledger after each failure", () => {
+    const overrides = fc.record(
+      {
+        retryAfterMs: fc.constantFrom(0, 1000, 1500),
+        isPermanent: fc.constantFrom(false, false, true),
+      },
+      { requiredKeys: [] },
+    );
+    const law = fc.property(retryPolicies, overrides, (policy, given) => {
+      const deadlineMs = (policy.activeDeadlineSeconds ?? Infinity) * 1000;
+      const createdAt = deadlineMs === Infinity ? undefined : START;
+      let state = atlas(policy);
+      for (const [index, entry] of retriesOf(policy, Array(20).fill(given)).entries()) {
+        const { elapsedMs, delayMs = 0 } = entry;
+        const now = START + elapsedMs;
+        const isTooLate = elapsedMs + delayMs >= deadlineMs;
+        const reason = entry.reason ?? (isTooLate ? "deadlineExceeded" : undefined);
+        deepStrictEqual(
+          nextRetry(policy, { failures: index + 1, now, createdAt, ...given }),
+          reason
+            ? { retry: false, reason }
+            : { retry: true, at: now + delayMs, delaySeconds: delayMs / 1000 },
+        );
+        if (given.retryAfterMs === undefined && !given.isPermanent) {
+          strictEqual(isLastAttempt(state, now), reason !== undefined);
+        }
+        state = fail(state, given, now).state as JobState;
+      }
+      ok(isLastAttempt(state, START));
+      if (createdAt) throws(() => nextRetry(policy, { failures: 1, now: START }), /createdAt/);
+    });
+    fc.assert(law, { numRuns: 300 });
+  });
+
+  it("nextRetry allows exactly backoffLimit retries, however large that is", () => {
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 10_000 }), (backoffLimit) => {
+        const retries = (failures: number) =>
+          nextRetry({ backoffLimit }, { failures, now: 0 }).retry;
+        deepStrictEqual([retries(backoffLimit), retries(backoffLimit + 1)], [true, false]);
+      }),
+    );
+  });
+
+  it("a growing delay stops at 600 s by default, unless it starts there or above", () => {
+    const firstDelays = fc.constantFrom(0, 1, 599, 600, 601);
+    const counts = fc.oneof(fc.integer({ min: 1, max: 12 }), fc.constant(2000));
+    fc.assert(
+      fc.property(firstDelays, counts, (delaySeconds, failures) => {
+        const backoff = { kind: "Exponential", delaySeconds } as const;
+        const seconds = retryDelaySeconds(backoff, { failures, jobId: "j" });
+        strictEqual(seconds * 1000, delayMsOf(backoff, failures));
+      }),
+    );
+  });
+
+  it("jitter shortens a delay by at most its share, differently for each Job", () => {
+    fc.assert(
+      fc.property(backoffs(), fc.integer({ min: 1, max: 12 }), (backoff, failures) => {
+        const jitter = backoff.kind === "None" ? 0 : (backoff.jitter ?? 0);
+        const fullMs = delayMsOf(backoff, failures);
+        const delays = Array.from({ length: 30 }, (_, id) =>
+          Math.round(1000 * retryDelaySeconds(backoff, { failures, jobId: `j${id}` })),
+        );
+        ok(delays.every((ms) => ms <= fullMs + 1 && ms >= fullMs * (1 - jitter) - 1));
+        ok(Math.max(...delays) - Math.min(...delays) >= (fullMs * jitter) / 2 - 1);
+        const retry = (seed?: string) =>
+          nextRetry({ backoff, backoffLimit: 12 }, { failures, now: 0, seed });
+        if (jitter > 0) throws(() => retry(), /seed is required/);
+        const delayMs = delays[0] as number;
+        deepStrictEqual(retry("j0"), { retry: true, at: delayMs, delaySeconds: delayMs / 1000 });
+      }),
+    );
+  });
+
+  it("a count of failures that is not a whole number from 1 is refused", () => {
+    fc.assert(
+      fc.property(fc.oneof(fc.constantFrom(0, 1.5), fc.integer({ max: 0 })), (failures) => {
+        throws(() => retryDelaySeconds(undefined, { failures, jobId: "j" }), RangeError);
+        throws(() => nextRetry({}, { failures, now: 0 }), TypeError);
       }),
     );
   });

@@ -68,10 +68,40 @@ it("only a failed Job without a live task reopens, and only once (J5, J10)", () 
   );
 });
 
-it("a retry can set the deadline of its budget (J8)", () => {
+it("a refused retry says why, and a cancelled Job reopens only on request (J5, J10)", () => {
+  const endings = fc.constantFrom("cancelRequested", "deleteRequested", "timeReached", undefined);
+  fc.assert(
+    fc.property(endings, fc.boolean(), fc.boolean(), (type, hasStopped, includesCancelled) => {
+      let state = create({ name: "j", activeDeadlineSeconds: 1 });
+      const report = { type: "taskReported", taskId: currentTask(state).id } as const;
+      const events = [
+        { ...report, status: "running", at: 0 } as const,
+        ...(type ? [{ type, at: 1000 }] : []),
+        ...(hasStopped ? [{ ...report, status: "stopped", exitCode: 0, at: 2000 } as const] : []),
+      ];
+      for (const event of events) state = transitionJob(state, event).state ?? state;
+      const step = transitionJob(state, { type: "retryRequested", at: 0, includesCancelled });
+      const ifReopenable = hasStopped ? undefined : "tooEarly";
+      const reasons = {
+        cancelRequested: includesCancelled ? ifReopenable : "jobEnded",
+        deleteRequested: "alreadyDeleted",
+        timeReached: ifReopenable,
+        none: hasStopped ? "jobEnded" : "notForward",
+      };
+      expect(step.reason).toBe(reasons[type ?? "none"]);
+    }),
+  );
+});
+
+it("a retry can set the deadline of its budget, rounded up to seconds (J8)", () => {
   const { state } = exhaust(create({ name: "j", activeDeadlineSeconds: 60 }), 1);
-  const event = { type: "retryRequested", at: 5000, deadlineSeconds: 2 } as const;
-  expect(deadlineOf(parseJobState(transitionJob(state, event).state).job)).toBe(7000);
+  const event = { type: "retryRequested", at: 5000 } as const;
+  fc.assert(
+    fc.property(fc.integer({ min: 1, max: 1000 }), fc.constantFrom(0, 0.5), (seconds, less) => {
+      const step = transitionJob(state, { ...event, deadlineSeconds: seconds - less });
+      expect(deadlineOf(parseJobState(step.state).job)).toBe(5000 + seconds * 1000);
+    }),
+  );
   expect(() => transitionJob(state, { ...event, deadlineSeconds: 0 })).toThrow(
     "/deadlineSeconds: must be a positive number, found 0",
   );
