@@ -1,4 +1,4 @@
-import { type ActiveRun, occurrenceName, type ScheduleState } from "../src/index.ts";
+import type { ActiveRun, ScheduleState } from "../src/index.ts";
 import { allOccurrences, baseOf } from "./ledger.ts";
 
 /** What the rules say of every single occurrence: the oracle that decisions are held against. */
@@ -11,18 +11,19 @@ export interface Fates {
 
 /**
  * D2 to D8 read one after another, one occurrence at a time, with everything enumerated: no jumps,
- * no intervals, no sharing with the implementation but the names of runs.
+ * no intervals, and no code of the implementation. `occurrences` are those in (base, now].
  */
 export function referenceDecision(
   state: ScheduleState,
   active: readonly ActiveRun[],
   now: number,
   namesInUse: readonly string[] = [],
+  occurrences: readonly number[] = allOccurrences(state, baseOf(state), now),
 ): Fates {
   const { spec, heldAt } = state;
   const policy = spec.concurrencyPolicy ?? "Allow";
   const of = new Map<number, string>();
-  let due = spec.suspended ? [] : [...allOccurrences(state, baseOf(state), now)];
+  let due = spec.suspended ? [] : occurrences;
   const expire = (passed: readonly number[], reason: string): void => {
     for (const at of passed) of.set(at, `expire ${reason}`);
     due = due.filter((at) => !passed.includes(at));
@@ -38,7 +39,7 @@ export function referenceDecision(
   if (spec.missed === "Latest") expire(due.slice(0, -1), "missed");
   if (spec.missed === "None" && !waits) {
     expire(
-      due.filter((at) => now - at >= 60_000),
+      due.filter((at) => now - at >= 60_000 || at !== due.at(-1)),
       "missed",
     );
   }
@@ -48,9 +49,16 @@ export function referenceDecision(
     due = due.slice(-1);
   } else due = due.slice(0, limit);
   const stops = applyPolicy(policy, active, due, of, (at) =>
-    namesInUse.includes(occurrenceName(spec.name, at)),
+    namesInUse.includes(runNameOf(state, at)),
   );
   return { of, stops, checkpoint: checkpointOf(state, of) };
+}
+
+/** The name of an occurrence's run (D10). */
+export function runNameOf({ spec }: ScheduleState, at: number): string {
+  const digits = new Date(at).toISOString().replace(/\D/g, "");
+  const seconds = digits.slice(12, 14);
+  return `${spec.name}-${digits.slice(0, 12)}${seconds === "00" ? "" : `s${seconds}`}`;
 }
 
 function applyPolicy(
@@ -78,9 +86,7 @@ function applyPolicy(
       of.set(at, "create due");
       created += 1;
     }
-    const fate = of.get(at);
-    if (fate === "hold nameTaken") held = true;
-    else if (policy !== "Forbid" && fate?.startsWith("hold")) held = policy !== "Queue" || isBusy;
+    held ||= of.get(at) === "hold nameTaken" || (policy === "Queue" && isBusy);
   });
   if (policy === "Replace" && created > 0) return started;
   const waits = policy === "Supersede" && due.some((at) => of.get(at) === "hold activeRun");
