@@ -4,6 +4,9 @@ import { readText } from "./checks/source-tree.mjs";
 
 export const NIGHTLY_ONLY = ".ci/nightly-only";
 
+/** Matches the path of a property test of the four pure packages. */
+export const PURE_PROPERTY = /^packages\/(cron|jobs|concurrency|declaration)\/.*\.prop\./;
+
 export interface Exclusion {
   readonly path: string;
   /** The file's measured time, as in `95 s`, or what it needs, as in `needs Podman`. */
@@ -16,7 +19,7 @@ const REQUIRED: Readonly<Record<string, RegExp>> = {
   "the host's policy": /host-policy|host-offers/,
   durability: /durability|replication|\/kill\./,
   "released programs and data": /released-(store|data|postgres|journal)|\/releases\./,
-  "a property of a pure package": /^packages\/(cron|jobs|concurrency|declaration)\/.*\.prop\./,
+  "a property of a pure package": PURE_PROPERTY,
 };
 
 export function readNightlyOnly(root: string): readonly Exclusion[] {

@@ -1,7 +1,8 @@
-// `npm run check:test-files`: fails if a test file is in no suite, and so would never run, or if
-// the list of files that `.ci/run` leaves out breaks a rule. `npm run test:all` runs all suites.
+// `npm run check:test-files`: fails if a test file is in no suite, and so would never run, if
+// `npm test` leaves out a property of a pure package, or if the list of files that `.ci/run` leaves
+// out breaks a rule. `npm run test:all` runs all suites.
 import { posix } from "node:path";
-import { findListProblems, NIGHTLY_ONLY, readNightlyOnly } from "../nightly-only.ts";
+import { findListProblems, NIGHTLY_ONLY, PURE_PROPERTY, readNightlyOnly } from "../nightly-only.ts";
 import { filesOfSuite } from "../suite-files.ts";
 import { SUITES, type Suite, selectTests } from "../suites.ts";
 import { isData, listFiles } from "./source-tree.mjs";
@@ -31,6 +32,12 @@ if (orphans.length > 0) {
   );
 }
 
+const leftOut = all.filter((path) => PURE_PROPERTY.test(path) && !quick.includes(path));
+for (const path of leftOut) console.log(`${path} is left out of npm test`);
+if (leftOut.length > 0) {
+  console.log("help: remove it from SLOW in packages/config/vitest.ts, and lower its numRuns");
+}
+
 const problems = findListProblems(readNightlyOnly(root), { all, excludable });
 for (const problem of problems) console.log(`${NIGHTLY_ONLY}: ${problem}`);
-process.exitCode = orphans.length + problems.length > 0 ? 1 : 0;
+process.exitCode = orphans.length + leftOut.length + problems.length > 0 ? 1 : 0;

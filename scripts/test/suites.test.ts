@@ -104,3 +104,19 @@ it("the check names each test file that no suite runs", () => {
   expect(stdout.match(/^\S+(?= is in no)/gm)).toEqual(orphans);
   expect(status).toBe(1);
 });
+
+it("the check names a property of a pure package that only the slow suite runs", () => {
+  const cwd = plant({
+    ...tree,
+    "packages/cron/package.json": manifest("@x/cron", "test"),
+    "packages/cron/vitest.config.ts":
+      'export default { test: { exclude: process.env.MESH_SUITE === "quick" ? ["**/slow.*"] : [] } };',
+    "packages/cron/test/quick.prop.test.ts": "",
+    "packages/cron/test/slow.prop.test.ts": "",
+    "packages/cron/test/slow.test.ts": "",
+  });
+  const args = [toolEntry("tsx"), join(root, "scripts/checks/test-files.ts")];
+  const { status, stdout } = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
+  expect(stdout.match(/^\S+(?= is )/gm)).toEqual(["packages/cron/test/slow.prop.test.ts"]);
+  expect(status).toBe(1);
+});

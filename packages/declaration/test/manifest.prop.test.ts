@@ -255,7 +255,7 @@ describe("fuzzing YAML text", () => {
           }
         },
       ),
-      { numRuns: Number(process.env.FC_RUNS ?? 1000) },
+      { numRuns: Number(process.env.FC_RUNS ?? 500) },
     );
   });
 });

@@ -64,7 +64,7 @@ it("any string or number in a field is accepted, or refused with the field's nam
         }
       }
     }),
-    { numRuns: 40 },
+    { numRuns: Number(process.env.FC_RUNS ?? 12) },
   );
 });
 
