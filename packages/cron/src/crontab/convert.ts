@@ -14,7 +14,7 @@ export interface CrontabOptions {
   readonly userColumn?: boolean | undefined;
 }
 
-/** Debian's cron and cronie refuse longer crontabs too. */
+/** The most lines that are converted. Debian's cron and cronie also reject longer crontabs. */
 const MAX_LINES = 10_000;
 
 /**

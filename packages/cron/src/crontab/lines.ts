@@ -14,24 +14,30 @@ import { convertFields, convertMacro, datesOfWeek, splitQuartz } from "../dialec
 import type { CronExpression } from "../model/expression.ts";
 import { admitTimeZone } from "../zones/names.ts";
 
-/** The result for one line. You can also pass it as the options of `nextOccurrence`. */
+/**
+ * The conversion of one crontab line. It has `timeZone` and `dst`, so you can also pass it as the
+ * options of `nextOccurrence`.
+ */
 export interface CrontabLine {
   /** The number of the line in the text, from 1. */
   readonly line: number;
-  /** The schedule as the text has it, without a time zone. Absent if the line has none. */
+  /** The line's schedule as written, without a time zone prefix. Absent if the line has none. */
   readonly schedule?: string;
-  /** They occur exactly when the line starts, each at other minutes. Empty after an error. */
+  /**
+   * Expressions that together match exactly the minutes at which the line runs. No two match the
+   * same minute. Empty after an error.
+   */
   readonly expressions: readonly CronExpression[];
-  /** The time zone that the text names. If absent, the line uses that of its machine. */
+  /** The time zone that the crontab sets for this line. If absent, the machine's zone applies. */
   readonly timeZone?: string;
-  /** Set if the dialect starts a time only once that a clock change skips or repeats. */
+  /** Set if the dialect runs a time exactly once when a clock change skips or repeats it. */
   readonly dst?: "Once";
   readonly user?: string;
   /** The command as the shell gets it. */
   readonly command?: string;
   /** The standard input of the command: what follows a `%`. Each further `%` ends a line. */
   readonly input?: string;
-  /** What the settings above give to the command, such as `PATH`; absent if there are none. */
+  /** The variables that earlier lines set for the command, such as `PATH`. Absent if none. */
   readonly environment?: Readonly<Record<string, string>>;
   /** Warnings about what was changed, and errors that say why a line cannot be converted. */
   readonly notes: readonly Diagnostic[];
@@ -43,7 +49,7 @@ export type ReadLine = (
   addNote: AddNote,
 ) => Omit<CrontabLine, "line" | "notes"> | undefined;
 
-/** The time zone options of the next lines; `undefined` if `CRON_TZ` is not a known zone. */
+/** The time zone options for the entries that follow; `undefined` after an unknown `CRON_TZ`. */
 type ZoneOptions = { readonly timeZone: string } | { readonly dst: "Once" } | undefined;
 
 /**
@@ -74,10 +80,10 @@ export function readVixie(userColumn: boolean): ReadLine {
   };
 }
 
-/** Settings for cron itself. All others are for the commands, also `TZ`. */
+/** Crontab variables that configure cron itself. All others, even `TZ`, go to the commands. */
 const FOR_CRON: ReadonlySet<string> = new Set(["CRON_TZ", "RANDOM_DELAY"]);
 
-/** The settings that need a note. */
+/** The warning for each crontab variable whose effect is easily mistaken or is not converted. */
 const SETTINGS: ReadonlyMap<string, Note> = new Map([
   [
     "CRON_TZ",
@@ -106,7 +112,7 @@ const SETTINGS: ReadonlyMap<string, Note> = new Map([
 ]);
 
 function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: AddNote) {
-  // With a hyphen before the fields, cronie does not log the start.
+  // Skip a leading hyphen, which only tells cronie not to log the run.
   const entry = line.text.startsWith("-") ? after(line, 1) : line;
   const last = splitWords(entry, 5)[entry.text.startsWith("@") ? 0 : 4];
   if (last === undefined) return noteWrongFields(line, "five fields and a command", addNote);
@@ -133,7 +139,10 @@ function readEntry(line: Part, userColumn: boolean, time: ZoneOptions, addNote: 
   };
 }
 
-/** Matches the weekday of a schedule that begins with seconds. No command looks like this. */
+/**
+ * Matches a word that looks like a weekday field, not like a command. As the sixth word of an
+ * entry, it shows that the schedule has six fields and begins with seconds.
+ */
 const SIXTH_FIELD = /^(?:[\d*?,/-]|sun|mon|tue|wed|thu|fri|sat){1,99}$/i;
 
 /** The command as the shell gets it: it ends at a `%`, and `\%` stands for a `%`. */
@@ -167,7 +176,10 @@ function readInput(text: string): string {
   return input === "" || input.endsWith("\n") ? input : `${input}\n`;
 }
 
-/** Reads schedules of CronJobs: five fields or a word. Old ones can begin with a time zone. */
+/**
+ * Reads schedules of Kubernetes CronJobs: five fields or a macro such as `@daily`. A schedule for
+ * an old version of Kubernetes can begin with `TZ=` or `CRON_TZ=`.
+ */
 export function readKubernetes(): ReadLine {
   const isKnownZone = zoneCheck();
   return (line, addNote) => {
@@ -215,8 +227,8 @@ export const readQuartz: ReadLine = (line, addNote) => {
 };
 
 /**
- * The fields without `#`. In Quartz, `6#3` is the third Friday of the month, so the Friday from the
- * 15th to the 21st. This can be converted because here a day must match both day fields.
+ * Rewrites Quartz's `#` as a range of dates: `6#3`, the third Friday, becomes Friday and 15-21.
+ * This is exact because a strict expression requires a day to match both day fields.
  */
 function convertNthWeekday(fields: readonly Part[], addNote: AddNote): readonly Part[] {
   const [minute, hour, date, month, weekday] = fields as readonly [Part, Part, Part, Part, Part];
@@ -234,10 +246,13 @@ function convertSchedule(schedule: Part, dialect: Dialect, addNote: AddNote) {
     : convertFields(schedule, splitWords(schedule, 5), dialect, addNote);
 }
 
-/** How many time zones a crontab may name. The search for suggestions for a wrong one is slow. */
+/** The most time zones that a crontab may name, because finding suggestions for a typo is slow. */
 const MAX_ZONES = 100;
 
-/** Whether a time zone is known. Adds a note if not, and checks each name only once. */
+/**
+ * Returns a function that tells whether a time zone is known, and adds an error note if it is not.
+ * The function caches the result for each name.
+ */
 function zoneCheck(): (timeZone: string, part: Part, addNote: AddNote) => boolean {
   const diagnostics = new Map<string, Diagnostic | undefined>();
   return (timeZone, part, addNote) => {

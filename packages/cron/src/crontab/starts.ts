@@ -17,7 +17,7 @@ export interface Window {
 /** What the wall clock shows at a UTC minute, in minutes since 1970-01-01T00:00 on that clock. */
 export type Clock = (minute: number) => number;
 
-/** The values that a dialect reads from a field, and whether its code marks it as a star. */
+/** The values of a field, and whether the dialect treats the field as a wildcard (`star`). */
 interface StarField {
   readonly values: readonly number[];
   readonly star: boolean;
@@ -40,17 +40,21 @@ export interface StartsOptions extends Zoned {
   readonly limit: number;
 }
 
-/** Nine years: between 2096 and 2104 there is no leap day. */
+/** How far to search for each start. Nine years cover the longest gap between leap days. */
 const MAX_DAYS = 9 * 366;
 const DAY = 1440;
 const HOURS = 60;
-/** After a change of up to three hours, cron needs as long until it is back in step. */
+/**
+ * How many minutes early the simulation of cron's loop begins. After a clock change of up to three
+ * hours, cron needs as long to catch up, so its state depends on the preceding hours.
+ */
 const IN_STEP = 4 * HOURS;
 
 /**
- * The next instants at which cron or Kubernetes itself starts a schedule, found by going through
- * the minutes as its main loop does. No converted expression is used, so you can compare them.
- * Looks for each in the next nine years. Empty if the dialect rejects the schedule.
+ * The next instants at which cron or Kubernetes itself starts a schedule, found by simulating its
+ * main loop minute by minute. It does not use `convertCrontab`, so you can check a conversion
+ * against it. Searches up to nine years for each instant. Empty if the dialect rejects the
+ * schedule.
  *
  * @example dialectStarts("0 0 1 * 1", { dialect: "vixie", after: 0, limit: 3 })
  */
@@ -159,7 +163,7 @@ function hasMatchingDay(schedule: DialectSchedule, from: number, through: number
   return false;
 }
 
-/** One of the two day fields is enough where the dialect marks neither as a star. */
+/** Whether a day matches. If neither day field is a wildcard, matching one of them is enough. */
 function matchesDay({ dayOfMonth, month, dayOfWeek }: DialectSchedule, day: number): boolean {
   const { month: number, first } = monthOf(day);
   if (!month.values.includes(number)) return false;

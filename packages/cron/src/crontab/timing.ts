@@ -2,7 +2,7 @@ import type { Timing } from "../timing/timing.ts";
 import { type CrontabOptions, convertCrontab } from "./convert.ts";
 import type { CrontabLine } from "./lines.ts";
 
-/** What a schedule of another program needs beside, or instead of, its five fields. */
+/** A converted schedule: five strict fields, with the timing fields for what they cannot say. */
 export type ConvertedTiming = Pick<Timing, "everySeconds" | "monthlyPosition"> & {
   /** Empty with `everySeconds`. */
   readonly schedule: string;
@@ -10,7 +10,7 @@ export type ConvertedTiming = Pick<Timing, "everySeconds" | "monthlyPosition"> &
 
 /** A line of {@link convertTimings}. Its `expressions` are empty if it needs a timing field. */
 export interface TimingLine extends CrontabLine {
-  /** One for each schedule that the line needs. Empty after an error. */
+  /** The timings that together replace the line, one for each schedule. Empty after an error. */
   readonly timings: readonly ConvertedTiming[];
 }
 
@@ -62,7 +62,10 @@ interface Extracted {
   readonly message: string;
 }
 
-/** Takes `@every` or an `L` out of the schedule that begins a line, if it has one. */
+/**
+ * Rewrites a line whose schedule has `@every` or `L` as five plain fields and the timing fields
+ * that replace them. `undefined` if the line has neither.
+ */
 function extractTiming(line: string): Extracted | undefined {
   const [zone = ""] = /^\s*(?:(?:CRON_)?TZ=\S+\s+)?/.exec(line) ?? [];
   const rest = line.slice(zone.length);
@@ -97,7 +100,7 @@ function extractPosition(line: string): Extracted | undefined {
     message: `${source} becomes monthlyPosition: ${monthlyPosition}`,
   });
   const [, day] = /^([0-7]|[a-z]{3})L$/i.exec(weekday) ?? [];
-  // A `?` suggests Quartz, which numbers the weekdays differently.
+  // Convert `5L` only with `*` as the date: a `?` suggests Quartz, whose weekday numbers differ.
   if (day !== undefined && date === "*") return converted(weekday, day, -1);
   if (weekday !== "*" && weekday !== "?") return undefined;
   if (/^LW$/i.test(date)) return converted(date, "1-5", -1);

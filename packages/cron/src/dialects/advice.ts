@@ -9,9 +9,10 @@ import { extensionHelp } from "./fields.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
 import { macroAdvice } from "./steps.ts";
 
-// Advice must not change what a text means, so it never guesses where the text comes from. Each
-// dialect reads it, and something is recommended only if all that accept it agree. This is not in
-// `parseCron`, so that a bundle with only that parser stays small.
+// Help for an expression that was written for another cron program. The help must not change what
+// the text means, so it never guesses the program: every dialect parses the text, and a rewrite is
+// suggested only if all that accept it agree. This is separate from `parseCron`, so that a bundle
+// with only that parser stays small.
 
 /** The error of the strict parser, with help for a text that was written for another program. */
 export function adviseStrict(text: string, error: Diagnostic, takesDialect: boolean): Diagnostic {
@@ -23,7 +24,10 @@ export function adviseStrict(text: string, error: Diagnostic, takesDialect: bool
   return { ...error, ...(help && { help }), ...macroAdvice(words) };
 }
 
-/** The error of a dialect. If another accepts the text, the help says what it means there. */
+/**
+ * Improves the help of a dialect's error: if another dialect accepts the text, the help names that
+ * dialect and says what the text means there.
+ */
 export function adviseDialect(text: string, dialect: CronDialect, error: Diagnostic): Diagnostic {
   if (error.code === "crontab.too-long") return error;
   const words = text.trim().split(/\s+/);
@@ -52,7 +56,7 @@ function spaceHelpIn(text: string, dialect: CronDialect): string | undefined {
   return spaceHelp(fields, FIELD_COUNTS[dialect], (joined) => readSchedule(joined, dialect).ok);
 }
 
-/** The schedules that the dialects read from a text, by their description. */
+/** The schedules that the dialects parse from one text, grouped by their English description. */
 type Readings = readonly (readonly [meaning: string, schedules: readonly CronSchedule[]])[];
 
 function readingsOf(text: string): Readings {
@@ -68,7 +72,10 @@ function readingsOf(text: string): Readings {
   return [...byMeaning];
 }
 
-/** Five strict fields, if they can say what the text means in every dialect. */
+/**
+ * Help that gives the equivalent five strict fields. `undefined` if the dialects disagree on what
+ * the text means, or if five strict fields cannot express it.
+ */
 function helpToRewrite([only, other]: Readings, takesDialect: boolean): string | undefined {
   if (only === undefined || other !== undefined) return undefined;
   const [meaning, schedules] = only;
@@ -76,14 +83,18 @@ function helpToRewrite([only, other]: Readings, takesDialect: boolean): string |
   if (shortest === undefined) return undefined;
   const write = [
     `write ${shortest}`,
-    // The writer may have meant a year at the end, where the dialect has read seconds.
+    // State the assumption: the dialect read the first of six fields as seconds, but the user may
+    // have meant the last as a year.
     schedules[0]?.hasSeconds ? ` (${meaning}) if the first field is seconds` : "",
     schedules.some(needsOnce) ? "; with dst Once, a clock change neither skips nor repeats it" : "",
   ].join("");
   return takesDialect ? `${write}; to keep the text as it is, ${setDialect(schedules)}` : write;
 }
 
-/** Nearly all clock changes affect an hour from 01:00 to 03:59. */
+/**
+ * Whether a strict rewrite needs `dst: "Once"` to behave as the dialect does: the schedule has a
+ * fixed time from 01:00 to 03:59, the hours that nearly all clock changes affect.
+ */
 const needsOnce = ({ dst, expressions }: CronSchedule): boolean =>
   dst === "Once" &&
   expressions.some(

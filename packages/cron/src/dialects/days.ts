@@ -5,9 +5,9 @@ import { readField } from "./fields.ts";
 import type { AddNote, Part } from "./notes.ts";
 import { convertFields, datesOfWeek, NEVER, type SixFields } from "./schedule.ts";
 
-// A strict expression has none of `L`, `W` and `#`, and needs both day fields to match. So the day
-// fields of a dialect are split into terms, of which one must match, and each term is converted
-// alone.
+// A strict expression has no `L`, `W` or `#`, and a day must match both of its day fields. So a
+// dialect's day fields are split into terms (pairs of a date and a weekday), and each term is
+// converted separately. A day matches the schedule if it matches any term.
 
 /** Two day fields that must both match, as the dialect writes their values. */
 interface Term extends Omit<DayRule, "cron"> {
@@ -24,7 +24,8 @@ export function convertDays(
 ): readonly DayRule[] {
   const [, minute, hour, , month] = fields;
   const bothMatch = { ...dialect, anyDay: /^/ };
-  // In "30 February or any Monday", one term never matches but the schedule does.
+  // Drop the error `NEVER` of a single term: in "30 February or any Monday", one term never
+  // matches, but the schedule does.
   const unlessNever: AddNote = (part, note) => (note === NEVER ? undefined : addNote(part, note));
   const rules = termsOf(fields, dialect, addNote).flatMap(({ date, weekday, ...position }) =>
     convertFields(whole, [minute, hour, date, month, weekday], bothMatch, unlessNever).map(
@@ -39,7 +40,7 @@ export function isEitherDay([, , , date, , weekday]: SixFields, { anyDay }: Dial
   return !anyDay.test(date.text) && !anyDay.test(weekday.text);
 }
 
-/** `L-30` and `31W` need a month that is long enough. */
+/** Whether any month of the rule is long enough for its day, such as `L-30` or `31W`. */
 function isPossible({ cron, monthlyPosition = -1, monthDay }: DayRule): boolean {
   const lengthOf = (month: number) => (month === 2 ? 29 : [4, 6, 9, 11].includes(month) ? 30 : 31);
   return cron.month.some((month) => lengthOf(month) >= Math.abs(monthDay?.date ?? monthlyPosition));
@@ -60,7 +61,10 @@ function termsOf(fields: SixFields, dialect: Dialect, addNote: AddNote): readonl
 
 const every = ({ at }: Part): Part => ({ text: "*", at });
 
-/** The items that are a position in the month, and the lists between them. */
+/**
+ * Splits a day field into items: each position (`L`, `15W`, `FRI#2`) is one item, and neighbouring
+ * plain values stay together as a list.
+ */
 function itemsOf(field: Part, dialect: Dialect, kind: "date" | "weekday"): readonly Part[] {
   const { positions } = dialect;
   if (dialect === SPRING && field.text === "?") return [every(field)];
@@ -105,7 +109,8 @@ function termOf(date: Part, weekday: Part, dialect: Dialect, addNote: AddNote): 
   const dates = readField(date, dialect.fields[2] as FieldRule, dialect, addNote) ?? [];
   const text = dates.filter((one) => Math.ceil(one / 7) === Number(nth)).join();
   if (text !== "") return { date: { ...date, text }, weekday: only };
-  // No month has such a position, so the term is dropped after its fields have been checked.
+  // None of the dates is in the nth week, so the term never matches. The impossible position -32
+  // makes `isPossible` drop the term after its fields have been validated.
   return { date, weekday: only, monthlyPosition: -32 };
 }
 
@@ -121,7 +126,8 @@ function dateTerm(
     const weekdays = nearestWeekday ? { ...item, text: "MON-FRI" } : weekday;
     return { date: every(item), weekday: weekdays, monthlyPosition: date };
   }
-  // If a month ends on that date and it is a Sunday, Spring does not go back to the Friday.
+  // If the date of `W` is a Sunday and the last day of the month, Spring does not move back to the
+  // Friday. So the days before `date - 1` are excluded.
   const text = dialect === SPRING && date >= 28 ? `${date - 1}-31` : "*";
   return { date: { ...item, text }, weekday, monthDay: { date, nearestWeekday } };
 }

@@ -4,38 +4,44 @@ import { FIELDS, type FieldRule, MACROS } from "../model/field-rules.ts";
 export interface Dialect {
   readonly name: string;
   readonly fields: readonly FieldRule[];
-  /** Matches one item. Its groups: the sign for all values, first value, last value, step. */
+  /** Matches one item of a field's list. Its groups: wildcard, first value, last value, step. */
   readonly item: RegExp;
   /** Whether `5/15` means every 15th value from 5 to the greatest value. */
   readonly stepsFromValue: boolean;
-  /** Whether `22-4` continues after the greatest value. */
+  /** Whether a descending range such as `22-4` wraps around, instead of being an error. */
   readonly wraps: boolean;
   /** Whether a range of weekdays without a step can end at Sunday as 0, as in `SAT-SUN`. */
   readonly endsAtSunday?: boolean;
   /** Whether `*` as a weekday is 1 to 7, and Sunday is 7 unless it begins a range or is `0`. */
   readonly startsOnMonday?: boolean;
-  /** Absent if it has none of `L`, `W` and `#`. */
+  /** The dialect's syntax for `L`, `W` and `#`. Absent if it supports none of them. */
   readonly positions?: Positions | undefined;
-  /** Matches a day field with which a day must match both fields. Otherwise one is enough. */
+  /**
+   * Matches a day field that the dialect treats as a wildcard. If either day field matches this, a
+   * day must match both fields; otherwise one of them is enough.
+   */
   readonly anyDay: RegExp;
-  /** The fields for which each word such as `@daily` stands. */
+  /** The expression that each macro, such as `@daily`, stands for. */
   readonly macros: Readonly<Record<string, string>>;
   /**
-   * Whether the dialect starts the times of these minute and hour fields only once around a clock
-   * change. Absent if it treats all times alike.
+   * Whether the dialect treats these minute and hour fields as a fixed time, which runs exactly
+   * once when a clock change skips or repeats it. Absent if the dialect has no such rule.
    */
   readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
 }
 
 /** The items with which a dialect selects a day by its position in the month. */
 export interface Positions {
-  /** Matches such a day of month. Its groups: the days before the last, the date, `W`. */
+  /** Matches `L`, `L-2` or `15W`. Its groups: the days before the last, the date, `W`. */
   readonly date: RegExp;
-  /** Matches such a weekday. Its groups: the weekday, and the number after `#`. */
+  /** Matches `FRIL` or `FRI#2`. Its groups: the weekday, and the number after `#`. */
   readonly weekday: RegExp;
-  /** Whether these items can stand in a list. Otherwise `L` alone is a weekday too: Saturday. */
+  /**
+   * Whether positions are allowed in a comma-separated list. A dialect that forbids this also reads
+   * a lone `L` in the weekday field as Saturday.
+   */
   readonly inLists: boolean;
-  /** What it accepts, for the help. */
+  /** The forms that the dialect accepts, as the help of an error lists them. */
   readonly forms: string;
 }
 
@@ -48,7 +54,7 @@ const QUARTZ_POSITIONS: Positions = {
 
 export const SECOND: FieldRule = { key: "minute", name: "second", min: 0, max: 59 };
 
-/** What Debian's cron and cronie have in common, and cronie's `SAT-SUN`. */
+/** The syntax that Debian's cron and cronie have in common, plus cronie's range `SAT-SUN`. */
 export const VIXIE: Dialect = {
   name: "cron",
   fields: /* @__PURE__ */ fieldsWithWeekdays(0, 7),
@@ -56,20 +62,21 @@ export const VIXIE: Dialect = {
   stepsFromValue: false,
   wraps: false,
   endsAtSunday: true,
-  // Only the first character counts: `*/2` matches, but `1,*` does not.
+  // A day field is a wildcard if it begins with `*`: `*/2` is one, but `1,*` is not.
   anyDay: /^\*/,
   macros: MACROS,
   isFixedTime: (minute, hour) => !minute.startsWith("*") && !hour.startsWith("*"),
 };
 
-/** robfig/cron 3. */
+/** Kubernetes CronJobs, whose schedules are parsed by robfig/cron 3. */
 export const KUBERNETES: Dialect = {
   name: "Kubernetes",
   fields: FIELDS,
   item: /* @__PURE__ */ itemPattern("[*?]"),
   stepsFromValue: true,
   wraps: false,
-  // Any item counts, but not one with a step: `1,*` matches, but `*/2` does not.
+  // A day field is a wildcard if any item is `*` or `?` with no step above 1: `1,*` is one, but
+  // `*/2` is not.
   anyDay: /(^|,)[*?](\/0*1)?(,|$)/,
   macros: MACROS,
 };
@@ -82,7 +89,7 @@ export const QUARTZ: Dialect = {
   item: /* @__PURE__ */ itemPattern("[*?]|(?=/)", "(?![a-z][a-z-]*[\\d/]|\\d+-[a-z])"),
   stepsFromValue: true,
   wraps: true,
-  // One of the two is always `?`, so the other one alone decides.
+  // Always require both day fields: one of them must be `?`, so the other alone decides.
   anyDay: /^/,
   macros: {},
   positions: QUARTZ_POSITIONS,
@@ -101,7 +108,7 @@ export const CRON_PARSER: Dialect = {
   item: /* @__PURE__ */ itemPattern("[*?]"),
   stepsFromValue: true,
   wraps: false,
-  // Only the whole field counts: neither `*/1` nor `1,*` matches.
+  // Only a lone `*` or `?` is a wildcard day field: neither `*/1` nor `1,*` is one.
   anyDay: /^[*?]$/,
   macros: /* @__PURE__ */ cronParserMacros(),
   positions: {
@@ -119,7 +126,7 @@ export const CLOUDFLARE: Dialect = {
   fields: /* @__PURE__ */ fieldsWithWeekdays(1, 7),
   item: /* @__PURE__ */ itemPattern("\\*"),
   stepsFromValue: true,
-  // saffron accepts `22-4`, but starts it at 21.
+  // Reject a range such as `22-4`: saffron accepts it, but wrongly starts it at 21.
   wraps: false,
   anyDay: /^\*$/,
   macros: {},
@@ -137,7 +144,7 @@ export const SPRING: Dialect = {
   anyDay: /^/,
   macros: /* @__PURE__ */ springMacros(),
   positions: {
-    // From `L-28` on, Spring's search goes back in time when it reaches February.
+    // Allow at most `L-27`: from `L-28` on, Spring's search goes back in time in February.
     date: /^(?:L(?:-(1?[1-9]|10|2[0-7])$)?|(0?[1-9]|[12]\d|3[01])(?=W))(W)?$/i,
     weekday: /^(\d|[a-z]{3})(?:L|#([1-5]))$/i,
     inLists: true,

@@ -6,8 +6,8 @@ import type { AddNote, Note, Part } from "./notes.ts";
 import { unreachedStep } from "./steps.ts";
 
 /**
- * The values that a dialect reads from a field, sorted and with Sunday as 0. `undefined`, and an
- * error as a note, if the dialect refuses the field or the field has more than values.
+ * The values that a dialect reads from a field, sorted and with Sunday as 0. Adds an error note and
+ * returns `undefined` if the dialect rejects the field, or if it has `L`, `W`, `#` or `H`.
  */
 export function readField(
   field: Part,
@@ -82,7 +82,7 @@ function readItem(item: Part, rule: FieldRule, dialect: Dialect, addNote: AddNot
   return expandRange(first, last, step, rule);
 }
 
-/** The first and the last value of an item; `undefined` for one that the field does not have. */
+/** The first and the last value of an item. Each is `undefined` if it is invalid for the field. */
 function boundsOf(
   [, every, from = "", to, by]: RegExpExecArray,
   rule: FieldRule,
@@ -101,7 +101,7 @@ function valueIn(word: string, rule: FieldRule): number | undefined {
   return value !== undefined && value >= rule.min && value <= rule.max ? value : undefined;
 }
 
-/** Every `step`th value from `first` to `last`. Continues after the greatest value if needed. */
+/** Every `step`th value from `first` to `last`, wrapping around if `last` is less than `first`. */
 function expandRange(first: number, last: number, step: number, { key, min, max }: FieldRule) {
   const size = max - min + 1;
   const values: number[] = [];
@@ -142,7 +142,7 @@ function syntaxNote(text: string, rule: FieldRule, dialect: Dialect): Note {
   return { code: "syntax", message: `${name} has ${found}`, help: syntaxHelp(text) };
 }
 
-/** `Monday-Friday` as `MON-FRI`. An `L` at the end of a weekday stays. */
+/** Shortens names to three letters: `Monday-Friday` to `MON-FRI`. The `L` of `FRIL` is kept. */
 function withShortNames(item: string, rule: FieldRule): string {
   const longName = rule.key === "dayOfWeek" ? /\b[a-z]{3}[a-km-z]+/gi : /\b[a-z]{4,}/gi;
   return item.replace(longName, (word) =>

@@ -7,7 +7,10 @@ import type { SixFields } from "./schedule.ts";
 // its option `hashSeed`, so a schedule keeps its times when it moves here.
 
 const HASHED = /(?<=^|,)H(?:\((\d{1,4})-(\d{1,4})\))?(?:\/(\d{1,4}))?(?=$|[,#L])/g;
-/** Which number of the generator each field gets: the month's comes before the day's. */
+/**
+ * For each of the six fields, which random number of the sequence it gets. As in cron-parser, the
+ * month draws before the day of month.
+ */
 const DRAWS = [1, 2, 3, 5, 4, 6];
 
 /** The fields with values in place of `H`. An invalid range or step gets an error. */

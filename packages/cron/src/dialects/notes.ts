@@ -30,7 +30,7 @@ export function splitWords({ text, at }: Part, limit: number): readonly Part[] {
   return words;
 }
 
-/** A note about a part. It is an error if it has no `severity`. */
+/** An error or warning about a part of the text. It is an error if it has no `severity`. */
 export interface Note {
   readonly code: string;
   readonly message: string;
@@ -39,7 +39,7 @@ export interface Note {
   readonly allowed?: readonly string[];
 }
 
-/** Adds a note about a part. Returns `undefined`, so a function can return its result. */
+/** Adds a note about a part. Returns `undefined`, so a parser can fail with `return addNote(…)`. */
 export type AddNote = (part: Part, note: Note) => undefined;
 
 /** The notes on one line, and the function that adds them. `start` is the line's offset. */
@@ -72,7 +72,7 @@ export function noteWrongFields(
   });
 }
 
-/** Adds the warning that a part is written in another way here. */
+/** Adds the warning that the conversion has replaced `part` with the equivalent text `written`. */
 export function noteRewritten(part: Part, written: string, help: string, addNote: AddNote): void {
   const message = `${part.text} is converted to ${written}`;
   addNote(part, { code: "rewritten", severity: "warning", message, help });

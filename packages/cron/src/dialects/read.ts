@@ -51,7 +51,10 @@ export const CRON_DIALECTS: readonly CronDialect[] = /* @__PURE__ */ Object.free
 
 const YEAR: FieldRule = { key: "minute", name: "year", min: 1970, max: 2199 };
 
-/** What a text means in a dialect, or its first error. The schedule may never occur. */
+/**
+ * Parses a schedule in a dialect, or returns its first error. It does not check that the schedule
+ * ever occurs.
+ */
 export function readSchedule(
   source: string,
   name: CronDialect,
@@ -89,15 +92,19 @@ export function readSchedule(
     dst: dialect.isFixedTime ? "Once" : "Literal",
     skipsGaps: false,
   };
-  // The other notes say how the text was rewritten, which does not concern who keeps it. A field is
-  // read once for each rule, so its warnings repeat.
+  // Keep only the warnings about steps. The other notes describe a rewrite to strict fields, which
+  // a user of the dialect never sees. Remove duplicates, because a field is read once for each
+  // rule.
   const steps = notes.filter(({ code }) => code === STEP_UNREACHED);
   const warnings = [...new Map(steps.map((note) => [note.message, note])).values()];
   if (isEitherDay(fields, dialect)) warnings.push(eitherDay(whole, fields));
   return { ok: true, value, warnings };
 }
 
-/** The warning that `1-7` with `MON` is not the first Monday. */
+/**
+ * The warning that a day needs to match only one of the two day fields: `1-7` with `MON` means the
+ * first seven days and every Monday, not the first Monday.
+ */
 function eitherDay(whole: Part, [, , , date, , weekday]: SixFields): Diagnostic {
   const { addNote, notes } = notesOfLine(1, 0);
   const days = `day ${date.text}, and also on weekday ${weekday.text}`;
@@ -131,7 +138,7 @@ function splitFields(whole: Part, dialect: Dialect, addNote: AddNote): Split | u
     const fields = hasSeconds ? words : [{ text: "0", at: whole.at }, ...words];
     return { fields: fields as unknown as SixFields, hasSeconds };
   }
-  // cron-parser pads fewer than five fields, but its versions do not agree on how.
+  // Reject fewer than five fields. cron-parser pads them, but its versions do not agree on how.
   return dialect === CRON_PARSER
     ? noteWrongFields(whole, "five or six fields", addNote, `an optional second, ${FIELD_ORDER}`)
     : noteWrongFields(whole, "five fields", addNote);

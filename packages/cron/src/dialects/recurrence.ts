@@ -81,7 +81,7 @@ export function admitCron(text: string, options?: unknown): ParseResult<CronExpr
   return { ok: false, diagnostics: [neverOccurs(result.value)] };
 }
 
-/** The schedule of a result. Throws its error as a `CronSyntaxError`. */
+/** Returns the parsed schedule, or throws the result's first error as a `CronSyntaxError`. */
 export function orThrow(
   result: ParseResult<CronSchedule>,
   text: string,
@@ -128,7 +128,10 @@ function read(text: string, options: ParseScheduleOptions): ParseResult<CronSche
   };
 }
 
-/** A time zone that is given here and ignored would make every search answer in UTC. */
+/**
+ * Throws for any option but `dialect` and `seed`. If a `timeZone` were silently ignored here, the
+ * caller would get every occurrence in UTC.
+ */
 function refuseUnknown({ dialect: _, seed: __, ...others }: ParseScheduleOptions): void {
   const [name] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (name === undefined) return;
@@ -157,7 +160,7 @@ function readStrict(text: string, takesDialect: boolean): ParseResult<CronExpres
   return { ...result, warnings };
 }
 
-/** A note about the whole text, if there is one, as a warning. */
+/** Turns an optional note into a list with one warning that marks the whole text. */
 function warnOfAll(text: string, note: Note | undefined): readonly Diagnostic[] {
   if (note === undefined) return [];
   return [{ ...note, severity: "warning", range: rangeOf(text, { text, at: 0 }), found: text }];

@@ -54,7 +54,7 @@ export function expandMacro(
 /** The seconds and the five fields. */
 export type SixFields = readonly [Part, Part, Part, Part, Part, Part];
 
-/** The words of a schedule. Its seconds are 0 if it has none. */
+/** A schedule split into its fields. If the text has no seconds field, the first field is `0`. */
 export interface Split {
   readonly fields: SixFields;
   readonly hasSeconds: boolean;
@@ -93,17 +93,18 @@ export const NEVER: Note = {
   help: "use a day that one of the months has",
 };
 
-/** The values that the dialect reads from a field, and the text that means the same here. */
+/** The values that the dialect reads from a field, and the equivalent text in the strict syntax. */
 interface Field {
   readonly values: readonly number[];
   readonly text: string;
-  /** For a day field: whether the other day field alone decides. */
+  /** For a day field: whether the dialect treats it as a wildcard (see `Dialect.anyDay`). */
   readonly anyDay: boolean;
 }
 
 /**
- * The expressions that occur exactly when a dialect starts a schedule of five fields, each at other
- * minutes. Empty, with a note, if the schedule never starts or cannot be converted.
+ * Strict expressions that together match exactly the minutes at which a dialect runs a schedule of
+ * five fields. No two match the same minute. Empty, with an error note, if the schedule never runs
+ * or cannot be converted.
  */
 export function convertFields(
   whole: Part,
@@ -148,8 +149,8 @@ function readFields(
     readField(part, dialect.fields[index] as FieldRule, dialect, addNote),
   );
   if (read.includes(undefined)) return undefined;
-  // Around a clock change, a fixed time starts only once. Here a time is fixed if neither the
-  // minute nor the hour contains `*`, so stars are removed or added to agree with the dialect.
+  // A fixed time runs exactly once at a clock change. A strict expression has a fixed time if
+  // neither its minute nor its hour contains `*`, so remove or add a `*` to agree with the dialect.
   const [minute, hour] = parts as readonly [Part, Part];
   const hours = read[1] as readonly number[];
   const fixed = dialect.isFixedTime?.(minute.text, hour.text, hours);
@@ -166,7 +167,10 @@ function readFields(
   return fields as unknown as FiveFields;
 }
 
-/** The text of the field if it has the same values here. Otherwise an equivalent one. */
+/**
+ * A field in the strict syntax: its own text if that means the same there, or else an equivalent
+ * text, with a warning. With `withoutStar`, a `*` is written as a range.
+ */
 function writeField(
   part: Part,
   values: readonly number[],

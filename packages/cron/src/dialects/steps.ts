@@ -1,7 +1,7 @@
 import type { FieldRule } from "../model/field-rules.ts";
 import type { Note } from "./notes.ts";
 
-// What to say to someone who means an interval, and writes a long step or `@every`.
+// Diagnostics for a user who wants an interval, and writes an oversized step or `@every`.
 
 export const STEP_UNREACHED = "cron.step-unreached";
 
@@ -27,7 +27,10 @@ export function unreachedStep(
 
 export type Advice = Pick<Note, "message" | "help">;
 
-/** What `@reboot`, `@every`, `rate(…)` and `at(…)` mean, and what there is instead of them. */
+/**
+ * The error message and help for `@reboot`, `@every`, `rate(…)` and `at(…)`, which are not cron
+ * expressions. `undefined` for any other words.
+ */
 export function macroAdvice([macro = "", time = ""]: readonly string[]): Advice | undefined {
   if (macro.startsWith("rate(")) {
     const message = "rate(…) counts from the creation of its schedule, not from a time of day";
@@ -47,7 +50,10 @@ export function macroAdvice([macro = "", time = ""]: readonly string[]): Advice 
   return { message, help: times ? `write ${times}` : "use an interval: everySeconds" };
 }
 
-/** The expression for `5m` or `2h`, if an hour or a day is a multiple of it. */
+/**
+ * The cron expression for an `@every` duration that divides an hour or a day, such as `5m` or `2h`,
+ * or the two expressions for 90 minutes. `undefined` for any other duration.
+ */
 function timesEvery(time: string): string | undefined {
   const [, hours = 0, minutes = 0] = /^(?:(\d+)h)?(?:(\d+)m)?(?:0s)?$/.exec(time) ?? [];
   const all = Number(hours) * 60 + Number(minutes);

@@ -18,7 +18,7 @@ const MONTHS = [
   "November",
   "December",
 ];
-/** From this many evenly spaced dates or years on, their step replaces the list. */
+/** At least this many evenly spaced dates or years are described by their step, not listed. */
 const MIN_STEPPED = 6;
 
 /**
@@ -44,7 +44,7 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
     if (monthDay !== undefined) {
       const conditions = [
         weekdays.length < 7 ? `, if that day is a ${day}` : "",
-        // Spring leaves out the Friday to which such a Sunday would move.
+        // Only Spring's `W` restricts the dates: it skips a month that ends on that Sunday.
         dates.length < 31 ? `, unless the month ends on Sunday the ${ordinal(monthDay.date)}` : "",
       ].join("");
       if (conditions === "") counted.add(nameOf(monthDay));
@@ -59,7 +59,7 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
   const dates = valuesOf(dateMask);
   const weekdays = valuesOf(weekdayMask);
   if (dates.length === 31 || weekdays.length === 7) return inMonths.trimStart();
-  // "the 1st and the second Monday" would read as two Mondays.
+  // Add "day" after the dates: "the 1st and the second Monday" would read as two Mondays.
   const day =
     dates.length > 0 && /\wday/.test([...counted].join()) && /\d\w\w$/.test(listDates(dates, "and"))
       ? " day"
@@ -74,7 +74,7 @@ export function describeDays(rules: readonly DayRule[], months: Values): string 
   return join([...clauses, ...conditional]);
 }
 
-/** "February, April and June". */
+/** The months in English, such as "February, April and June". */
 export function nameMonths(months: Values): string {
   return alternating(months, 12, "month") ?? list(months, (month) => MONTHS[month - 1] as string);
 }
@@ -87,7 +87,10 @@ export function withYears(days: string, years: Values | undefined): string {
   return `${days && `${days}, `}in ${stepped(years, "year", String) ?? list(years)}`;
 }
 
-/** The weeks of the month that the dates fill, if there are no others: 15 to 21 is week 3. */
+/**
+ * The weeks of the month that the dates cover, such as week 3 for 15 to 21. `undefined` if the
+ * dates cover any week only in part.
+ */
 function wholeWeeksOf(dates: Values): Values | undefined {
   const weeks = [...new Set(dates.map((date) => Math.ceil(date / 7)))];
   const size = weeks.reduce((sum, week) => sum + (week === 5 ? 3 : 7), 0);
@@ -125,7 +128,10 @@ function listWeekdays(weekdays: Values, conjunction: string): string {
   return list(ordered, (weekday) => WEEKDAYS[weekday % 7] as string, conjunction);
 }
 
-/** Both ends are named, because the step does not continue past them. */
+/**
+ * Describes evenly spaced values: "every third day from the 1st through the 31st". Both ends are
+ * named, because the step does not continue past them. `undefined` if a list reads better.
+ */
 function stepped(
   values: Values,
   unit: string,
@@ -137,7 +143,7 @@ function stepped(
   return `every ${ordinalWord(step)} ${unit} from ${name(first)} through ${name(last)}`;
 }
 
-/** All odd or all even values from 1 to `max`. */
+/** "every odd-numbered day" or the like, if the values are all odd or all even ones up to `max`. */
 function alternating(values: Values, max: number, unit: string): string | undefined {
   const [first, last] = endsOf(values);
   if (stepOf(values) !== 2 || first > 2 || last < max - 1) return undefined;

@@ -31,7 +31,7 @@ type Span = readonly [number, number];
 
 const MAX_LISTED_TIMES = 8;
 const MAX_SPANS = 3;
-/** Fewer times are easier to read as a list. */
+/** With fewer times per span than this, a list is easier to read than an interval. */
 const MIN_TIMES_PER_SPAN = 4;
 const UNIT_SECONDS = { second: 1, minute: 60 } as const;
 
@@ -51,7 +51,10 @@ export function describeTimes(times: Times): string {
   return `${withinHour(times, "the hour")} ${describeHours(times)}`;
 }
 
-/** The first form, if it fits. `starts` are the matching minutes, counted from midnight. */
+/**
+ * The times as an interval, "every 15 minutes from 09:00 through 17:45", or `undefined` if they do
+ * not form one. `starts` are the matching minutes, counted from midnight.
+ */
 function asInterval(starts: Values, times: Times): string | undefined {
   const { hours, minutes, seconds } = times;
   const stepSeconds =
@@ -101,7 +104,10 @@ function withinHour({ minutes, seconds }: Times, hour: string): string {
   return `${withinMinute} during ${which}`;
 }
 
-/** The minutes of an hour or the seconds of a minute, which is called `whole`. */
+/**
+ * Describes the minutes of an hour or the seconds of a minute: "at 5 minutes past every hour".
+ * `whole` is the phrase for the enclosing unit, here "every hour".
+ */
 function past(values: Values, unit: keyof typeof UNIT_SECONDS, whole: string): string {
   const [first, last] = endsOf(values);
   const stepSeconds = intervalOf(values, 60, UNIT_SECONDS[unit]);
@@ -133,7 +139,10 @@ function describeSpans(spans: readonly Span[], times: Times): string {
   );
 }
 
-/** The step of values that stay evenly spaced when a field of this size starts over. */
+/**
+ * The step between the values, if they stay evenly spaced when the field wraps around at `size`: 15
+ * for the minutes 0, 15, 30 and 45. Otherwise `undefined`.
+ */
 function cycleOf(values: Values, size: number): number | undefined {
   const step = stepOf(values);
   return step === size / values.length ? step : undefined;

@@ -27,7 +27,10 @@ export function count(value: number, unit: string): string {
   return `${value} ${unit}${value === 1 ? "" : "s"}`;
 }
 
-/** Hours are the largest unit, because a calendar day does not always have 24 of them. */
+/**
+ * A duration in English: "2 hours" or "90 seconds". Hours are the largest unit, because a calendar
+ * day does not always have 24 hours.
+ */
 export function duration(seconds: number): string {
   if (seconds % 3600 === 0) return count(seconds / 3600, "hour");
   return seconds % 60 === 0 ? count(seconds / 60, "minute") : count(seconds, "second");

@@ -35,7 +35,9 @@ function formatItems(text: string): string {
   return [...new Set(items)].join(",");
 }
 
-/** Values in their plainest form: sorted numbers, runs as ranges. */
+/**
+ * Sorted values as the text of a field, with three or more consecutive ones as a range: `1-3,7`.
+ */
 export function formatValues(values: readonly number[]): string {
   return rangesOf(values)
     .map(([first, last]) =>

@@ -14,7 +14,7 @@ export interface Bits {
   readonly firstTime: number;
   /** The last matching time of a day, in minutes after midnight. */
   readonly lastTime: number;
-  /** Whether all three date fields are full. The search then needs no calendar. */
+  /** Whether the day, month and weekday allow every value. The search then needs no calendar. */
   readonly everyDay: boolean;
   /** Whether any date can match: 30 February cannot. */
   readonly possible: boolean;
@@ -30,12 +30,12 @@ export interface Extension {
     readonly dst: "Literal" | "Once";
     readonly hasSeconds: boolean;
   };
-  /** Replaces the three date fields: the mask of the matching days of a month. */
+  /** The mask of a month's matching days. The search uses it instead of the three date masks. */
   readonly days: (year: number, month: number, first: number, length: number) => number;
   /** The minutes since the epoch between which all occurrences lie, in every zone. */
   readonly from: number;
   readonly through: number;
-  /** The occurrences within a matching minute, in milliseconds. */
+  /** The seconds field: each occurrence's offset from the start of its minute, in milliseconds. */
   readonly offsets: readonly number[];
 }
 

@@ -13,14 +13,14 @@ interface Month {
   year: number;
   /** 1 is January. */
   month: number;
-  /** The number of its first day. */
+  /** The month's first day, in days since 1970-01-01. */
   first: number;
-  /** How many days it has. */
+  /** The number of days in the month. */
   length: number;
 }
 
-// Every call returns this one object, so that a search allocates no memory. It also saves time:
-// the next call often asks for the same month.
+// `monthOf` always returns this one object, so that a search allocates no memory. It is also a
+// cache, because the next call often asks for the same month.
 const current: Month = { year: 1970, month: 1, first: 0, length: 31 };
 
 /**
@@ -67,7 +67,10 @@ export function matchingDays(bits: Bits, month: number, first: number, length: n
   return days & ((week | (week << 7) | (week << 14) | (week << 21) | (week << 28)) << 1);
 }
 
-/** Only the nth day of a mask, counted from the last if negative; all without a position. */
+/**
+ * Keeps only the day at `position` in a mask of days: 1 is the first, -1 the last. Without a
+ * position, returns the mask unchanged.
+ */
 export function nthDay(mask: number, position: number | undefined): number {
   if (position === undefined) return mask;
   const bits: number[] = [];
@@ -75,7 +78,10 @@ export function nthDay(mask: number, position: number | undefined): number {
   return bits.at(position > 0 ? position - 1 : position) ?? 0;
 }
 
-/** The mask of a rule's `monthDay`: empty if the month is too short, and full without one. */
+/**
+ * The mask of the one day that `monthDay` selects in a month. It is 0 if the month is too short,
+ * and has all days if `monthDay` is absent.
+ */
 export function monthDayMask(day: DayRule["monthDay"], first: number, length: number): number {
   if (day === undefined) return FULL_DAYS;
   const date = day.date > 0 ? day.date : length + 1 + day.date;

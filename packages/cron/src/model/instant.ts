@@ -6,7 +6,7 @@ export type When = Date | Instant;
 /** The latest instant that a `Date` can hold, in milliseconds. The earliest is its negative. */
 export const MAX_INSTANT = 8.64e15;
 
-/** An instant in milliseconds since the epoch. An error calls the argument `name`. */
+/** A `Date` or number as epoch milliseconds. If it is invalid, the error names it as `name`. */
 export function instantOf(value: When, name: string): Instant {
   let instant = value as number;
   if (typeof value !== "number") {

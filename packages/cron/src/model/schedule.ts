@@ -1,6 +1,8 @@
 import type { CronExpression } from "./expression.ts";
 
-/** A program whose reading of cron expressions a schedule can choose. */
+/**
+ * A cron program whose syntax and semantics a schedule can use instead of the strict five fields.
+ */
 export type CronDialect =
   | "cron-parser"
   | "vixie"
@@ -12,9 +14,9 @@ export type CronDialect =
 
 /** An expression, and the one day of each month to which it is restricted, if any. */
 export interface DayRule {
-  /** Its minutes, hours and days, in the strict grammar. */
+  /** The rule's minutes, hours and days, as a strict five-field expression. */
   readonly cron: CronExpression;
-  /** Counted from the end of the expression's matching days: -1 is the last. */
+  /** Selects one of each month's matching days, counted from the end: -1 is the last. */
   readonly monthlyPosition?: number;
   /**
    * Instead of a position, a date of the month, which the expression must match too. A negative one
@@ -26,13 +28,16 @@ export interface DayRule {
 
 /** The meaning of a schedule's text, in strict expressions. */
 export interface Recurrence {
-  /** A day matches if one of these selects it. They differ only in their two day fields. */
+  /** The schedule occurs on a day that any rule selects. The rules differ only in their days. */
   readonly expressions: readonly DayRule[];
   /** The seconds of each matching minute, ascending. */
   readonly seconds: readonly number[];
-  /** The years in which it occurs, ascending. Absent for every year. */
+  /** The years in which the schedule occurs, ascending. Absent for every year. */
   readonly years?: readonly number[];
-  /** The default of `dst` in searches and stored schedules: the nearest to the dialect's rule. */
+  /**
+   * The default for the `dst` option of searches and stored schedules: the value that is closest to
+   * what the dialect does at a clock change.
+   */
   readonly dst: "Literal" | "Once";
 }
 
@@ -43,7 +48,7 @@ export interface Recurrence {
 export interface CronSchedule extends Recurrence {
   /** The text that was parsed, unchanged. */
   readonly source: string;
-  /** Absent for the five strict fields. */
+  /** The dialect in which the text was parsed. Absent for a strict five-field expression. */
   readonly dialect?: CronDialect;
   /** What `formatCron` returns. */
   readonly canonical: string;

@@ -2,8 +2,8 @@ import { type FieldRule, valueOfName } from "../model/field-rules.ts";
 import { stopIn } from "./scan.ts";
 
 /**
- * The field with its names, 7 for Sunday, and ranges that wrap around after the greatest value
- * corrected. Returns `undefined` if it has any other error.
+ * Rewrites a field in the strict syntax, for the help of an error: names become numbers, Sunday as
+ * 7 becomes 0, and a range that wraps around is split. `undefined` if the result is still invalid.
  */
 export function correctedField(text: string, rule: FieldRule): string | undefined {
   const isWeekday = rule.max === 6;

@@ -25,7 +25,7 @@ interface Part {
   readonly at: number;
 }
 
-/** The wording of a problem. `found` is only given if it is not the part itself. */
+/** The wording of a problem. `found` defaults to the text of the marked part. */
 interface Wording {
   readonly code: string;
   readonly message: string;
@@ -125,7 +125,8 @@ function fieldsProblem(whole: Part, report: Report): Problem {
   const fields = split(whole, /[ \t]+/g);
   const count = whole.text === "" ? 0 : fields.length;
   if (count !== 5) return countProblem(whole, fields, count, report);
-  // Other programs need only one of two day fields to match, so a rewrite would change the days.
+  // If both day fields are restricted, do not suggest a rewrite: other cron programs run when
+  // either field matches, so the strict form would run on different days.
   const hasBothDays = [2, 4].every((index) => /\w/.test((fields[index] as Part).text));
   const inField: Report = (part, wording, rule) => {
     const isUnsafe = hasBothDays && wording.help.startsWith("write");

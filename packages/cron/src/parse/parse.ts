@@ -39,7 +39,10 @@ export function isSatisfiable(cron: CronExpression | CronSchedule): boolean {
   return bitsOf(cron).possible;
 }
 
-/** Throws if a strict parser is given an option. The index that `map` passes is none. */
+/**
+ * Throws if a strict parser is called with options, which it would otherwise ignore. A number
+ * passes, so that `texts.map(parseCron)` works.
+ */
 export function refuseOptions(options: unknown): void {
   if (options && Object.values(options).some(Boolean)) {
     throw argumentTypeError(

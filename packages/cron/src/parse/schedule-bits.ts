@@ -3,9 +3,9 @@ import { DAY_MINUTES, matchingDays, monthDayMask, monthLength, nthDay } from "..
 import type { CronExpression } from "../model/expression.ts";
 import type { CronSchedule } from "../model/schedule.ts";
 
-// This reads only the data of a schedule, so a bundle with the search needs no dialect's parser.
+// This file reads only parsed schedules, so a bundle with the search needs no dialect's parser.
 
-/** In 28 years, each date falls on each weekday. */
+/** The years to test for a matching date: within 28 years, each date falls on each weekday. */
 const CYCLE = { length: 28 };
 
 /** The masks of a schedule's times, and what its dialect adds to them. */
@@ -16,7 +16,8 @@ export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpressi
   const from = years ? firstDay(Math.min(...years), 0) * DAY_MINUTES : -Infinity;
   const through = years ? firstDay(Math.max(...years), 14) * DAY_MINUTES : Infinity;
   const days = (year: number, month: number, first: number, length: number): number => {
-    // A search needs a match at which to stop. Its caller discards one beyond the bounds.
+    // Outside the schedule's years, report the 1st as a match so that the search ends. The caller
+    // discards any result beyond `from` and `through`.
     if (first * DAY_MINUTES < from || first * DAY_MINUTES > through) return 2;
     let mask = 0;
     for (const rule of years?.includes(year) === false ? [] : expressions) {
@@ -35,5 +36,5 @@ export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpressi
   return { ...times, source, everyDay: false, possible, extension };
 }
 
-/** Months outside 1 to 12 belong to the year before or after. */
+/** A month's first day, in days since 1970. A month outside 1 to 12 rolls into another year. */
 const firstDay = (year: number, month: number): number => Date.UTC(year, month - 1) / 86_400_000;

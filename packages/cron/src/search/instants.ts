@@ -4,14 +4,17 @@ import type { Zone } from "../zones/zone.ts";
 import { nextOnce, previousOnce } from "./once.ts";
 import { nextMinute, previousMinute } from "./zoned.ts";
 
-// From matching minutes to instants: this chooses the search for the rule on clock changes, and
-// adds the seconds and years of a dialect.
+// Turns matching minutes into instants: chooses the search that fits the `dst` option, and applies
+// the seconds and years of a dialect.
 
 export const MINUTE = 60_000;
 
 export type ClockRule = "Literal" | "Once";
 
-/** The rule for a `dst` option. An expression without a fixed time is always read literally. */
+/**
+ * The effective `dst` setting: the option, or else the dialect's default. It is always `Literal`
+ * for an expression with `*` in its minute or hour field.
+ */
 export const clockRule = (bits: Bits, dst: string | undefined): ClockRule =>
   dst === undefined && bits.extension === undefined ? "Literal" : chosenRule(bits, dst);
 
@@ -75,7 +78,8 @@ export function previousInstant(
   return extension ? lastBefore(at, extension.offsets, before) : at;
 }
 
-// These are separate functions, because a closure would make every strict search allocate memory.
+// `firstAfter` and `lastBefore` are not inlined, because their closures would make every search
+// allocate memory, even one without a dialect.
 const firstAfter = (minuteAt: Instant, offsets: readonly number[], after: Instant): Instant =>
   minuteAt + (offsets.find((offset) => minuteAt + offset > after) as number);
 

@@ -77,7 +77,8 @@ export function nextOccurrence(
   const rule = clockRule(bits, options?.dst);
   if (!bits.possible) return undefined;
   const last = Math.min(start + horizon, MAX_INSTANT / MINUTE);
-  // Minutes are small integers, so the strict search passes them without allocating memory.
+  // Without a dialect, search in minutes: they are small integers, which the JavaScript engine
+  // passes without allocating memory.
   const at =
     bits.extension === undefined
       ? nextMatch(bits, zone, rule, start + 1, last) * MINUTE
@@ -206,7 +207,7 @@ export function matchesCron(
   return nextInstant(bits, zone, rule, start - 1000, minute) === start;
 }
 
-/** The limit itself. Throws a `TypeError` unless it is a number. */
+/** Returns `limit`, or throws a `TypeError` if it is not a number. */
 export function checkLimit(limit: number): number {
   if (typeof limit === "number" && !Number.isNaN(limit)) return limit;
   throw argumentTypeError("limit must be a number");
@@ -228,8 +229,8 @@ function* iterate(
 }
 
 /**
- * For `Infinity`, one whole period of the calendar after 2100 is enough: an expression that does
- * not match in that time never matches.
+ * How many minutes to search from the minute `start`. An unlimited search ends one 400-year
+ * calendar cycle after 2100 or `start`: an expression that has not matched by then never will.
  */
 function horizonOf(minutes: number | undefined, bits: Bits, start = PERIOD_START): number {
   if (minutes === undefined && bits.extension === undefined) return DEFAULT_HORIZON;
@@ -242,7 +243,10 @@ function horizonOf(minutes: number | undefined, bits: Bits, start = PERIOD_START
 
 const OPTIONS = ["timeZone", "timezone", "tz", "dst", "limit"];
 
-/** An option that is only in the window would be ignored. */
+/**
+ * Returns `window`. Throws if it is no object with `after`, or if it has an option such as
+ * `timeZone` that is missing from `options` and would be silently ignored.
+ */
 function checkWindow<Window extends object>(window: Window, options: Zoned | undefined): Window {
   if (typeof window !== "object" || window === null || !("after" in window)) {
     throw argumentTypeError("window must be an object: { after, through }");

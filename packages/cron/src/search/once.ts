@@ -59,7 +59,7 @@ function firstShowing(zone: Zone, local: number): number | undefined {
   return showings(zone, local)[0];
 }
 
-/** Whether a gap ends at `minute` and the clock has skipped a matching minute in it. */
+/** Whether the clock jumps forward at the UTC minute `minute`, and skips a matching local time. */
 function endsGapWithMatch(bits: Bits, zone: Zone, minute: number): boolean {
   if (zoneStart(zone, minute) !== minute) return false;
   const gapEnd = minute + zone.offset;

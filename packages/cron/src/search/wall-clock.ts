@@ -31,7 +31,7 @@ export function nextLocal(bits: Bits, local: number): number {
   return nextDay(bits, day + 1) * DAY_MINUTES + bits.firstTime;
 }
 
-/** The last matching wall-clock minute at or before `local`. It needs `bits.possible` too. */
+/** The last matching wall-clock minute at or before `local`. Never ends without `bits.possible`. */
 export function previousLocal(bits: Bits, local: number): number {
   const day = Math.floor(local / DAY_MINUTES);
   if (dayMatches(bits, day)) {

@@ -9,8 +9,8 @@ import { matchesLocal, nextLocal, previousLocal } from "./wall-clock.ts";
 // occur twice.
 
 /**
- * An offset is less than a day, so a change moves the wall clock by less than two days. Two days
- * after a minute, the clock therefore shows a later time than at any instant up to that minute.
+ * An upper bound, in minutes, on how far a change of offset moves the wall clock: two days, because
+ * an offset is less than a day. A search can skip ahead to this distance from a match.
  */
 const MAX_SHIFT = 2 * 1440;
 

@@ -47,14 +47,14 @@ export function checkTiming<InCall = true>(
   return problems.length > 0 ? problems : checkOccurs(fields, after, options.zones);
 }
 
-/** An error for the field that leaves no occurrence later than `after`. */
+/** If the timing has no occurrence after `after`, an error that points to the field at fault. */
 function checkOccurs(timing: Timing, after: Instant, zones: ZoneSource | undefined): Diagnostic[] {
   const hasYears = timing.dialect !== undefined && "years" in (cronOf(timing) ?? {});
   const field = (["endAt", "monthlyPosition", "startAt", "schedule"] as const).find((name) =>
     name === "schedule" ? hasYears : timing[name] !== undefined,
   );
   if (field === undefined) return [];
-  // Without its end, the search has a horizon even if `endAt` is thousands of years away.
+  // Search without `endAt`, so that the default horizon applies even if `endAt` is very far away.
   const first = timetable({ ...timing, endAt: undefined }, { zones }).first(after);
   if (first !== undefined && first <= (boundOf(timing.endAt, "endAt") ?? first)) return [];
   const selection = timing.monthlyPosition ? "monthlyPosition" : cycleFieldOf(timing);
@@ -161,7 +161,10 @@ function checkDates({ excludedDates = [], startAt, endAt }: Timing, zoned: Zoned
   return problems;
 }
 
-/** The wall-clock time, read as UTC, of a bound that only lacks its offset; else an example. */
+/**
+ * The wall-clock time to suggest for an invalid `startAt` or `endAt`, encoded as if it were UTC:
+ * the time in `text` if that only lacks an offset, or else an example.
+ */
 function meantWallTime(text: string, field: string): Instant {
   const isEnd = field === "endAt";
   const wall = parseInstant(`${text} Z`);
@@ -169,13 +172,16 @@ function meantWallTime(text: string, field: string): Instant {
   return isEnd && !text.includes(":") ? wall.value + DAY_MS - 60_000 : wall.value;
 }
 
-/** A wall-clock time with the zone's offset. A skipped or repeated time gets the earlier offset. */
+/**
+ * Formats a wall-clock time (encoded as if it were UTC) with the zone's offset. A time that a clock
+ * change skips or repeats gets the offset from before the change.
+ */
 function withOffset(wall: Instant, { timeZone = "UTC", zones }: Zoned): string {
   const text = new Date(wall).toISOString().slice(0, 19).replace(/:00$/, "");
   const isZoned = timeZone !== "UTC" && admitTimeZone(timeZone, { zones }).ok;
   if (!isZoned || !isInstant(wall - 2 * DAY_MS) || !isInstant(wall + 2 * DAY_MS)) return `${text}Z`;
   const clockAt = (at: Instant): LocalTime => localTime(at, { timeZone, zones });
-  // Before standard time, an offset could have seconds, which a bound cannot.
+  // Cut off seconds: historical offsets can have them, but `startAt` and `endAt` cannot.
   const [before, after] = [-DAY_MS, DAY_MS].map(
     (shift) => text + clockAt(wall + shift).offset.slice(0, 6),
   ) as [string, string];

@@ -3,15 +3,16 @@ import type { Zoned } from "../search/occurrences.ts";
 import { offsetSecondsAt, zoneIn } from "../zones/zone.ts";
 import { DAY_MS, type Timing } from "./timing.ts";
 
-/** The field that repeats the days of a timing's expression, if it has one. */
+/** Which of `everyWeeks` and `everyDays` the timing sets, or `undefined` for neither. */
 export function cycleFieldOf(timing: Timing): "everyWeeks" | "everyDays" | undefined {
   if (timing.everyWeeks !== undefined) return "everyWeeks";
   return timing.everyDays === undefined ? undefined : "everyDays";
 }
 
 /**
- * Whether `everyWeeks` or `everyDays` selects a local day, counted from 1970-01-01. `undefined`
- * without these fields. The first week is the local date of `start` and the six days after it.
+ * Returns a test of whether `everyWeeks` or `everyDays` selects a local day (in days since
+ * 1970-01-01), or `undefined` if neither is set. The first week is the local date of `start` and
+ * the six days after it.
  */
 export function cycleOf(
   timing: Timing,

@@ -24,12 +24,16 @@ export function filterDays(
   const dayOf = (at: Instant): number => {
     const local = at + offsetAt(at);
     const day = Math.floor(local / DAY_MS);
-    // `Once` moves a time that is skipped just before midnight into the next day.
+    // `dst: "Once"` moves a time that is skipped just before midnight to 00:00 of the next day.
+    // Such an occurrence still belongs to the day before.
     const mayBeMoved = cron !== undefined && local - day * DAY_MS < MINUTE;
     return mayBeMoved && !matchesCron(cron, at, { ...options, dst: "Literal" }) ? day - 1 : day;
   };
 
-  /** An instant from `at` towards the local time `edge`, before any clock change between them. */
+  /**
+   * The instant of the local time `edge`. If the offset there differs from the one at `at`, a
+   * nearer instant with the same offset, so that the jump does not overshoot at a clock change.
+   */
   const jump = (at: Instant, edge: number): Instant => {
     const offset = offsetAt(at);
     let distance = edge - offset - at;
@@ -55,7 +59,10 @@ export function filterDays(
   };
 }
 
-/** Whether `day` has this position among the matching days of its month that `counts` accepts. */
+/**
+ * Whether `day` is at `position` (1 is the first, -1 the last) among the days of its month that
+ * match `cron`. Days that `counts` rejects are not counted.
+ */
 export function hasPosition(
   cron: CronExpression | CronSchedule,
   day: number,

@@ -30,24 +30,30 @@ import {
  * inclusive.
  */
 export interface Timetable extends Sequence {
-  /** The first one in the range, which has no end if `through` is absent. */
+  /** The first occurrence in the range. The range has no end if `through` is absent. */
   first(after: When, through?: When): Instant | undefined;
-  /** The last one in the range. */
+  /** The last occurrence in the range. */
   last(after: When, through: When): Instant | undefined;
-  /** The oldest ones in the range, at most `limit`. Without it, over 100 000 are an error. */
+  /**
+   * The first `limit` occurrences in the range. Without `limit`, returns all of them, and throws a
+   * `RangeError` if there are over 100 000.
+   */
   between(after: When, through: When, limit?: number): Instant[];
-  /** What `excludedDates` removes from the range: one timetable for each date, oldest first. */
+  /** The occurrences that `excludedDates` removes: one timetable for each date, oldest first. */
   excluded(after: When, through: When): readonly Timetable[];
 }
 
-/** A timetable that trusts its arguments. */
+/** The internal form of a `Timetable`, whose methods do not validate their arguments. */
 interface Times extends Sequence {
   between(after: Instant, through: Instant, limit: number): Instant[];
   excluded(after: Instant, through: Instant): readonly Times[];
 }
 
 const MAX_WITHOUT_LIMIT = 100_000;
-/** The rarest position, such as the fifth Monday of February, recurs within 40 years. */
+/**
+ * How far a search without an end goes with `monthlyPosition`, `everyWeeks` or `everyDays`. The
+ * rarest position, such as the fifth Monday of February, recurs within 40 years.
+ */
 const SELECTION_HORIZON_MS = 50 * 366 * DAY_MS;
 
 /**
@@ -95,7 +101,7 @@ function checked(times: Times): Timetable {
   };
 }
 
-/** An end of a range, which can be infinite. */
+/** A bound of a range in epoch milliseconds. Unlike an instant, it may be infinite. */
 const edge = (value: When, name: string): number =>
   typeof value === "number" && !Number.isNaN(value) ? value : instantOf(value, name);
 

@@ -13,7 +13,7 @@ import { misnamedZone, refuseMisnamedZone } from "../zones/misnamed.ts";
 export interface Timing {
   /** A cron expression. Absent or empty with `everySeconds`. */
   readonly schedule?: string | undefined;
-  /** Reads `schedule` as this program does, instead of as five strict fields. */
+  /** The cron program whose syntax `schedule` uses. If absent, it has five strict fields. */
   readonly dialect?: CronDialect | undefined;
   /**
    * An interval of elapsed time instead of `schedule`: 1 to 1 000 000 000 whole seconds. It counts
@@ -30,9 +30,12 @@ export interface Timing {
    * `startAt`, whose date in the time zone is the first.
    */
   readonly everyDays?: number | undefined;
-  /** An IANA name; `UTC` if absent. */
+  /** The schedule's time zone, as an IANA name. The default is `UTC`. */
   readonly timezone?: string | undefined;
-  /** If absent, the dialect's rule for clock changes, or `Literal` without a dialect. */
+  /**
+   * What happens to a time that a clock change skips or repeats; see `Zoned.dst`. Defaults to the
+   * dialect's rule, or to `Literal` without a dialect.
+   */
   readonly dst?: "Literal" | "Once" | undefined;
   /**
    * Of the days in each month that match `schedule`, `everyWeeks` or `everyDays` and are not
@@ -56,9 +59,9 @@ export interface TimingInput extends Omit<Timing, "startAt" | "endAt"> {
 }
 
 /**
- * The type of a function's timing parameter. In a call, `InCall` has its default, and this is
- * `TimingInput`. `Parameters<typeof checkTiming>` sets it to `unknown`. Programs use that type as a
- * `Timing` or as a `TimingInput`, and only untyped bounds allow both.
+ * The type of a `timing` parameter. In a call, `InCall` has its default and this is `TimingInput`.
+ * In `Parameters<typeof checkTiming>`, `InCall` is `unknown` and the bounds become `any`, so that
+ * code can use the extracted type both as a `Timing` and as a `TimingInput`.
  */
 export type TimingArgument<InCall> = unknown extends InCall
   ? Omit<Timing, "startAt" | "endAt"> & { readonly startAt?: AnyBound; readonly endAt?: AnyBound }
@@ -69,13 +72,16 @@ type AnyBound = any;
 
 /** Ascending instants. `after` is exclusive and `through` inclusive. */
 export interface Sequence {
-  /** The first one in the range, which has no end if `through` is absent. */
+  /** The first instant in the range. The range has no end if `through` is absent. */
   first(after: Instant, through?: Instant): Instant | undefined;
-  /** The last one in the range. */
+  /** The last instant in the range. */
   last(after: Instant, through: Instant): Instant | undefined;
 }
 
-/** The time zone of a timing, in either spelling. Throws a `TypeError` for a misplaced one. */
+/**
+ * The timing's `timezone` or `timeZone`. Throws a `TypeError` if the zone is given under another
+ * name, or if a zone or dialect is in `options`, where it would be ignored.
+ */
 export function timeZoneOf(
   timing: TimingInput & { readonly timeZone?: string | undefined; readonly tz?: unknown },
   options: object | undefined,
@@ -124,6 +130,6 @@ export const DAY_MS = 86_400_000;
 /** The days from 1970-01-01 to a date written as `YYYY-MM-DD`; `undefined` if it is invalid. */
 export function dayOfDate(date: string): number | undefined {
   const at = /^\d{4}-\d\d-\d\d$/.test(date) ? Date.parse(date) : Number.NaN;
-  // `Date.parse` rolls 30 February over.
+  // Compare the day of the month, because `Date.parse` turns 30 February into a date in March.
   return new Date(at).getUTCDate() === Number(date.slice(8)) ? at / DAY_MS : undefined;
 }

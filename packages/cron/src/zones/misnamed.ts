@@ -2,8 +2,9 @@ import { argumentTypeError } from "@mesh/input";
 import { ENGINE } from "./engine.ts";
 
 /**
- * The field that has a time zone other than UTC under another library's name. Each of these names
- * can also be an unrelated field. Every search without `timeZone` calls this, so it must be cheap.
+ * The name of a field, such as `zone` or `TZ`, that holds a time zone other than UTC under another
+ * library's name for `timeZone`. The value is checked too, because the field could be unrelated.
+ * Every search without `timeZone` calls this, so it must be cheap.
  */
 export function misnamedZone(fields: object): string | undefined {
   const { zone, TZ, zoneId, timeZoneId, time_zone } = fields as Readonly<Record<string, unknown>>;
@@ -18,7 +19,10 @@ export function refuseMisnamedZone(fields: object, name: string, argument: strin
   if (found) throw argumentTypeError(`write ${name}, not ${found}, in the ${argument}`);
 }
 
-/** A misspelled city and an offset count too, although `timeZone` would refuse them. */
+/**
+ * Whether a string looks like a time zone other than UTC. A misspelled city and an offset count
+ * too, although `timeZone` would reject them.
+ */
 function isOtherZone(name: string): boolean {
   if (/^(etc\/)?(utc|gmt|z)$/i.test(name)) return false;
   return /^(America|Asia|Europe)\/|^(UTC|GMT)[+-]/.test(name) || Boolean(ENGINE.findZone(name));

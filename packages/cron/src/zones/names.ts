@@ -7,7 +7,7 @@ import type { ZoneSource } from "./source.ts";
 // as PST, BST and IST, which can mean more than one zone.
 const THREE_LETTERS = /^(UTC|GMT|UCT|[CEMW]ET|[EMH]ST|PRC|ROC|ROK)$/i;
 
-/** No time zone has such a long name. Only the start of a longer one is compared and shown. */
+/** Longer than any real zone name. Longer input is cut to this before it is compared or shown. */
 const MAX_SHOWN = 64;
 
 const MAX_SUGGESTIONS = 3;
@@ -72,9 +72,9 @@ function zoneDiagnostic(name: string, suggestions: readonly string[]): Diagnosti
 }
 
 /**
- * Whether the capital letters of a name can be right: each part starts with one and continues in
- * lower case, except for short acronyms. This is for old names such as `US/Pacific`, for which
- * engines return only the new name, not the right spelling of the old one.
+ * Whether a name's capitalization is plausible: each part starts with a capital and continues in
+ * lower case, except for short acronyms. An alias such as `US/Pacific` needs this check, because
+ * engines return only the zone's current name, not the correct spelling of the alias.
  */
 function wellSpelled(name: string): boolean {
   return name.split("/").every((part) => /^([A-Z]{1,3}(?![A-Za-z])|[A-Z][a-z])/.test(part));

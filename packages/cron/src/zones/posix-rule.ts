@@ -36,7 +36,7 @@ export function parsePosixRule(text: string): PosixRule {
   const match = RULE.exec(text);
   if (match === null) throw new RangeError(`its rule ${JSON.stringify(text)} cannot be read`);
   const [, standard, daylight, startDate, startTime, endDate, endTime] = match;
-  // POSIX counts west as positive.
+  // Negate the offset: in a POSIX TZ string, zones west of Greenwich are positive.
   const standardSeconds = -parseTime(standard as string);
   if (startDate === undefined) return { standardSeconds, daylight: undefined };
   return {

@@ -54,7 +54,7 @@ function offsetsIn(file: ZoneFile, from: number, through: number): readonly Zone
     if (second > last || offsetSeconds === offset) return;
     if (second > first) {
       if (found.length === 0) found.push({ at: from, offsetSeconds: offset });
-      // A rule without standard time has two changes at one instant. The later one counts.
+      // With daylight time all year, it ends and restarts at one instant. Keep the later change.
       if (found[found.length - 1]?.at === second * 1000) found.pop();
       found.push({ at: second * 1000, offsetSeconds });
     }

@@ -32,7 +32,7 @@ interface Block {
 const BLOCK_MINUTES = 1 << 20;
 const FIRST_MINUTE = -86 * BLOCK_MINUTES;
 
-/** The zones used so far, by source and by each spelling that was used. Emptied when full. */
+/** The size at which a source's cache of zones, keyed by each spelling used, is emptied. */
 const MAX_ZONES = 1024;
 const zonesBySource = new WeakMap<ZoneSource, Map<string, Zone>>();
 let lastSource: ZoneSource | undefined;
@@ -64,7 +64,9 @@ export function zoneIn(options: ZoneOptions | undefined): Zone {
   return zoneOf(options.timeZone ?? "UTC", options.zones ?? ENGINE);
 }
 
-/** Makes the segment that contains `minute` the current one. */
+/**
+ * Sets the zone's `from`, `until` and `offset` to the period of constant offset around `minute`.
+ */
 export function seek(zone: Zone, minute: number): void {
   if (minute < zone.from || minute >= zone.until) locate(zone, minute);
 }
@@ -127,7 +129,10 @@ function findZone(name: string, source: ZoneSource, zones: Map<string, Zone>): Z
   return { name: found, source, blocks: new Map(), from: -endless, until: endless, offset: 0 };
 }
 
-/** How many minutes earlier the offset of a minute is looked up: 0 before the year 2500. */
+/**
+ * How many minutes to subtract from `minute` before its offset is looked up. From 2500 on, this is
+ * a multiple of 400 years, because the rules repeat with the calendar; before that it is 0.
+ */
 function periodShift(minute: number): number {
   if (minute < PERIOD_START + PERIOD_MINUTES) return 0;
   return Math.floor((minute - PERIOD_START) / PERIOD_MINUTES) * PERIOD_MINUTES;
