@@ -31,7 +31,7 @@ bound:
     cpu: "2"
     pids: 512
 
-# What Jobs may ask for by name; nothing if left out. See docs/fleet/containers.md#host-offers.
+# What Jobs may ask for by name; nothing if left out. See docs/fleet/storage.md#host-offers.
 # offers:
 #   folders:
 #     photos: { path: /srv/photos, uid: 1000, gid: 1000 }

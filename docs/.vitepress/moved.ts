@@ -5,6 +5,7 @@
  * one other page of its folder needs none. For a dropped heading, name the closest section or page.
  */
 export const moved: Readonly<Record<string, string>> = {
+  "reference/compatibility.md#adding-a-release": "internals/releasing.md#adding-a-release",
   "internals/waits.md#the-first-wait-of-a-process": "internals/waits.md#when-promises-are-watched",
   "library/children.md#common-mistakes": "library/step-mistakes.md",
   "library/jobs.md#prevent-duplicates": "library/duplicates.md",

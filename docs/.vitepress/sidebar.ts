@@ -16,7 +16,7 @@ export interface SidebarGroup {
 }
 
 const sections: readonly Section[] = [
-  { text: "Start", folders: [".", "concepts"], order: "install guarantees glossary upgrade" },
+  { text: "Start", folders: [".", "concepts"], order: "install guarantees glossary" },
   {
     text: "Pure packages",
     folders: ["pure"],
@@ -37,12 +37,14 @@ const sections: readonly Section[] = [
   {
     text: "Fleet",
     folders: ["fleet", "operate"],
-    order: "quickstart install containers operations security import troubleshooting",
+    order: `quickstart install containers storage alerts operations restic modules backups
+      recovery monitoring security import import-hosts import-differences import-containers
+      troubleshooting`,
   },
   {
     text: "Reference",
     folders: ["reference"],
-    order: "limits manifest cli configuration http-api",
+    order: "limits manifest cli configuration http-api compatibility upgrade",
   },
   { text: "API", folders: ["reference/api"] },
   { text: "Errors", folders: ["reference/errors"], order: "scheduler server cli" },
@@ -67,12 +69,16 @@ export function buildSidebar(pages: readonly Page[]): SidebarGroup[] {
       return position < 0 ? names.length : position;
     };
     const items = pages
-      .filter(({ path }) => folders.includes(posix.dirname(posix.relative("docs", path))))
+      .filter(({ path }) => folders.includes(folderOf(path)))
       .sort((a, b) => rank(a) - rank(b))
       .map(({ path, title }) => ({ text: title, link: path.slice("docs".length) }));
     return { text, collapsed: index > 1, items: text === "API" ? [...items, ...generated] : items };
   });
 }
+
+/** The upgrade guide is listed under Reference, but keeps the path that changelogs link to. */
+const folderOf = (path: string): string =>
+  path === "docs/upgrade.md" ? "reference" : posix.dirname(posix.relative("docs", path));
 
 export function sidebarProblems(pages: readonly Page[]): string[] {
   const listed = buildSidebar(pages).flatMap(({ items }) => items.map(({ link }) => `docs${link}`));

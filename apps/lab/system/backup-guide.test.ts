@@ -14,7 +14,7 @@ import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { readGuide } from "./installation.ts";
 import { services } from "./scenario.ts";
 
-// Follows the backup in docs/fleet/containers.md. Only the host's paths and the receiver's address
+// Follows the backup in docs/fleet/restic.md. Only the host's paths and the receiver's address
 // are replaced. The tests run in order, and each continues from the one before.
 
 const socket = services.MESH_TEST_DOCKER_SOCKET;
@@ -40,7 +40,7 @@ let publicUrl: string | undefined;
 
 /** Returns the code blocks of a section, with the host's paths moved below `root`. */
 function guide(heading: string): readonly string[] {
-  const blocks = readGuide()(heading, "containers.md");
+  const blocks = readGuide()(heading, "restic.md");
   return blocks.map((code) => code.replace(/(?<= )\/(srv|mnt|var)\//g, `${root}$&`));
 }
 

@@ -10,12 +10,12 @@ import { removeFolder, temporaryFolder } from "../src/temporary-folder.ts";
 import { readGuide } from "./installation.ts";
 import { services } from "./scenario.ts";
 
-// Follows the backup and the restore on PostgreSQL in docs/fleet/operations.md. Only the database's
+// Follows the backup and the restore on PostgreSQL in docs/fleet/backups.md. Only the database's
 // URL is replaced, and `sudo` keeps the user.
 
 const serverUrl = services.MESH_TEST_POSTGRES_URL;
 const serverMain = fileURLToPath(new URL("../../server/dist/main.js", import.meta.url));
-const [BACKUP = "", RESTORE = ""] = readGuide()("PostgreSQL", "operations.md");
+const [BACKUP = "", RESTORE = ""] = readGuide()("PostgreSQL", "backups.md");
 
 const jobTemplate = { image: "busybox:1" };
 

@@ -175,7 +175,7 @@ describe.skipIf(socket === undefined || archive === undefined)("a fleet under sy
   it("archives a host folder from an imported crontab while another engine is down", async () => {
     const [crontab = "", importLine = "", , apply = ""] = guide(
       "Back up a host folder",
-      "import.md",
+      "import-hosts.md",
     );
     await web1.write("/root/backup.cron", crontab);
     const printed = await operate(`exec 2>&1; ${importLine}`);

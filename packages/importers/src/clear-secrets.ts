@@ -32,7 +32,7 @@ export function secretAdvice(names: readonly string[], entry?: Entry): string {
   return [
     `what looks like a secret (${names.join(", ")}): keep it out of the file`,
     `with mesh secret set ${secret}, and secrets: [{name: ${secret}, env: ${env}}]:`,
-    "see docs/fleet/containers.md#secrets",
+    "see docs/fleet/storage.md#secrets",
   ].join("\n");
 }
 

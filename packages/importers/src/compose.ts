@@ -225,6 +225,6 @@ function globalNotes({ daemons, services }: Context): readonly string[] {
   if (labels.length === 0) return [];
   return [
     `${labels.join(", ")}: see mesh status for runs that failed,\n` +
-      "or set up notifications: docs/fleet/operations.md",
+      "or set up notifications: docs/fleet/alerts.md",
   ];
 }

@@ -155,7 +155,7 @@ function notesOf(
   if (MAILTO !== "") {
     remarks.push(
       `cron mailed its output to ${MAILTO}; here mesh logs shows it,\n` +
-        "and webhooks report failures: docs/fleet/operations.md",
+        "and webhooks report failures: docs/fleet/alerts.md",
     );
   }
   if ("LOGNAME" in environment) remarks.push("the setting LOGNAME is ignored, as under cron");

@@ -32,7 +32,7 @@ export function readOfeliaIni(text: string): {
     } else if (type.startsWith("job-") && name !== "") {
       jobs.push(jobOf(section));
     } else if (values.size > 0) {
-      const advice = type === "global" ? ";\nfor notifications, see docs/fleet/operations.md" : "";
+      const advice = type === "global" ? ";\nfor notifications, see docs/fleet/alerts.md" : "";
       const keys = [...values.keys()].join(", ");
       others.push(warningEntry(place, `[${type}] is not imported: ${keys}${advice}`));
     }

@@ -58,7 +58,7 @@ describe("mesh import crontab", () => {
       "# @daily last",
       "# - @daily is converted to 0 0 * * *",
       "# - cron mailed its output to joe; here mesh logs shows it,",
-      "#   and webhooks report failures: docs/fleet/operations.md",
+      "#   and webhooks report failures: docs/fleet/alerts.md",
       "# - a raw-exec node runs it on the host as the agent's user, or as an unprivileged",
       "#   user if the agent is root. Other engines need an image",
     ]);

@@ -19,7 +19,9 @@ it("the import guide shows the whole manifest that its first command prints", as
   expect({ out, exitCode }).toEqual({ out: manifest.trimEnd(), exitCode: 0 });
 });
 
-it.each(["containers.md", "import.md"])("each manifest in %s is valid and has requests", (page) => {
+const PAGES = ["containers.md", "storage.md", "restic.md", "import.md"];
+
+it.each(PAGES)("each manifest in %s is valid and has requests", (page) => {
   const examples = codeBlocks(page, "yaml").filter((code) => /^name: /m.test(code));
   expect(examples.length).toBeGreaterThan(0);
   for (const example of examples) {

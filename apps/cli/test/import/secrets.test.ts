@@ -34,7 +34,7 @@ describe("a secret in what is imported", () => {
     for (const printed of [comments(ran.out), ran.err]) {
       expect(printed).toContain(`what looks like a secret (${name}): keep it out of the file`);
       expect(printed).toContain(`mesh secret set ${name.toLowerCase().replace("_", "-")}`);
-      expect(printed).toContain("docs/fleet/containers.md#secrets");
+      expect(printed).toContain("docs/fleet/storage.md#secrets");
       expect(printed).not.toContain("s3cret");
     }
   });

@@ -88,7 +88,7 @@ function joinLines(
     "If it is installed in a project, use npx mesh-agent there.",
     "A root agent runs Jobs as an unprivileged user. To run them as a specific user, as cron",
     "does, start the agent as that user and also set MESH_AGENT_DATA_DIR=~/mesh.",
-    "Without Docker or Podman, Jobs can run as plain processes: see docs/fleet/import.md.",
+    "Without Docker or Podman, Jobs can run as plain processes: see docs/fleet/import-hosts.md.",
     `Any number of machines can join with it; it expires ${expiry}.`,
     ...(isLocal
       ? [`Another machine cannot reach ${serverUrl}: use the server's network address instead.`]

@@ -73,7 +73,7 @@ const secretHelp = [
   "  secrets: [{name: db, key: password, env: PGPASSWORD}]",
   "  secrets: [{name: db, key: password, file: db-password}]",
   "  command: [sh, -c, 'login --password-file \"$MESH_SECRETS/db-password\"']",
-  "See docs/fleet/containers.md#secrets.",
+  "See docs/fleet/storage.md#secrets.",
   examples("mesh secret set db password", "mesh secret list", "mesh secret delete db"),
 ].join("\n");
 
