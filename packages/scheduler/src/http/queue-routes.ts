@@ -1,5 +1,6 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { type Check, mapOf, oneOf } from "@mesh/input";
+import { isTerminalJob } from "@mesh/jobs";
 import { type ChartRange, FILTERS_OF_ROUTE } from "@mesh/views";
 import type { FlowCalls } from "../api/flow.ts";
 import type { DeleteCalls, ManageCalls, PromoteCalls } from "../api/jobs.ts";
@@ -18,8 +19,8 @@ import {
   readJobList,
   readTotals,
 } from "../inspect/list-page.ts";
-import { readRefusals } from "../inspect/refusals.ts";
 import { type BulkFilter, type BulkVerb, bulkStep } from "../manage/bulk.ts";
+import { readRefusals } from "../manage/refusals.ts";
 import type { JobHandlers } from "../model/handler-context.ts";
 import { RANGES } from "../model/tally.ts";
 import { readSeries } from "../monitor/activity.ts";
@@ -114,9 +115,13 @@ const MONITOR_ROUTES: readonly Route[] = [
       readRetryGroups(runtime, query.work, maxJobs),
     );
   }),
-  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query, permission) =>
-    readQueueJob(await ready(), { namespace: namespaceOf(query), id }, permission !== "read"),
-  ),
+  get(/^queue\/jobs\/([^/]+)$/, NAMESPACE, async ({ ready }, id, query, permission) => {
+    const [runtime, key] = [await ready(), { namespace: namespaceOf(query), id }];
+    const page = await readQueueJob(runtime, key);
+    if (permission === "read") return page;
+    const isFinished = isTerminalJob(page.status);
+    return { ...page, refusals: isFinished ? await readRefusals(runtime, key) : {} };
+  }),
   // A check may need a write transaction, and a read-only user is offered no action anyway.
   get(/^jobs\/([^/]+)\/refusals$/, NAMESPACE, async ({ ready }, id, query, permission) =>
     permission === "read" ? {} : readRefusals(await ready(), { namespace: namespaceOf(query), id }),

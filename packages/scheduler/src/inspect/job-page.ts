@@ -15,7 +15,6 @@ import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/wai
 import type { Runtime } from "../runtime/context.ts";
 import type { Store } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
-import { refusalsOf } from "./refusals.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
 import { reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
@@ -87,11 +86,7 @@ export async function jobPage(
 }
 
 /** A Job's details with what its handler has reported, and why it waits. */
-export async function readQueueJob(
-  runtime: Runtime,
-  key: JobKey,
-  mayChange = false,
-): Promise<QueueJobPage> {
+export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<QueueJobPage> {
   const { store } = runtime;
   const [stored] = await store.loadJobs([key]);
   if (stored === undefined) throw unknownJob(key);
@@ -119,7 +114,6 @@ export async function readQueueJob(
       sentAt: sentAt.toISOString(),
     })),
     parentLink: parent && (await linksTo(store, key.namespace, [parent.id]))[0],
-    refusals: mayChange ? await refusalsOf(runtime, record) : undefined,
     after: await linksTo(store, key.namespace, factsOf(record).after),
     children: steps.length > 0 ? await countChildren(store, record) : undefined,
     snoozes: readJob(record).job.snooze?.count || undefined,

@@ -29,7 +29,9 @@ const PARTS = ["cleanup", "importing-late", "leaf", "lost", "summary", "tolerant
 
 /** What must hold for the children, messages and dependents of `c91b7496/write.ts`. */
 export function releasedWaitsContract(released: ReleasedStore): void {
-  releasedStoreContract(released, readStore);
+  // Two orders have their message, and the release counted them as delayed.
+  const uncounted = { order: { ready: 2, delayed: 6 } };
+  releasedStoreContract(released, readStore, { count: 0, uncounted });
 
   async function setUp() {
     const database = await released.create("released");

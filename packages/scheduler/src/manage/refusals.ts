@@ -1,22 +1,17 @@
 import type { Refusals } from "@mesh/views";
-import { planRetries } from "../manage/retry.ts";
-import { sparedChildren } from "../manage/rewrite.ts";
 import { isClaimed, isFinished, leaseExpiredAt } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { rerunRefusal } from "../schedules/manual-runs.ts";
+import { planRetries } from "./retry.ts";
+import { sparedChildren } from "./rewrite.ts";
 
 // The dashboard offers no action that would be refused. The checks are those of the actions.
 
 /** Why a Job cannot be retried, run again or deleted now. Empty if it is unfinished or unknown. */
 export async function readRefusals(runtime: Runtime, key: JobKey): Promise<Refusals> {
   const [record] = await runtime.store.loadJobs([key]);
-  return record === undefined ? {} : refusalsOf(runtime, record);
-}
-
-/** `readRefusals` for a Job that has been loaded. */
-export async function refusalsOf(runtime: Runtime, record: JobRecord): Promise<Refusals> {
-  if (record.status === "pending" || record.status === "running") return {};
+  if (record === undefined || record.status === "pending" || record.status === "running") return {};
   const spared = await sparedChildren(runtime.store, isFinished(record) ? [record] : []);
   return {
     retry: (await planRetries(runtime, [record], new Map())).refusals[0],
