@@ -72,14 +72,14 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
     "Explaining what happened": `explainReason explainOccurrence explainWait replayDecision
       parseEvidence Evidence RunTimes`,
     "Limiting concurrency and rates": `decideStarts checkFlowLimits FlowLimits FlowFacts FlowUsage
-      StartDecision`,
+      StartDecision Debounce WaitReason`,
     "Handling errors": `ScheduleSpecError isScheduleSpecError ScheduleStateError
       isScheduleStateError Diagnostic`,
     [ENGINE]: `recoverClock rememberDecided resetCheckpoint baseOf spreadOffsetMs overrunAt
       startableRuns policyBesideRequestedRun occurrenceName triggerName backfillName rerunName
       scheduleOfRun secondsSuffix mayHaveSeconds resolveOccurrence compareQueued debouncedDueAt
       decideWait decideBacklog dealStarts carryStarts ClockRecovery DecidedRow QueuePosition
-      Debounce WaitFacts WaitReason DueJobs BacklogDecision CountedStarts RateChange`,
+      WaitFacts DueJobs BacklogDecision CountedStarts RateChange`,
   },
   "concurrency-testing": {
     [TESTING]: `scheduleSpecs scheduleStates scheduleEvents activeRuns cronTexts timeZones instants

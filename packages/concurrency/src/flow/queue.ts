@@ -35,8 +35,6 @@ export function compareQueued(a: QueuePosition, b: QueuePosition): number {
 /**
  * Merges the enqueue requests that have the same key into one run, which starts after the last of
  * them.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export interface Debounce {
   readonly key: string;
@@ -61,11 +59,7 @@ export function debouncedDueAt(
   return Math.ceil(Math.min(lastAt + seconds * 1000, firstAt + maxSeconds * 1000));
 }
 
-/**
- * Why a Job has not started. `ready` means that nothing blocks it, and it only waits its turn.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** Why a Job has not started. `ready` means that nothing blocks it, and it only waits its turn. */
 export type WaitReason =
   | NonNullable<StartDecision["reason"]>
   | "delayed"
