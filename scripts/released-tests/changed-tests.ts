@@ -122,6 +122,13 @@ const STOP_WITHOUT_CODE = changed(
   "It pins that transitionJob throws for a stop without an exit code, which counts as 0.",
 );
 
+const ARRIVED_MESSAGE_AS_DELAYED: readonly ChangedTest[] = changed(
+  "wrongResult",
+  ["scheduler/test/stores/released-store"],
+  ["c91b7496, with children and messages reads every record"],
+  "It pins that a Job whose message has arrived counts as delayed until a worker runs.",
+);
+
 const PINS_RESTART = "It pins the extra run of a handler at its first wait in a process.";
 
 const SINCE_6CCC9D0E: readonly ChangedTest[] = [
@@ -171,6 +178,6 @@ const SINCE_6CCC9D0E: readonly ChangedTest[] = [
 
 /** The releases whose tests `npm run test:released` runs, newest first, each with its list. */
 export const CHANGED_TESTS: ReadonlyMap<string, readonly ChangedTest[]> = new Map([
-  ["6ccc9d0e", [...SINCE_6CCC9D0E, ...STOP_WITHOUT_CODE]],
-  ["531be66c", [...SINCE_531BE66C, ...STOP_WITHOUT_CODE]],
+  ["6ccc9d0e", [...SINCE_6CCC9D0E, ...STOP_WITHOUT_CODE, ...ARRIVED_MESSAGE_AS_DELAYED]],
+  ["531be66c", [...SINCE_531BE66C, ...STOP_WITHOUT_CODE, ...ARRIVED_MESSAGE_AS_DELAYED]],
 ]);
