@@ -70,7 +70,8 @@ export function recoverClock(
     (last, row) => Math.max(last, typeof row === "number" ? row : row.lastAt),
     state.createdAt,
   );
-  // Only a clock that was behind leaves the checkpoint before what is known to have happened.
+  // `known` is the latest time known to have passed. A checkpoint before it was moved back by a
+  // clock that was behind, so move it forward again once `now` has reached `known`.
   if (known <= base || known > now) return { schedule: state, decided };
   return { schedule: { ...state, lastScheduleAt: known }, decided: [] };
 }

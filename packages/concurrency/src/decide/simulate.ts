@@ -15,9 +15,9 @@ const MAX_STEPS = 10_000;
 
 /**
  * What would happen to a schedule from `from` to `through`, both included, oldest first. Each run
- * takes `runSeconds`, or ends `stopSeconds` after it was asked to stop, if that is earlier. If they
- * are absent, `from` is the schedule's base and `stopSeconds` is 0. The result has at most `limit`
- * steps, 10 000 if absent.
+ * takes `runSeconds`, or ends `stopSeconds` after it was asked to stop, if that is earlier. By
+ * default, `from` is `baseOf(state)` and `stopSeconds` is 0. The result has at most `limit` steps,
+ * 10 000 if absent.
  *
  * @example
  * simulate(state, { through, runSeconds: 90 }).filter(({ step }) => step === "decided");

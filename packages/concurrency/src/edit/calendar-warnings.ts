@@ -9,7 +9,10 @@ import { MINUTE } from "../model/window.ts";
 // `everyWeeks` or `everyDays` counts, all later runs can move.
 
 const DAY = 1440 * MINUTE;
-/** More occurrences than the selected days of a month and of both its neighbours can have. */
+/**
+ * The most occurrences that one search lists. It is enough for three days with an occurrence every
+ * minute: the day that `monthlyPosition` selects in a month, and in both neighbouring months.
+ */
 const MAX_OCCURRENCES = 4_600;
 /**
  * The most months that an edit is checked for: the present one, and the first 24 with a newly

@@ -30,7 +30,8 @@ const YEAR = 366 * 1440 * MINUTE;
  * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`;
  * - `Queue` where `missed` is absent and defaults to `Latest`.
  *
- * With `now`, each clock change of the next 366 days that affects the schedule gets a warning. It
+ * With `now`, each clock change of the next 366 days that skips or repeats a scheduled time gets a
+ * warning, unless the hour field has `*` or all hours and the dialect is not `quartz`. The warning
  * says when the schedule runs that day with each setting of `dst`, and in its dialect if that
  * differs. A schedule without an occurrence after `now` gets a warning too: it can be updated, but
  * created only with `allowEnded`.

@@ -52,7 +52,7 @@ export function explainWait(
   return `due at ${secondOf(dueAt)}, created at ${secondOf(createdAt)}${why}, ${begun}`;
 }
 
-/** What kept an occurrence from its run until then. */
+/** How long after `dueAt` a run was created, and why: a pause, an active run, or no decision. */
 function explainHold(
   { dueAt, createdAt }: Pick<RunTimes, "dueAt" | "createdAt">,
   { policy = "Allow", others = [], pause }: NonNullable<Parameters<typeof explainWait>[1]>,

@@ -33,8 +33,8 @@ export function compareQueued(a: QueuePosition, b: QueuePosition): number {
 }
 
 /**
- * Merges the enqueue requests that have the same key into one run, which starts after the last of
- * them.
+ * Merges the enqueue requests that have the same key into one run, which is due `seconds` after the
+ * last request, but at most `maxSeconds` after the first.
  */
 export interface Debounce {
   readonly key: string;
@@ -45,7 +45,8 @@ export interface Debounce {
 }
 
 /**
- * When a debounced Job is due, given the first and last request that it stands for.
+ * When a debounced Job is due, given the times of the first and last request that were merged into
+ * it.
  *
  * For building an engine, such as a scheduler, a queue or an agent.
  */

@@ -93,7 +93,10 @@ export function copyDecided(
   });
 }
 
-/** Throws a `TypeError` or `RangeError` unless every instant of the decision is a number. */
+/**
+ * Throws a `TypeError` or `RangeError` unless the instants in the decision's evidence, outcomes,
+ * excluded dates and `wake` are numbers.
+ */
 export function checkDecision(decision: Decision, argument: string): void {
   const { evidence, outcomes, excluded = [], wake } = checkObject(decision, argument);
   checkEvidence(evidence, `${argument}.evidence`);

@@ -71,8 +71,9 @@ export function readVixie(userColumn: boolean): ReadLine {
     const value = after(line, setting[0].length).text.replace(/^(["'])(.*)\1$/, "$2");
     if (!FOR_CRON.has(name)) environment.set(name, value);
     if (name === "CRON_TZ") {
-      // With `CRON_TZ`, cronie does not treat fixed times specially when the clock changes.
       const known = value !== "" && isKnownZone(value, line, addNote);
+      // A line with a zone gets no `dst: "Once"`: with `CRON_TZ`, cronie does not treat fixed times
+      // specially when the clock changes.
       time = value === "" ? { dst: "Once" } : known ? { timeZone: value } : undefined;
     }
     const note = value === "" ? undefined : SETTINGS.get(name);

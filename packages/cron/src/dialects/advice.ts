@@ -49,7 +49,10 @@ const FIELD_COUNTS: Readonly<Record<CronDialect, FieldCount>> = {
   spring: [6, 6],
 };
 
-/** The help for a space inside a field, unless the dialect's error is not about the fields. */
+/**
+ * The help for a space inside a field. `undefined` if there is none, or if the text has a macro, a
+ * time zone prefix or an invalid character instead.
+ */
 function spaceHelpIn(text: string, dialect: CronDialect): string | undefined {
   if (/^(?:@|(?:CRON_)?TZ=)/i.test(text) || characterMistake(text, 0)) return undefined;
   const fields = dialect === "eventbridge" ? text.replace(/^cron\((.*)\)$/, "$1") : text;

@@ -43,7 +43,8 @@ export function expandMacro(
   if (advice !== undefined) return addNote(macro, { code: "no-equal", ...advice });
   const allowed = Object.keys(macros);
   const word = text.toLowerCase();
-  // For a macro that the dialect lacks, the help has its fields. `SUN` is Sunday in all of them.
+  // For a macro that the dialect lacks, the help gives the equivalent fields. Sunday is written as
+  // `SUN`, because its number differs between dialects.
   const near = allowed.includes(word) ? word : MACROS[word]?.replace(/ 0$/, " SUN");
   const message = `${text.slice(0, 40)} is not a known word`;
   const otherwise = allowed.length > 0 ? "the fields, or one of the known words" : "the fields";

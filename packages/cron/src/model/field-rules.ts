@@ -10,7 +10,7 @@ export interface FieldRule {
   readonly names?: string;
 }
 
-/** The fields in their order. Their limits are written only here. */
+/** The five fields of a strict expression in their order, with their limits. */
 export const FIELDS: readonly [FieldRule, FieldRule, FieldRule, FieldRule, FieldRule] = [
   { key: "minute", name: "minute", min: 0, max: 59 },
   { key: "hour", name: "hour", min: 0, max: 23 },

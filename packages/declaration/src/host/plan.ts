@@ -103,8 +103,9 @@ export function isCurrent(plan: Plan): boolean {
 
 /**
  * The applied state after a step of a plan. `at` is when the step ended, in epoch milliseconds. Set
- * `hasFailed` if the step failed. It may have stopped a service or damaged a file, so no later plan
- * keeps that resource, even after a rollback. A run-once container that has run stays recorded.
+ * `hasFailed` if the step failed. A failed step may have stopped a service or damaged a file, so
+ * later plans apply that resource again instead of choosing `keep`, even after a rollback. A
+ * run-once container that has run stays recorded.
  */
 export function recordStep(
   applied: AppliedState,

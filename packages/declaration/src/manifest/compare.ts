@@ -31,8 +31,9 @@ export interface ManifestComparison {
 /**
  * What changes if `after` replaces `before`, which has the same kind and name. The comparison is
  * semantic: a default that is written out, another spelling of a schedule, an image or a quantity,
- * and the order of fields are no change. If `after` omits `suspended`, that field counts as
- * unchanged. Both manifests must come from `parseManifest`.
+ * and the order of fields are no change. A schedule with a `dialect` is compared as text. If
+ * `after` omits `suspended`, that field counts as unchanged. Both manifests must come from
+ * `parseManifest`.
  */
 export function compareManifests(before: Manifest, after: Manifest): ManifestComparison {
   checkParsed(before, "before");

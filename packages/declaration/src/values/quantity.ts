@@ -97,7 +97,10 @@ export function memoryWarning(bytes: number): Problem | undefined {
   };
 }
 
-/** The shortest exact text of an amount. Equal amounts have the same text. */
+/**
+ * The exact text of an amount: whole cores or millicores, or bytes with the largest binary suffix
+ * that divides them. Equal amounts have the same text.
+ */
 export function formatAmount(units: number, kind: QuantityKind): string {
   if (kind === "cpu") return units % 1000 === 0 ? String(units / 1000) : `${units}m`;
   let value = units;

@@ -20,7 +20,7 @@ export const CONTROL =
  * The documents of a YAML 1.2 text as plain data, or the errors. These are not allowed: directives,
  * tags, anchors, aliases, merge keys, duplicate keys, keys that are not strings, control
  * characters, more than 32 levels, and more than 256 KiB. Only the first syntax error is returned.
- * For an anchor, only its first use is returned, not its aliases.
+ * If the text has anchors, only the first one is reported, and no aliases.
  */
 export function readYaml(text: string, { many }: { many: boolean }): YamlText {
   checkString(text, "text");

@@ -20,7 +20,7 @@ import { deadlineOf, startDeadlineOf, ttlSecondsOf, wakeAt } from "../policy/dea
 import { stopEffect } from "./effect.ts";
 import { advanced, ignored, removed, type Transition } from "./outcome.ts";
 
-/** Cancels the Job. A cancelled Job is never retried. */
+/** Cancels the Job. A cancelled Job is not retried automatically. */
 export function cancel<S extends JobPolicy>(
   state: JobState<S>,
   at: Instant,

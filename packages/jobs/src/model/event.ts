@@ -74,8 +74,8 @@ export type JobEvent = { readonly at: Instant } & (
  * Reopens a failed Job. It is the only event that undoes an end, so it is not a `JobEvent`, and
  * `parseJobEvent` does not accept it from a worker. The Job gets a new task, and its `attempts`,
  * `ignoredFailures`, backoff and deadline start again. The event is ignored for an active Job
- * (`notForward`), a succeeded or cancelled one (`jobEnded`), a deleted one (`alreadyDeleted`), and
- * while the last task is live (`tooEarly`).
+ * (`notForward`), a succeeded one or, without `includesCancelled`, a cancelled one (`jobEnded`), a
+ * deleted one (`alreadyDeleted`), and while the last task is live (`tooEarly`).
  */
 export interface RetryEvent {
   readonly type: "retryRequested";

@@ -1,7 +1,10 @@
 import { checkList, checkObject, checkString, checkTime, type Instant } from "@mesh/input";
 import type { JobPolicy, JobSpec } from "./spec.ts";
 
-/** The status of a Job. `succeeded` and `cancelled` are final, and `failed` unless retried. */
+/**
+ * The status of a Job. `succeeded` is final. So are `failed` and `cancelled`, unless the event
+ * `retryRequested` reopens the Job.
+ */
 export type JobStatus = "pending" | "running" | "succeeded" | "failed" | "cancelled";
 
 /** The status of a task. `stopped`, `failed` and `removed` are final. */

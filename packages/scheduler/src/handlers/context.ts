@@ -33,7 +33,7 @@ export interface ContextHandle extends AttemptHandle {
 const HANDLE = Symbol("handle");
 type WithHandle = { readonly [HANDLE]: ContextHandle };
 
-// `signal`, `idempotencyKey` and `isLastAttempt` are expensive, so they are computed on first use.
+// `signal`, `idempotencyKey` and `isLastAttempt` are expensive, so they are computed only if read.
 // They are own properties, to survive `{ ...context }`, and all contexts share these getters.
 const SIGNAL: PropertyDescriptor = {
   enumerable: true,

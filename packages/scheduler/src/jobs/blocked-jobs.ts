@@ -32,9 +32,9 @@ const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
   );
 
 /**
- * Unblocks, fails or cancels each of the Jobs whose dependencies have decided it. Dependency edges
- * are deleted last, so it is safe to repeat after a crash. Returns the keys of the Jobs whose write
- * had a version conflict.
+ * Unblocks, fails or cancels each blocked Job that need not wait any longer for its dependencies.
+ * Dependency edges are deleted last, so it is safe to repeat after a crash. Returns the keys of the
+ * Jobs whose write had a version conflict.
  */
 export async function decideBlocked(
   runtime: Runtime,

@@ -51,7 +51,7 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   for (const job of jobs.values()) {
     if (await isWaitOver(store, job, now)) wakeUps.push(wakeUp(job, now));
   }
-  /** The Jobs whose notices are still needed. */
+  /** The keys of the Jobs that must be checked again, so their notices are not deleted. */
   const open = new Set(wakeUps.map(({ before }) => keyText(before)));
   if (open.size > 0) for (const key of await store.saveJobs(wakeUps)) open.delete(keyText(key));
   for (const key of await followUnread(runtime, loaded)) open.add(key);
@@ -64,7 +64,8 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   const failures = byKeyText(notices.filter(({ cause }) => cause === "dependency"));
   const dependents = [...failures.keys()].flatMap((key) => jobs.get(key) ?? []);
   for (const key of await decideBlocked(runtime, dependents)) open.add(key);
-  // Report only the notices that this call has deleted, so that no two processes report the same.
+  // Emit `job.blocked` only for the notices (requests to check a Job) that this call has deleted,
+  // so that two processes never report the same failed dependency.
   for (const notice of await waits.dismiss(notices.filter((one) => !open.has(keyText(one))))) {
     const job = jobs.get(keyText(notice));
     if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
@@ -124,8 +125,8 @@ async function cancelChildren(
 }
 
 /**
- * The prefix of the calls whose children must not be cancelled. It matches none unless the parent
- * is active again, after a manual retry or as a new Job with the same id.
+ * The id prefix of the `children` calls whose Jobs must not be cancelled. It matches no call unless
+ * the parent is active again, after a manual retry or as a new Job with the same id.
  */
 const sparedCalls = (job: JobRecord | undefined): string =>
   job === undefined || isTerminalJob(job.status as JobStatus) ? NO_CALL : callPrefixOf(job);

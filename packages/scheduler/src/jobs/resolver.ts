@@ -23,8 +23,9 @@ type PassState = "more" | "waiting" | "none";
 const passes = /* @__PURE__ */ new WeakMap<Runtime, InTurn>();
 
 /**
- * Wakes Jobs whose wait is over, decides Jobs with an ended dependency, and converts SQL requests.
- * Returns `more` if it should run again now, and `waiting` if it may have skipped locked Jobs.
+ * Wakes Jobs whose wait is over, unblocks or ends Jobs whose dependencies have ended, and converts
+ * SQL requests. Returns `more` if it should run again now, and `waiting` if it may have skipped
+ * locked Jobs.
  */
 export function resolveDependencies(runtime: Runtime): Promise<PassState> {
   const inTurn = passes.get(runtime) ?? turns();

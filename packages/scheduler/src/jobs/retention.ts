@@ -45,7 +45,8 @@ const sweepers = new WeakMap<Runtime, { readonly sweeps: SweepStore; sweptAt: In
 
 /**
  * Applies the current retention settings to one page of Jobs that were stored with a later expiry,
- * and prunes the history of schedules, including those that are never decided.
+ * and prunes the history of schedules, including those that get no decisions, such as suspended
+ * ones.
  */
 export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;

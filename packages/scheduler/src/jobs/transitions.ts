@@ -100,7 +100,8 @@ async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<v
 
 /**
  * The write for one event, for a caller that stores it in its own way, and the function to call
- * once it is stored. Undefined if the event is ignored, or needs more than one write.
+ * once it is stored. Undefined for a schedule's run, and if the event is ignored or needs more than
+ * one write.
  */
 export function prepareEvent(
   runtime: Runtime,

@@ -37,8 +37,8 @@ async function reportUnread({ store, emit }: Runtime, job: JobRecord): Promise<v
   const mailbox = mailboxOf(store);
   const unread = await mailbox.unread(job);
   if (unread.length === 0) return;
-  // The mark prevents duplicate reports. Its name changes only after a manual retry, or when
-  // another message is committed.
+  // Store a marker in the mailbox, and report only if it is new, to avoid duplicates. Its name
+  // changes only after a manual retry, or when another message is committed.
   const budget = storedState(job).job?.budget?.earlierTasks ?? 0;
   if (!(await mailbox.addMark(job, `unread\n${budget}\n${unread.length}`))) return;
   const names = [...groupBy(unread, ({ name }) => name)].map(([name, { length }]) =>

@@ -103,7 +103,10 @@ function finish(worker: WorkerState, attempt: Running, ending: AttemptEnding): v
     void awaitHook(worker, attempt, ending, hook).then(() => vacateInTurn(worker, attempt, ending));
 }
 
-/** A result is stored this long before a deadline, so that it is not replaced by a timeout. */
+/**
+ * The wait for `onError` ends this long before a deadline, to leave time for storing the attempt's
+ * result before a timeout replaces it.
+ */
 const DEADLINE_MARGIN_MS = 500;
 
 /**
@@ -224,7 +227,9 @@ async function storeEnding(
 }
 
 function forget(worker: WorkerState, attempt: Running): void {
-  // `abortAll` ends the span of an attempt that it has released, once it has stored the result.
+  // Leave the tracing span of a released attempt without a stored result to `abortAll`. It ends the
+  // span at once if the attempt still ran or was interrupted, and otherwise after storing the
+  // result.
   if (!attempt.isReleased || attempt.stored !== undefined) endSpan(worker, attempt);
   followSuccess(worker, attempt);
   worker.running.delete(attempt);

@@ -205,8 +205,9 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
       rotation.setAvailable(false, { isCaughtUp: isCaughtUp(worker.queues, result.queues, at) });
     }
     const leaving = rotation.leaving();
-    // The Jobs start once the other workers are told that this one is busy. A rate limit has
-    // counted its starts at the claim, so with one they wait only a tick, enough to send that.
+    // Start the Jobs only after the other workers are told that this one is busy. If a queue may
+    // have a rate limit, wait just one tick, enough to send that notification, because the limit
+    // has already counted the starts at the claim.
     const mayBeMetered = result.queues.some(({ prefetch }) => prefetch === "none");
     if (leaving !== undefined) await (mayBeMetered ? clock.yield() : leaving);
     const nameOf = ({ record }: ReservedJob): string => queueOf(worker.queues, record).name;

@@ -1,8 +1,14 @@
-/** A queue is short if its attempts take less than this many round trips on average. */
+/**
+ * A queue is short (quick enough to prefetch) if its attempts take less than this many round trips
+ * to the store on average. `MIN_SHORT_MS` and `MAX_SHORT_MS` bound that time.
+ */
 const SHORT_ROUND_TRIPS = 10;
 const MIN_SHORT_MS = 50;
 const MAX_SHORT_MS = 250;
-/** A worker prefetches as many Jobs as it can start during this many round trips to the store. */
+/**
+ * A worker prefetches as many Jobs as it can start during this many round trips to the store.
+ * `MIN_HORIZON_MS` and `MAX_HORIZON_MS` bound that time.
+ */
 const HORIZON_EXCHANGES = 2.5;
 const MIN_HORIZON_MS = 5;
 const MAX_HORIZON_MS = 250;

@@ -64,7 +64,10 @@ export interface Prefetch {
   watch(): void;
   /** Starts Jobs in the free slots. */
   fillSlots(): void;
-  /** Releases the reserved Jobs that match, or all without a filter. This includes successors. */
+  /**
+   * Releases the reserved Jobs that match, or all without a filter. A queue's successors (Jobs
+   * reserved for its own slots) are all released if one of them matches.
+   */
   release(matches?: (record: JobRecord) => boolean): void;
   /** Releases all Jobs, and resolves when every write is stored or has failed. */
   stop(): Promise<void>;

@@ -11,7 +11,10 @@ import type { WorkerState } from "./state.ts";
 // Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
 // that its handlers declare.
 
-/** The least time between two reconciliations, however many notifications arrive. */
+/**
+ * The least time between two comparisons of this worker's limits and defaults with the stored ones,
+ * however many notifications arrive.
+ */
 const RECONCILE_MS = 250;
 
 /** Keeps a worker in the list of `workers()`. */

@@ -207,7 +207,10 @@ export function notify(queues: Queues, works?: readonly string[], ticket?: numbe
   }
 }
 
-/** Makes all queues due for a poll. The more queues are paused, the less often each of those is. */
+/**
+ * Makes the queues due for a poll, except paused queues that were checked recently. The more queues
+ * are paused, the less often each of them is polled.
+ */
 export function poll({ all, clock }: Queues): void {
   const isPaused = ({ report }: Queue): boolean => report?.state === "paused";
   const pausedMs = spaced(0, [...all.values()].filter(isPaused).length);

@@ -138,7 +138,10 @@ export interface WorkerState extends WorkerOptions {
   outageAt: number;
   /** Registers a background write of reserved Jobs: `stop()` waits for it, and a failure warns. */
   readonly track: (write: Promise<unknown>) => void;
-  /** Releases the prefetched Jobs and the successors that match. */
+  /**
+   * Releases the prefetched Jobs that match. A queue's successors (Jobs reserved for its own slots)
+   * are all released if one of them matches.
+   */
   readonly releaseReserved: (matches: (record: JobRecord) => boolean) => void;
   readonly pause: Pauser;
   pauseMark: PauseMark;

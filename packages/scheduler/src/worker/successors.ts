@@ -11,7 +11,10 @@ import type { Running, StartingJob, WorkerState } from "./state.ts";
 // holds because the lease of that attempt counts until one transaction both ends it and gives the
 // successor a lease.
 
-/** How long a queue reserves no successors after it got one whose start must be stored first. */
+/**
+ * How long a queue stops reserving successors (Jobs for its own slots) after one of them could not
+ * start without a write to the store.
+ */
 const REST_MS = 1_000;
 
 /**

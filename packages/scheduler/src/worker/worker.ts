@@ -279,7 +279,10 @@ function limitChecker(worker: WorkerState): () => void {
  */
 const LOCKED_MS = 50;
 const WOKEN_GROUPS = 200;
-/** The pause between checks of groups is this many times the duration of the last check. */
+/**
+ * The least pause between two checks for groups that have dropped out of their round robin, as a
+ * multiple of the duration of the last check. The pause is from 5 seconds to 5 minutes.
+ */
 const WAKE_SHARE = 200;
 const MIN_WAKE_INTERVAL_MS = 5_000;
 

@@ -1,4 +1,4 @@
-// The state of the calls in one execution of a handler. Each part is changed by only one file.
+// The state of the calls in one execution of a handler. Each part names the file that owns it.
 
 import type { AttemptHandle } from "../attempt/attempt.ts";
 import { awaitsCall } from "./awaits.ts";
@@ -70,7 +70,10 @@ export interface Loop {
   readonly unmet: Map<PendingCall, Unmet>;
   /** The awaits outside any step that have exceeded their time limit, and are ignored. */
   readonly overdue: Set<Node>;
-  /** Set after waiting the full ten seconds, which gave untracked code its time to reach a call. */
+  /**
+   * Set once the loop has waited ten seconds for code outside any step. Code whose promises were
+   * not tracked has then had time to reach its next call.
+   */
   hasWaitedInFull?: boolean;
   /** What the Job waits for, once the handler is suspended. */
   suspendedFor?: readonly Unmet[];
@@ -79,7 +82,10 @@ export interface Loop {
    * awaiting another call at that moment.
    */
   interrupted?: Map<PendingCall, ReturnType<typeof awaitsCall>>;
-  /** How late the most recent waiting call started, counted from when its condition was met. */
+  /**
+   * How late the most recent waiting call started, counted from when its condition was met or, if
+   * that is later, from when the handler first reached the call.
+   */
   lagMs: number;
   /** Counts the changes of the pending calls. */
   changes: number;

@@ -143,8 +143,8 @@ export function callsOf(given: Omit<CallState, "outcomes" | "loop" | "phase">): 
         await waitAtMost(untilIdle("closing"), MAX_ABANDONED_MS);
       state.phase = "closed";
       const { failures, late } = outcomes;
-      // After a rate limit, ignore a late error that the handler may catch: the next execution
-      // decides.
+      // `late` is the `PermanentError` of a call that the handler did not wait for. After a rate
+      // limit the handler runs again, so ignore that error if the handler may catch it then.
       const uncaught = isRefused && late?.mayBeCaught ? undefined : late?.error;
       const lateError = hasCaughtStop ? failure?.error : uncaught;
       const unmet = loop.suspendedFor;

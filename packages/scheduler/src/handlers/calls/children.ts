@@ -161,8 +161,8 @@ async function conditionOf(
       if (obstacle && obstacle.until <= poll.now) await tryPrepare();
       if (obstacle) return obstacle;
       const { call, count } = created();
-      // Skip the read right after creating the children: if they have ended already, the store's
-      // notice wakes the parent.
+      // Skip the read right after creating the children: if they have ended already, the store has
+      // recorded a request to check the parent, which wakes it.
       const facts = isNew || met ? undefined : (await childCalls.progress(poll)).get(call);
       isNew = false;
       if (count === 0 || (facts && decideChildren(facts, onFailure) !== "wait")) {

@@ -26,8 +26,9 @@ import { isCurrentRound, roundOf } from "./journal.ts";
  */
 const MAX_FAILURES = 1_000;
 /**
- * After this many `RateLimitError`s at the same point of a handler, earlier stored errors are also
- * treated as their cause, so those steps run again.
+ * Once a handler has thrown this many `RateLimitError`s at the same point outside any step, more
+ * stored errors count as the cause, so their steps run again: the recent errors with status 429,
+ * and the newest error if no other cause was found.
  */
 const MAX_REFUSALS = 5;
 const ADVICE = "catch an expected failure inside the step, and return it as a result";

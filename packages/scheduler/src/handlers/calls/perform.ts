@@ -223,8 +223,9 @@ function noteResult({ outcomes }: CallState, { isNested, position }: PendingCall
 function end({ handle, outcomes, watcher: { graph } }: CallState, item: PendingCall): Position {
   item.state = "ending";
   if (item.position !== undefined) return item.position;
-  // An incomplete graph may miss a pending plain promise, so record `isIdle` from it only if such a
-  // promise has decided a race.
+  // `isIdle` means that the handler awaits no promise outside its calls, such as a timer. An
+  // incomplete graph may miss such a promise, so there `isIdle` stays false unless such a promise
+  // has won a race.
   const isIdle = (graph.isComplete || graph.hasPlainWinner) && plainAwaitsIn(graph).length === 0;
   const timing = { ...roundOf(handle), after: outcomes.lastResult, isIdle };
   item.position = { order: ++outcomes.lastOrder, timing };

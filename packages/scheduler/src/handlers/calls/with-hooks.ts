@@ -10,7 +10,8 @@ import { link, newNode, newScope, unlink } from "./promise-graph.ts";
 
 const COMBINATOR = /^(race|any|all|allSettled)$/;
 /**
- * Reading stacks is slow, so it stops after this many promises unless a pending call still matters.
+ * Reading a stack trace for each new promise is slow, so it stops this many promises after the
+ * handler's last step or wait began, unless the outcome of a pending one is still needed.
  */
 const MAX_STRETCH = 2_000;
 const PROMISES_PER_CHARGE = 100;
@@ -36,7 +37,8 @@ interface HookedGraph extends Graph {
    */
   presumed?: Scope;
   /**
-   * The most recently created combinators, newest first, to which the next members are attached.
+   * The last few combinators (`race`, `all` and the like), newest first. Only `recent[0]` gets new
+   * members. The others are kept so that `recent[0]` can be dropped if it was misidentified.
    */
   recent: Node[];
   reactions: number;
@@ -185,8 +187,8 @@ const HOOKS = { init, before, after, settled };
 
 function init(promise: Tagged, parent: Tagged | undefined): void {
   if (running.isUnseen) return;
-  // Charge in a separate microtask: if it stopped the hooks here, the current scope would never be
-  // reset.
+  // Deduct the promises from the allowances in a separate microtask: if `charge` stopped the hooks
+  // here, the current scope would never be reset.
   if (++promisesSeen % PROMISES_PER_CHARGE === 0) unseen(() => Promise.resolve().then(charge));
   const scope = running.scope as Scope | undefined;
   const tag = parent?.[TAG];
@@ -220,8 +222,8 @@ function init(promise: Tagged, parent: Tagged | undefined): void {
   if (hasCaller && file.startsWith("node:") && !source?.call) node.kind = "plain";
   else if (parent !== undefined) {
     node.kind = maker === "then" && hasCaller ? "then" : "await";
-    // A parent from the same step that has no node may be an async function that has made a call
-    // since.
+    // A parent promise that this step created without a node may belong to an async function that
+    // has since made a call, so do not take it for a plain promise, such as a timer.
     react(node, source ?? foreignSource(node, scope?.isStep && tag === scope ? "then" : "plain"));
     if (maker === "then" && COMBINATOR.test(caller)) join(node);
     else if (node.kind === "then" && caller === "") wrap(node, frames.slice(1));
