@@ -26,9 +26,9 @@ export type Parts = { readonly [K in Part | Method]-?: NonNullable<Store[K]> } &
 };
 
 /**
- * The optional parts of a store. A missing one reads as empty, drops the writes that the scheduler
- * makes for itself, and refuses what a caller asks for. The store is not copied, because a wrapper
- * can depend on `this`, or replace a part later.
+ * The optional parts of a store, with a stand-in for each missing one. In a stand-in, the methods
+ * that the scheduler calls for its own work read nothing and write nothing, and the others throw.
+ * The store is not copied, because a wrapper can depend on `this`, or replace a part later.
  */
 export function partsOf(store: Store): Parts {
   return {

@@ -18,12 +18,12 @@ export interface QueueStore {
   readonly peers?: PeerChannel | undefined;
   /**
    * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
-   * any of these groups that is missing from its queue's round-robin.
+   * any of these groups that could start a Job but is missing from its queue's round-robin.
    */
   wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
 }
 
-/** Stores results and claims Jobs in one transaction and one round trip. */
+/** Stores results and claims Jobs, normally in one transaction and one round trip. */
 export type Exchange = (request: ExchangeRequest) => Promise<ExchangeResult>;
 
 export interface ExchangeRequest {
@@ -31,7 +31,10 @@ export interface ExchangeRequest {
   readonly leaseMs: number;
   /** Updates for which `isSimpleUpdate` holds. They are stored first, which frees their slots. */
   readonly writes: readonly JobWrite[];
-  /** The `writes` whose attempt has passed its slot to a successor, so they free no slot. */
+  /**
+   * The `writes` that free no slot, because a prefetched Job (a successor) has already started in
+   * the slot of their attempt.
+   */
   readonly handovers?: readonly JobWrite[] | undefined;
   /**
    * The successors (see `QueueRequest.successors`) that have started. They get their leases if and
@@ -83,8 +86,9 @@ export interface QueueRequest extends ServedQueue {
    */
   readonly mayLease?: boolean | undefined;
   /**
-   * How many successors to reserve, if the queue's report allows them. A successor is a prefetched
-   * Job that may start only in the slot of an ended attempt of the same queue.
+   * How many successors to reserve. None are reserved unless `QueueReport.prefetch` is "successors"
+   * for the queue. A successor is a prefetched Job that may start only in the slot of an ended
+   * attempt of the same queue.
    */
   readonly successors?: number | undefined;
   /** The `cursor` of the queue's last report: state that the store keeps between claims. */
@@ -106,7 +110,7 @@ export interface ExchangeResult {
   readonly failure?: { readonly error: unknown } | undefined;
 }
 
-/** A Job that a worker has prefetched. */
+/** A Job that a claim has taken: reserved (prefetched) for a worker, or leased to it. */
 export interface ReservedJob {
   readonly record: JobRecord;
   /** An earlier reservation expired, so the Job may have crashed that worker. */

@@ -111,8 +111,8 @@ export interface InternalWaits {
 
 export interface Mailbox {
   /**
-   * Stores a message for a Job. `isLate` says that it is unread, and was sent only when the Job had
-   * stopped waiting for its name: see `deadlineNameOf`.
+   * Stores a message for a Job. `isLate` is true if the message is unread, and was sent at or after
+   * the Job's deadline for messages with its name.
    */
   send(
     job: JobKey,
@@ -200,7 +200,8 @@ export interface SweepStore {
   examine(query: SweepQuery): Promise<SweepPage | undefined>;
   positions(settings: string): Promise<readonly SweepPosition[]>;
   /**
-   * Stores the position, and deletes those of any settings whose sweep began before `keptSince`.
+   * Stores the position. It may also delete the positions, of any settings, whose sweep began
+   * before `keptSince`.
    */
   save(settings: string, position: SweepPosition, keptSince: Instant): Promise<void>;
 }

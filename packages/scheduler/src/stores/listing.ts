@@ -56,7 +56,10 @@ export interface RunCount extends Pick<LedgerRecord, "outcome" | "firstAt" | "la
   readonly reason: string;
   /** The status of the counted runs. Absent if the occurrences created none. */
   readonly status?: string | undefined;
-  /** The id of one of the counted runs. The two times below are set if it had one plain attempt. */
+  /**
+   * The id of one of the counted runs. `startedAt` and `endedAt` are both set if that run succeeded
+   * at its first attempt.
+   */
   readonly jobId?: string | undefined;
   readonly startedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;

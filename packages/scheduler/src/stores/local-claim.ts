@@ -64,7 +64,8 @@ export interface QueueTransaction extends PickTransaction, Pick<FlowTransaction,
   /** Leases the Jobs, or reserves them if `hold` has no worker. Returns them by `seq`. */
   hold(jobs: readonly Candidate[], hold: Hold): Promise<ReadonlyMap<number, ReservedJob>>;
   /**
-   * Moves the groups to the back of the round-robin, in this order. Removes those without due Jobs.
+   * Ends the turns of these groups, in this order. A group with `readyAt` 0 moves to the back of
+   * the round-robin; any other is skipped until it can start a Job again.
    */
   endTurns(ends: readonly TurnEnd[], isOrdered: boolean): Promise<void>;
   /** When a blocked group or a Job of these handlers is next due, and whether any group waits. */

@@ -18,9 +18,9 @@ export type TopicListener = (topic: Topic, works?: readonly string[], ticket?: n
 /** A flag in a notification's list of handlers: one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
 /**
- * A flag in a notification's list of handlers: there may be a new `Notice`, or a Job with
- * dependents has ended. Only PostgreSQL reports the latter, and only workers that take turns at
- * background work rely on it.
+ * A flag in a notification's list of handlers, which wakes the background pass over waiting Jobs:
+ * there may be a new `Notice` (a request to check a Job), or a Job with dependents has ended. Only
+ * PostgreSQL reports the latter.
  */
 export const HAS_NOTICES = "\t";
 /** A flag in a notification's list of handlers: `enqueue` or `send` was called from SQL. */

@@ -50,10 +50,10 @@ export interface RemoteClock {
 }
 
 /**
- * The durable storage of Jobs and schedules. Methods for Jobs take many at once, and need a
- * constant number of statements. A call that rejects has changed nothing, or everything if the
- * connection broke after the commit. Locks are taken in one order: schedules by uid, then Jobs by
- * key.
+ * The durable storage of Jobs and schedules. Methods for Jobs take many at once, and need no round
+ * trip for each. A call that rejects has changed nothing, or everything if the connection broke
+ * after the commit; but a very large batch of writes is committed in parts. Locks are taken in one
+ * order: schedules by uid, then Jobs by key.
  */
 export interface Store {
   /**
@@ -74,7 +74,10 @@ export interface Store {
   readonly waits?: WaitStore | undefined;
   /** Whether `saveJobs` stores `JobWrite.followUp`, which `onFailed` needs. */
   readonly storesFollowUps?: boolean | undefined;
-  /** Creates or migrates the tables. It rejects if a newer release has migrated them. */
+  /**
+   * Creates or migrates the tables. It rejects if a newer release has applied a migration that is
+   * not backward compatible.
+   */
   open(): Promise<void>;
   /**
    * Like `open`, but in a caller's transaction, which may hold the pool's last connection. It does
@@ -110,7 +113,8 @@ export interface Store {
 
   /**
    * Stores new Jobs, in the caller's transaction if there is one, and returns which were new. It
-   * leaves out a Job with a lease if its handler has limits or pauses.
+   * leaves out a Job that comes with a lease if its handler has limits or pauses, or is in a shared
+   * queue.
    */
   insertJobs(
     jobs: readonly JobRecord[],
@@ -118,7 +122,10 @@ export interface Store {
     options?: InsertOptions,
   ): Promise<readonly JobKey[]>;
   loadJobs(keys: readonly JobKey[], transaction?: unknown): Promise<readonly JobRecord[]>;
-  /** Claims due Jobs, round-robin across handlers and oldest first for each. */
+  /**
+   * Claims due Jobs, round-robin across queues. Within a queue without groups or priorities, the
+   * Job that was due first is claimed first.
+   */
   claimJobs(request: ClaimRequest): Promise<readonly JobRecord[]>;
   /**
    * Prefetches Jobs of handlers that are fast and have no limits, in the order of `claimJobs`. The

@@ -15,7 +15,10 @@ const LATE_MS = 100;
 const TRIES = 5;
 /** A larger correction means that the server's clock was set. */
 const STEP_MS = 500;
-/** How long after a clock step every process has read the clock again and renewed its leases. */
+/**
+ * The time that other processes are given, after the server's clock has jumped, to read it again
+ * and renew their leases.
+ */
 const SETTLE_MS = 60_000;
 
 /**

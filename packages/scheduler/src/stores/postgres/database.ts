@@ -61,10 +61,10 @@ export function postgresDatabase(
   const watcher = commitWatcher(run, notifier.notify);
   let enqueuedAt = -Infinity;
   /**
-   * Notifies workers of a write in a caller's transaction. Commits that contain a NOTIFY are
-   * serialized by a server-wide lock, and cannot be prepared (two-phase commit). So only the first
-   * enqueue after a quiet period includes one, which lets a script enqueue and exit. For the
-   * others, the commit watcher notifies after the transaction has ended.
+   * Notifies workers of a write in a caller's transaction, normally with a NOTIFY in it, which lets
+   * a script enqueue and exit. But commits with a NOTIFY are serialized by a server-wide lock, and
+   * cannot be prepared (two-phase commit). So if Jobs are enqueued in quick succession, or the
+   * server allows prepared transactions, the commit watcher notifies after the transaction instead.
    */
   const notifyForCaller = async (
     own: CallerRun,

@@ -17,8 +17,9 @@ export interface ServerSettings {
 }
 
 /**
- * Checks the schema when a store opens. It rejects if a unique index is missing, warns of other
- * missing indexes and of a wrong client encoding, and repairs sequences and Job counts.
+ * Checks the schema when a store opens. It rejects if a unique index is missing, and warns of other
+ * missing indexes and of a wrong client encoding. If the session may write, it also repairs
+ * sequences and Job counts.
  */
 export async function checkHealth(
   run: Run,

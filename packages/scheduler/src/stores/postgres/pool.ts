@@ -116,7 +116,7 @@ export function sharedOn<T>(pool: PostgresPool, key: string, create: () => T): T
 
 /** What the stores on one pool have done with its clients. */
 interface Checkouts {
-  /** The clients that calls hold now. The reserved client is not counted. */
+  /** The number of clients that calls hold now. The listen connection is not counted. */
   inCalls: number;
   /** When a client was last discarded. */
   discardedAt: number;

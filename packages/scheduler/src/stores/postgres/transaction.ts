@@ -27,7 +27,10 @@ interface Call {
    * it to recognize its transaction. Absent if a wrapper of the store bypassed `guardCall`.
    */
   readonly mark?: readonly [setting: string, mark: string];
-  /** Settles once the call has marked its transaction. False if the connection is in autocommit. */
+  /**
+   * Whether the connection is in a transaction, and not in autocommit mode. It is undefined until
+   * the call sends its first statement.
+   */
   isInTransaction?: Promise<boolean>;
   /** The transaction's id, which is known once the call has written. */
   xid?: string | undefined;
@@ -166,9 +169,9 @@ function isInTransaction(call: Call): Promise<boolean> {
 }
 
 /**
- * Sets the call's mark, and asks the server whether a transaction is open. Drivers send a statement
- * without parameters as one message, and outside a transaction its statement and transaction
- * timestamps are then equal.
+ * Sets the call's mark, and asks the server whether a transaction is open. If the driver sends a
+ * statement without parameters as one message (the simple protocol), its statement and transaction
+ * timestamps are equal outside a transaction.
  */
 async function probe(call: Call): Promise<boolean> {
   const [setting, mark] = call.mark ?? [];

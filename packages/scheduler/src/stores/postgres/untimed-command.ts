@@ -48,8 +48,8 @@ const TIMED_OUT = /^(57014|25P04)$/;
 const FLUSH_MS = 15_000;
 
 /**
- * Runs the command with the server's timeouts lifted. The client is unusable until it resolves, and
- * after a failure.
+ * Runs the command with the server's timeouts lifted, unless a wrapper of the client prevents that.
+ * The client must not be used until the result resolves, nor after it rejects.
  */
 export async function runUntimed(client: PostgresClient, text: string): Promise<void> {
   // In pipeline mode, pg refuses custom queries. No other query is pending on this client.

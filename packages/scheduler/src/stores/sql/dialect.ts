@@ -240,7 +240,10 @@ export interface JobDriver {
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */
   readonly lastLimits?: Map<string, unknown>;
-  /** Inserts all Jobs or none in a caller's transaction, and wakes workers after its commit. */
+  /**
+   * Inserts Jobs atomically in a caller's transaction, and returns the keys of those that were new.
+   * Workers are woken after the commit.
+   */
   insertWithin(
     transaction: unknown,
     jobs: readonly JobRecord[],

@@ -36,7 +36,10 @@ export interface MigrationTarget {
 
 type Send = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
 
-/** Whether any migration is pending. Rejects with `newer` for the tables of a later release. */
+/**
+ * Whether any migration is pending. Rejects with the code `newer` if the tables record a step
+ * beyond `latestStep`.
+ */
 export async function needsMigration(target: MigrationTarget, send: Send): Promise<boolean> {
   return (await drive(checkedStep(target), send)) < target.latestStep;
 }

@@ -147,7 +147,10 @@ const SHORT_QUEUE = 10_000;
 const SORTED_QUEUE = 100_000;
 /** A condition for `FilterScan.works`, as a JSON array in $1. */
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
-/** The predicates of the partial indexes that together hold each unfinished Job once. */
+/**
+ * `CLAIMED`, `BLOCKED` and `QUEUED` are the predicates of the partial indexes that together hold
+ * every unfinished Job.
+ */
 const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
 const BLOCKED = "due_at is null and worker is null and status = 'pending'";
 const QUEUED = "due_at is not null and worker is null";

@@ -1,7 +1,7 @@
 // SQLite lets one connection write at a time, and keeps no queue of waiting writers. Its busy
 // timeout blocks the event loop, so the store polls for the write lock instead. A process that is
-// polling announces that, and a process that writes continuously then pauses to let it in. Reads
-// need no lock, and do not wait.
+// polling announces that, and a process that writes continuously then pauses to let it in. Reads do
+// not need the write lock.
 
 import { performance } from "node:perf_hooks";
 import { StoreError } from "../../model/errors.ts";

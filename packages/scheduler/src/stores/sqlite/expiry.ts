@@ -119,8 +119,9 @@ const JOBS = "json_each($1) page cross join mesh_jobs j on j.rowid = page.value"
 const LOAD = `select ${JOB_COLUMNS} from ${JOBS}`;
 
 /**
- * Delete the Jobs whose rowids are in $1, as `removal` in model/writes.ts does: they also delete
- * the Jobs' data and edges, and record their final status for dependents and in the ledger.
+ * The statements that delete the Jobs whose rowids are in $1, as `removal` in model/writes.ts does.
+ * They also delete the Jobs' data and dependency edges, and record each Job's final status for its
+ * dependents and in the ledger.
  */
 const DELETE = [
   `delete from mesh_job_data where rowid in (

@@ -85,7 +85,10 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   }
 }
 
-/** Throws unless the tables are those of this release. It writes nothing. */
+/**
+ * Throws if the tables need a migration, or have one from a newer release that is not backward
+ * compatible. It writes nothing.
+ */
 export function checkMigrated(database: SqliteDatabase, file: string): void {
   const hasSteps = hasTable(database, STEPS_TABLE);
   const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];

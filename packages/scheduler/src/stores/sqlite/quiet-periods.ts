@@ -22,7 +22,8 @@ export interface QuietPeriods {
 }
 
 /**
- * A clock that all processes share. Bun's monotonic clock starts with each process, so is not one.
+ * Reads a clock that all processes of the machine share: the monotonic clock, or on Bun the wall
+ * clock, because Bun's monotonic clock starts with each process.
  */
 const machineMs = (): number =>
   "Bun" in globalThis ? Date.now() : Number(process.hrtime.bigint()) / 1e6;

@@ -36,10 +36,10 @@ const PARAMETER = "+?";
 const RETURNING = /\breturning [\w., ]+$/;
 const UPDATE_FROM = /^(update .*) from \(select 1\) i\s+where /s;
 /**
- * Matches a write to `mesh_jobs`, to which `prepare` adds `or fail`. Otherwise, for a table with
- * triggers, SQLite copies each changed page in case it must undo the statement. `or fail` is safe
- * here: the write of one Job fails before it changes a page, and a failed batch is rolled back with
- * its transaction or savepoint.
+ * Matches an insert or update of `mesh_jobs`. For a batch, `prepare` adds `or fail` to it.
+ * Otherwise, for a table with triggers, SQLite copies each changed page in case it must undo the
+ * statement. `or fail` is safe here: the write of one Job fails before it changes a page, and a
+ * failed batch is rolled back with its transaction or savepoint.
  */
 const JOB_WRITE = /^(update|insert)(?= (into )?mesh_jobs\b)/;
 /** An insert that cannot skip a row and returns nothing. */

@@ -199,7 +199,10 @@ export async function bindCall<T>(
 export const unbound = (transaction: unknown): SqliteDatabase =>
   connectionOf(isBinding(transaction) ? transaction.connection : transaction);
 
-/** Throws if the statement would run outside the transaction in which its call began. */
+/**
+ * Throws if the transaction in which the call began has ended, unless the statement is a read and
+ * the call has already written.
+ */
 export function checkStillOpen(transaction: unknown, text: string): void {
   if (!isBinding(transaction)) return;
   const isRead = text.trimStart().startsWith("select");

@@ -33,8 +33,9 @@ export const upkeep = (schema: string): PostgresMigration => ({
     `create index jobs_failure_groups on ${schema}.jobs
       ((coalesce(schedule_uid, '~' || namespace || ' ' || work)) collate "C", created_at, id)
       where status = 'failed'`,
-    // False keeps the turns of a queue that is not shared out of the next index. The previous
-    // release does not know the column, and leaves it true.
+    // `may_be_shared` is set to false in a queue that is not shared, which keeps its rows out of
+    // the index `turns_by_handlers`. The previous release does not know the column, and leaves it
+    // true.
     `alter table ${schema}.turns add column may_be_shared boolean not null default true`,
     // `seq + 0` makes this index differ from `turns_in_order`, so that each statement fits only
     // one.

@@ -1,8 +1,8 @@
 import type { PostgresMigration } from "./script.ts";
 
 /**
- * Adds the table `requests`, which holds calls of `mesh.enqueue` and `mesh.send` until a worker
- * converts them. It alters no other table.
+ * Adds the table `requests`, which holds calls of `mesh.enqueue` and `mesh.send` until they are
+ * converted into Jobs and messages. It alters no other table.
  */
 export const requests = (schema: string): PostgresMigration => ({
   isCompatible: true,

@@ -18,8 +18,9 @@ export const REQUEST = {
 } as const;
 
 /**
- * Indexes the unconverted SQL calls in `requests` for counts, claims and enqueues. Each request
- * also gets a `place` from the sequence of `jobs`, which preserves the enqueue order of a group.
+ * Indexes the unconverted SQL calls in `requests` for counts, claims and enqueues. It also adds
+ * `place`, a number from the sequence of `jobs` that preserves the enqueue order of a group. Every
+ * new request gets a `place`, but an existing one only if it has a group.
  */
 export const requestLookups = (schema: string): PostgresMigration => ({
   isCompatible: true,

@@ -3,10 +3,10 @@ import type { CompatibleMigration } from "./compatible.ts";
 const NOW = "((julianday('now') - 2440587.5) * 86400000)";
 
 /**
- * A trigger that keeps the retention of release 2726143 from deleting a child whose parent is
- * unfinished. That release cannot be locked out, because it accepts the same steps as c91b7496. An
- * operator's `delete` is blocked only if the child has expired and a worker is alive. The name must
- * stay, or c91b7496 would add its own version of the trigger.
+ * A trigger that keeps release 2726143 (preview 4) from deleting an expired child whose parent is
+ * unfinished. That release cannot be kept from starting, because it accepts the same `mesh_steps`
+ * as c91b7496 (preview 5). An operator's `delete` is blocked only if the child has expired and a
+ * worker is alive. The trigger must keep its name, or c91b7496 would add its own version.
  */
 const KEEP_EXPIRED_CHILD: readonly string[] = [
   "drop trigger if exists mesh_keep_child",
