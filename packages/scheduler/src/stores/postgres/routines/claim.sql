@@ -12,8 +12,9 @@
 -- index, so stale statistics do not change their plans. An offset 0 or + 0 keeps the planner from
 -- rewriting a subquery or choosing another index.
 
--- Deals the free slots to the queues, and returns the Jobs and then a report. A queue may have less
--- than its part, so the steps repeat. The rounds also bound the blocked groups that a claim passes.
+-- Divides the free slots among the queues, and returns the claimed Jobs and then a report. A queue
+-- may use less than its part, so the steps repeat in a few rounds. The number of rounds also bounds
+-- the blocked groups that one claim visits.
 create or replace function mesh.claim(request jsonb, stored_writes int)
 returns setof mesh.exchange_row language plpgsql as $$
 declare
@@ -110,7 +111,7 @@ begin
     'at', began_at, 'findings', findings, 'queue_rows_read', :queue_rows_read - read_before));
 end $$;
 
--- What a queue asks of the next round, after it has got this many Jobs.
+-- Updates a queue's request for the next round of the claim, after `taken` of its Jobs were picked.
 create or replace function mesh.next_request(inout asked mesh.queue_request, taken int)
 language plpgsql as $$
 begin
@@ -120,7 +121,7 @@ begin
 end $$;
 
 -- The fast path: without limits, groups or priorities, the Jobs to start are the first ones of the
--- lane fifo. Inputs so large that they must be counted one by one take all steps.
+-- lane fifo. If their total size exceeds max_bytes, it falls back to claim_queue.
 create or replace function mesh.claim_plain(
   q mesh.queue_facts, r mesh.claim_request, quota int, max_bytes bigint,
   out result mesh.queue_result)
@@ -209,8 +210,9 @@ begin
   end if;
 end $$;
 
--- Picks Jobs that will start only in slots that their queue already has, so no limit applies.
--- Without them, 25 ms Jobs at a global limit use 0.81 of their slots across a 2 ms link.
+-- Picks successors: prefetched Jobs that start only in the slot of an ended attempt of their queue,
+-- so no limit applies. Without them, 25 ms Jobs at a global limit keep only 81% of their slots busy
+-- across a 2 ms link.
 create or replace function mesh.pick_successors(
   queues mesh.queue_facts[], r mesh.claim_request, max_bytes bigint, out jobs tid[])
 language plpgsql as $$
@@ -252,9 +254,9 @@ begin
   end if;
 end $$;
 
--- Step 5. Writes the leases and reservations, and returns the Jobs. A reservation of one of the
--- counted handlers holds a slot of its group, like a lease. The setting tells the triggers of the
--- table what the update is.
+-- Step 5. Writes the leases and reservations, and returns the Jobs. For the handlers in `counted`,
+-- a reservation uses a slot of the Job's group, like a lease. The setting mesh.claim_step keeps the
+-- update triggers of the table from firing.
 create or replace function mesh.hold_jobs(
   r mesh.claim_request, leased tid[], reserved tid[], counted text[])
 returns setof mesh.exchange_row language plpgsql as $$

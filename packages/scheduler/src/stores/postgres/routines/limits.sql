@@ -51,8 +51,9 @@ begin
   room.is_share_used := (share_room <= 0 and least(room.anywhere, process_room) > 0) is true;
 end $$;
 
--- The free slots of the workers that have handlers which this one lacks. A full worker counts as
--- one slot if it runs nothing of this queue, so that it finds room when another attempt ends.
+-- Counts the free slots of the other workers that have handlers which this worker lacks. A full
+-- worker counts as one slot if it runs nothing of this queue, so that capacity is left for it when
+-- one of its attempts ends.
 create or replace function mesh.count_other_slots(
   q mesh.queue_facts, r mesh.claim_request, out other_slots int, out other_works text[])
 language plpgsql as $$
@@ -76,8 +77,9 @@ begin
   into other_slots, other_works;
 end $$;
 
--- Counts the room of each group. It reads their turns in the same snapshot, and only those rows
--- are deleted later. So a row that commits meanwhile survives, and wakes its group again.
+-- Counts how many Jobs each group may start. It reads the groups' rows of turns in the same
+-- snapshot, and the claim later deletes only those rows. So a row that commits meanwhile survives,
+-- and wakes its group again.
 create or replace function mesh.count_group_room(
   q mesh.queue_facts, r mesh.claim_request, groups text[], parts int[])
 returns mesh.group_turn[] language plpgsql stable as $$

@@ -39,8 +39,8 @@ begin
   return null;
 end $$;
 
--- Adds the oldest appended rows to the merged rows of their counts, and reads no other counts. A
--- merged row has no time of its own. If another merge has locked it, its count gets a second one.
+-- Compacts job_counts: adds the oldest appended rows to the merged row with the same key, whose
+-- written_at is -infinity. If another merge has locked that row, the key gets a second one.
 create or replace function mesh.merge_counts(max_rows int)
 returns void language plpgsql :pinned_plans as $$
 begin
@@ -89,12 +89,14 @@ begin
   return null;
 end $$;
 
--- Only triggers delete counts in normal operation.
+-- Recounts the Jobs after a direct delete or truncation of job_counts. A delete made by a trigger,
+-- such as a merge, does not fire it.
 create trigger recount_on_delete after delete or truncate on mesh.job_counts
 for each statement when (pg_trigger_depth() = 0) execute function mesh.recount_jobs();
 
--- A Job was deleted while it waited or held a lease. The trigger's condition joins the three in
--- here, so that retention calls no function for a finished Job.
+-- Cleans up after a Job that was deleted while it waited or held a lease. The trigger's condition
+-- repeats the three conditions of this function, so that retention calls no function for a finished
+-- Job.
 create or replace function mesh.forget_jobs() returns trigger language plpgsql as $$
 begin
   :check_trigger_schema;

@@ -13,7 +13,8 @@ end $$;
 create trigger notice_after_message after insert on mesh.job_data
 for each row when (new.kind = 'message') execute function mesh.notice_message();
 
--- A dependency may have failed before its edge was watched. The caller has locked that Job.
+-- When a dependency edge becomes watched, adds a notice for the dependent Job if the Job that it
+-- waits for has already failed. The transaction that updates the edge has locked the awaited Job.
 create or replace function mesh.notice_failure() returns trigger
 language plpgsql :pinned_plans as $$
 begin
@@ -29,7 +30,8 @@ create trigger notice_after_watch after update on mesh.dependencies
 for each row when (old.state = 'new' and new.state = 'watched')
 execute function mesh.notice_failure();
 
--- An edge is deleted once it is settled, but retention must know a Job's dependents for longer.
+-- Records a dependent Job in the job_data of the Job that it waits for. A dependency edge is
+-- deleted once it is settled, but retention must know a Job's dependents for longer.
 create or replace function mesh.record_dependent() returns trigger
 language plpgsql :pinned_plans as $$
 begin

@@ -1,8 +1,9 @@
 -- The functions that the store calls for every Job. Each protects itself as a transaction block
 -- around it would, so that a call is one statement.
 
--- A function can set neither its isolation level nor its statement timeout. So this refuses
--- defaults that would harm it, and takes a lock by which the caller can find and cancel it.
+-- A function can set neither its isolation level nor its statement timeout. So this raises an error
+-- if the session's settings are unsuitable, and the store retries in a transaction block. It also
+-- takes an advisory lock on call_id, by which the store can find and cancel the call.
 create or replace function mesh.begin_operation(lock_ms int, statement_ms int, call_id bigint)
 returns void language plpgsql as $$
 begin
@@ -36,7 +37,8 @@ begin
   return query :insert_batch;
 end $$;
 
--- The same for Jobs with generated ids and without flow control.
+-- A faster insert for a batch of Jobs with generated ids and without flow control. It expects no
+-- conflict, and returns nothing.
 create or replace function mesh.enqueue_new(
   called_schema text, lock_ms int, statement_ms int, call_id bigint,
   namespaces text, ids text, works text, specs text, runs text,

@@ -172,7 +172,8 @@ begin
     offset 0) first;
 end $$;
 
--- The same for one handler's lane fifo, from the due time from_at on.
+-- When a Job in one handler's lane fifo is next due and unreserved. It reads from the due time
+-- from_at on, and ignores the picked Jobs.
 create or replace function mesh.next_in_fifo(
   handler text, from_at bigint, r mesh.claim_request, picked tid[])
 returns bigint language plpgsql as $$
@@ -187,8 +188,9 @@ begin
       (select reserved_until from fifo limit 1)));
 end $$;
 
--- The waiting Job of a group that was enqueued first. While it waits for its debounce key, it has
--- no free_at. An earlier call in SQL holds it back until that call has become a Job.
+-- Finds the waiting Job of a group that was enqueued first. free_at is when it may start, or null
+-- while it waits for its debounce key. It may not start while an earlier call of mesh.enqueue for
+-- the group is unconverted.
 create or replace function mesh.ordered_head(
   q mesh.queue_facts, r mesh.claim_request, of_group text,
   out address tid, out handler text, out free_at bigint, out is_startable boolean)

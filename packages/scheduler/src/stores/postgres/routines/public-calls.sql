@@ -88,7 +88,9 @@ begin
   end if;
 end $$;
 
--- PostgreSQL merges the equal notifications of a transaction, so the ticket is its id.
+-- Stores a request, and notifies the workers. The number in the notification, from which workers
+-- compute which of them acts, is the transaction's id. So all notifications of one transaction are
+-- equal, and PostgreSQL merges them.
 create or replace function mesh.add_request(
   kind text, job_id text, name text, value text, options jsonb)
 returns void language plpgsql as $$
@@ -149,7 +151,8 @@ begin
   return jsonb_strip_nulls(options);
 end $$;
 
--- What the option must be, or null if it is that. number and string are null for another type.
+-- Returns the rule that an option's value breaks, or null if the value is valid. `number` and
+-- `string` are the value as that type, or null if it has another type.
 create or replace function mesh.unmet_rule(name text, value jsonb, number numeric, string text)
 returns text language plpgsql immutable as $$
 declare
@@ -204,7 +207,7 @@ begin
   end if;
 end $$;
 
--- The value as text.
+-- Returns the value as text, or raises an error if that exceeds max_kib.
 create or replace function mesh.checked_size(argument text, value jsonb, max_kib int)
 returns text language plpgsql as $$
 declare

@@ -11,7 +11,7 @@ begin
     order by kind, seq limit 1) is true;
 end $$;
 
--- The same for a unique key.
+-- Whether a lookup must first convert a request (a stored SQL call) with this unique key.
 create or replace function mesh.is_key_requested(handler text, job_key text)
 returns boolean language plpgsql stable :pinned_plans as $$
 begin
@@ -20,8 +20,8 @@ begin
     order by seq limit 1) is true;
 end $$;
 
--- The handlers of this one's queue if that is ordered, or else null. A handler that no worker has
--- declared yet may turn out to be ordered.
+-- All handlers of the given handler's queue if that queue is ordered, or else null. A handler that
+-- no worker has declared yet counts as ordered, because it may turn out to be.
 create or replace function mesh.ordered_handlers(handler text)
 returns text[] language plpgsql stable as $$
 declare

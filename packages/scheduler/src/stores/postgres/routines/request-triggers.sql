@@ -1,6 +1,7 @@
--- A Job of an ordered group gets the place that its call in SQL has drawn, so it goes before the
--- Jobs that were enqueued since. Until then, ordered_head holds those back. As a trigger at the
--- commit of the conversion, this also serves the workers of the previous release.
+-- When a request (a stored SQL call) of an ordered group is converted, gives its Job the sequence
+-- number that the call drew, so that it goes before the Jobs enqueued since. Until then,
+-- ordered_head holds those Jobs back. It is a deferred trigger, so that it also covers conversions
+-- by the previous release.
 create or replace function mesh.restore_place() returns trigger
 language plpgsql :pinned_plans as $$
 begin

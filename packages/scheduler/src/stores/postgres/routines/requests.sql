@@ -57,9 +57,10 @@ begin
     returning null::text, namespace, id, kind, name, value, options, called_at, seq;
 end $$;
 
--- Locks and returns the first requests for these Jobs and unique keys, and those that must not come
--- after them: the earliest for each key, which alone becomes a Job, and the earlier ones of an
--- ordered group, for which the previous release does not wait. has_more marks a full page.
+-- Locks and returns the first requests for these Jobs and unique keys, and the requests that must
+-- be converted no later: the earliest with each unique key, which alone becomes a Job, and the
+-- earlier ones of an ordered group, for which the previous release does not wait. has_more marks a
+-- full page.
 create or replace function mesh.lock_requests(jobs text, keys text, max_rows int, max_bytes int)
 returns table (namespace text, id text, kind text, name text, value text, options text,
   "calledAt" bigint, seq bigint, has_more boolean)
@@ -128,7 +129,8 @@ begin
     limit max_rows));
 end $$;
 
--- Lets all other requests go before those for one Job. False if a worker is taking requests.
+-- Postpones one Job's requests by delay_ms, so that all others are converted first. Returns false
+-- if a worker is taking requests.
 create or replace function mesh.postpone_requests(job_namespace text, job_id text, delay_ms int)
 returns boolean language plpgsql :pinned_plans as $$
 declare

@@ -4,8 +4,9 @@
 -- Triggers only append rows, so no writer waits for a group. A claim replaces the rows of a group
 -- by at most one. A blocked group gets a time or no row at all, and then costs nothing.
 
--- Deals quota to the groups whose turn it is. turn_at is now while groups are still ready, and else
--- the earliest time that it has given to one. has_progress says that a turn has left the front.
+-- Divides quota among the next groups in the round-robin, and picks their Jobs. turn_at is now
+-- while groups are still ready, and otherwise the earliest time until which a visited group is
+-- blocked. has_progress says that a group has left the front of the round-robin.
 create or replace function mesh.pick_in_turns(
   q mesh.queue_facts, r mesh.claim_request, quota int, reserves boolean, may_have_ungrouped boolean,
   inout picks mesh.queue_picks, out turn_at bigint, out has_progress boolean)
@@ -75,8 +76,8 @@ begin
   end if;
 end $$;
 
--- The first max_rows ready turns of a queue, except those that are marked for none of the handlers.
--- Each other list in only_for costs one seek, however many turns have it.
+-- The first max_rows ready turns of a queue, except those whose list only_for has none of
+-- `handlers`. Each distinct list costs one index seek, however many turns have it.
 create or replace function mesh.ready_turns(
   queue_name text, members text[], handlers text[], max_rows int,
   from_seq bigint default 0, with_ungrouped boolean default true, with_unmarked boolean default true)
@@ -177,8 +178,9 @@ begin
   where next_turns[t.ordinality] is not null;
 end $$;
 
--- Keeps a group in the place of its first turn. With handlers, workers that have none of them skip
--- it from now on. Returns whether anything has changed.
+-- Keeps a group's position in the round-robin, and deletes its other rows of turns. If `handlers`
+-- is not null, workers that have none of them skip the group from now on. Returns whether anything
+-- has changed.
 create or replace function mesh.keep_turn(addresses tid[], handlers text[])
 returns boolean language plpgsql as $$
 begin
@@ -188,8 +190,8 @@ begin
   return found;
 end $$;
 
--- Upkeep for the next max_groups groups with due Jobs, which it returns. One that could start a Job
--- but has no turn gets one, as after a restore without triggers.
+-- Checks and returns the next max_groups groups with due Jobs. A group that could start a Job but
+-- is missing from the round-robin is added to it, as is needed after a restore without triggers.
 create or replace function mesh.repair_turns(
   after_work text, after_group text, max_groups int, at bigint)
 returns table (handler text, next_group text) language plpgsql :pinned_plans as $$

@@ -29,9 +29,9 @@ create type mesh.queue_request as (
   successors int,
   -- The leases that this exchange has ended, and that no successor has taken over.
   freed int,
-  -- Its attempts that count against its share of a global limit, or null to ignore the share.
+  -- The worker's attempts that count against its share of a global limit; null ignores the share.
   share_used int,
-  -- Handlers for which no room is left, because their workers did not use it.
+  -- The handlers that this claim may overtake, because their workers left offered capacity unused.
   overtaken text[],
   -- The lane fifo is read from this due time on: see Bookmark in stores/postgres/exchange.ts.
   fifo_from bigint,
@@ -50,15 +50,15 @@ create type mesh.queue_facts as (
   per_group int,
   has_debounce boolean,
   prefetch text,
-  -- Its Jobs are reserved instead of leased.
+  -- The queue's Jobs are reserved (prefetched) instead of leased.
   reserves boolean,
   is_paused boolean,
   -- A Job may start now. If not, time alone can change that at next_at.
   is_due boolean,
   next_at bigint,
-  -- Two picks at once would conflict even without limits, so row locks are not enough.
+  -- A claim must lock the queue even if it has no limits, because row locks are not enough.
   needs_lock boolean,
-  -- It has no limits and needs no lock, and its due Jobs are all in the lane fifo.
+  -- The queue has no limits and needs no lock, and its due Jobs are all in the lane fifo.
   is_plain boolean,
   -- When the first Job without a group is due, and when the next delayed Job or timed turn is.
   ungrouped_at bigint,
@@ -69,7 +69,7 @@ create type mesh.queue_facts as (
   fifo_at bigint,
   turn_seq bigint);
 
--- The part of them that inspect_turns finds.
+-- The fields of queue_facts that inspect_turns reads from the round-robin of groups.
 create type mesh.turn_facts as (has_turns boolean, turn_seq bigint, timed_turn_at bigint);
 
 -- What count_room finds. Null is no limit.
@@ -119,7 +119,7 @@ create type mesh.queue_result as (
 -- A group whose turn it is.
 create type mesh.group_turn as (
   group_key text,
-  -- Its part of the quota.
+  -- How many Jobs to pick from the group: its part of the claim's quota.
   wanted int,
   -- How many of its Jobs may start, and how many by its concurrency alone. Null is no limit.
   room int,

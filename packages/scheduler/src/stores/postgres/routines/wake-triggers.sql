@@ -1,5 +1,5 @@
 -- The triggers that give a group a turn whenever it may have become able to start a Job: see
--- turns.sql. A turn too many costs one visit.
+-- turns.sql. An unnecessary turn is harmless: a claim visits the group once and finds no Job.
 
 -- A Job was enqueued. A delayed one gets its turn when a claim moves it to the sorted lane.
 create or replace function mesh.wake_for_insert() returns trigger language plpgsql as $$
