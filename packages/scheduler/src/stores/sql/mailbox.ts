@@ -59,12 +59,14 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
       }));
     },
     async noticed(limit) {
-      const rows = await select<JobKey & JobDataEntry>(run, sql.noticed, [limit]);
-      return Array.from(groupBy(rows, keyText).values(), (own) => {
-        const { namespace, id } = own[0] as JobKey;
-        const messages = own.filter(({ name }) => name !== null);
-        return { namespace, id, unread: messages.map(unreadMessageOf) };
-      });
+      const jobs = await select<JobKey>(run, sql.noticed, [limit]);
+      if (jobs.length === 0) return [];
+      const rows = await select<JobKey & JobDataEntry>(run, sql.unreadOfEach, [keyRows(jobs)]);
+      const byJob = groupBy(rows, keyText);
+      return jobs.map((job) => ({
+        ...job,
+        unread: (byJob.get(keyText(job)) ?? []).map(unreadMessageOf),
+      }));
     },
     watchEnds: (jobs) => select<JobKey>(run, sql.watchEnds, [keyRows(jobs)]),
     addMark: async ({ namespace, id, createdAt }, name) =>
@@ -76,7 +78,7 @@ export function sqlMailbox(database: SqlDatabase, driver: JobDriver): Mailbox {
  * The statements for the messages that are sent to Jobs. $1 and $2 are the namespace and id of a
  * Job, unless $1 is the batch of rows `i`.
  */
-function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) {
+function mailboxStatements({ table, rows, forEachRow, seq, rowLock, requests }: SqlDialect) {
   const [jobs, data] = [table("jobs"), table("job_data")];
   const messages = `${data} m where m.namespace = j.namespace and m.id = j.id
     and m.created_at = j.created_at and m.kind = 'message'`;
@@ -137,15 +139,18 @@ function mailboxStatements({ table, rows, seq, rowLock, requests }: SqlDialect) 
       from ${rows(JOB_KEY)} i
       left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"`,
 
-    /**
-     * Lists the unread messages of up to $1 Jobs that have a notice, a sign that their wait may be
-     * over. A Job without an unread message has one row, with a null name.
-     */
-    noticed: `select j.namespace, j.id, m.name, m.at
-      from (select distinct namespace, id from ${table("notices")} limit $1) n
-      join ${jobs} j on j.namespace = n.namespace and j.id = n.id
-      left join ${data} m on m.namespace = j.namespace and m.id = j.id
-        and m.created_at = j.created_at and m.kind = 'message' and m.value <> ''
+    /** Lists up to $1 Jobs that have a notice, a sign that their wait may be over. */
+    noticed: `select distinct namespace, id from ${table("notices")} limit $1`,
+
+    /** Lists the unread messages of each Job. The limit keeps the planner from merging tables. */
+    unreadOfEach: `select found.* from ${forEachRow(
+      JOB_KEY,
+      `select m.namespace, m.id, m.name, m.at from ${data} m
+        where m.namespace = i."namespace" and m.id = i."id" and m.kind = 'message'
+          and m.value <> '' and m.created_at = (
+            select created_at from ${jobs} where namespace = i."namespace" and id = i."id")
+        limit ${MAX_UNREAD}`,
+    )} found
       ${INDEX_ORDER}`,
 
     watchEnds: `update ${jobs} set has_waits = true
