@@ -48,7 +48,7 @@ export function invalidItemHelp(item: string): string {
 export type FieldCount = readonly [min: number, max: number];
 
 /** A comma, `-` or `/` between two values, with any spaces around it. */
-const SEPARATOR = /\w[ \t]*[,-][ \t]*(?=\w)|[\w*][ \t]*\/[ \t]*(?=\d)/g;
+const SEPARATOR = /\w[ \t]*[,-][ \t]*(?=\w)|\w[ \t]*,[ \t]*(?=\*\/)|[\w*][ \t]*\/[ \t]*(?=\d)/g;
 
 /**
  * The help for a text in which a space splits one field in two, as in `9, 17` or `9 - 17`.
