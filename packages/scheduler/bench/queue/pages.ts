@@ -25,7 +25,7 @@ const INTRODUCTION = `# The scheduler against its peers
 
 To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/scheduler -- FLAGS\` with the flags below it.
 
-Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs.
+Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs; with \`--runs 1\` it is a single run.
 A single run often differs from it by a fifth and sometimes by half, so ignore small differences.
 A dash marks a missing feature.
 
