@@ -59,3 +59,15 @@ it("a read-only session counts 100 Jobs whose message has arrived without a stat
     expect(statements, path).toBeLessThan(50);
   }
 });
+
+it("a list has a prefetched Job once, although its reservation holds a group's slot", async () => {
+  const { admin, newPool, newScheduler, schema } = postgresFixture();
+  const { scheduler } = newScheduler(newPool());
+  const { id } = await scheduler.enqueue({ work: "mail", group: "acme" });
+  const until = Date.now() + 60_000;
+  const reserve = `update ${schema}.jobs set reserved_until = $1, lease_expires_at = $1`;
+  await admin.query(reserve, [until]);
+  for (const filter of [{ status: "pending" }, { queue: "mail" }] as const) {
+    expect((await scheduler.jobs(filter)).items).toMatchObject([{ id }]);
+  }
+});

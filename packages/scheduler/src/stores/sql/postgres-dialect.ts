@@ -149,9 +149,9 @@ const SORTED_QUEUE = 100_000;
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
 /**
  * `CLAIMED`, `BLOCKED` and `QUEUED` are the predicates of the partial indexes that together hold
- * every unfinished Job.
+ * each unfinished Job once. A prefetched Job can have a lease without a worker, and is `QUEUED`.
  */
-const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
+const CLAIMED = ["lease_expires_at is not null and worker is not null", "remote_state is not null"];
 const BLOCKED = "due_at is null and worker is null and status = 'pending'";
 const QUEUED = "due_at is not null and worker is null";
 
