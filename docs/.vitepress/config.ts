@@ -1,7 +1,7 @@
 import { slug } from "github-slugger";
 import { defineConfig, type MarkdownRenderer } from "vitepress";
 import { base } from "./hosting.ts";
-import { copyLinkedFiles, publicDir, rewriteFileLinks } from "./linked-files.ts";
+import { copyLinkedFiles, linkApiPages, publicDir, rewriteFileLinks } from "./linked-files.ts";
 import { readPages } from "./markdown.ts";
 import { moved } from "./moved.ts";
 import { findRedirects, readReleased, redirectScript, writeMovedPages } from "./redirects.ts";
@@ -30,7 +30,7 @@ export default defineConfig({
     anchor: { slugify: (heading) => slug(heading) },
     attrs: { disable: true },
     config: (markdown) =>
-      markdown.use(rewriteFileLinks).use(renderDiagrams).use(escapePlaceholders),
+      markdown.use(linkApiPages).use(rewriteFileLinks).use(renderDiagrams).use(escapePlaceholders),
   },
   themeConfig: {
     nav: [

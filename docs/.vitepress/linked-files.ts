@@ -4,6 +4,7 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import type { MarkdownRenderer } from "vitepress";
+import { entryPoints } from "./entry-points.ts";
 import { sourceUrl } from "./hosting.ts";
 import { type Page, repositoryFiles, resolveLink, root } from "./markdown.ts";
 
@@ -80,4 +81,18 @@ function copyFolder(path: string): void {
   );
   const head = `<!doctype html><meta charset="utf-8"><title>${path}</title>`;
   writeFileSync(join(publicDir, copyOf(path)), `${head}<h1>${path}</h1><ul>${items.join("")}</ul>`);
+}
+
+/** A Markdown plugin that links the API index to the generated pages, which only the site has. */
+export function linkApiPages(markdown: MarkdownRenderer): void {
+  markdown.core.ruler.before("normalize", "api-pages", (state) => {
+    if (state.env.relativePath !== "reference/api/index.md") return;
+    state.src = state.src.replace(/^.*`npm run docs`.*\n/m, "");
+    for (const { specifier, page } of entryPoints) {
+      state.src = state.src.replace(
+        `| \`${specifier}\` |`,
+        `| [${specifier}](generated/${page}.md) |`,
+      );
+    }
+  });
 }

@@ -1,6 +1,6 @@
 /**
  * A cron expression as bit masks, which the search reads. Bit `v` stands for the value `v`.
- * Minutes take two masks: `minuteLow` has 0–31, `minuteHigh` has 32–59.
+ * Minutes take two masks: `minuteLow` has 0–31, and bit `v` of `minuteHigh` is minute `32 + v`.
  */
 export interface Bits {
   readonly source: string;

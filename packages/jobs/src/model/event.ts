@@ -126,7 +126,7 @@ export interface StopEvent extends Omit<Extract<TaskEnding, { status: "stopped" 
   readonly exitCode?: number | undefined;
 }
 
-/** The events that `transitionJob` accepts. It also accepts a `StopEvent`. */
+/** The events that `transitionJob` accepts, other than `StopEvent`. */
 export type TransitionEvent = JobEvent | RetryEvent | SnoozeEvent | CancelEvent;
 
 /** Why an event was ignored. An ignored event changes nothing. */

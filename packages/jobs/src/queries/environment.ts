@@ -30,7 +30,7 @@ export interface RunFacts {
   readonly standsFor?: { readonly firstAt: Instant; readonly count: number } | undefined;
   readonly taskId?: string | undefined;
   readonly namespace?: string | undefined;
-  /** The module that the container belongs to; a Job has none. */
+  /** For a container in a module's manifest: the module's name, which becomes `MESH_MODULE`. */
   readonly module?: string | undefined;
 }
 

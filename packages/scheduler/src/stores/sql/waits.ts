@@ -153,8 +153,8 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
       ${INDEX_ORDER}`,
 
     /**
-     * Lists the children that the parent's call $3 has created, including deleted ones. Their
-     * results are omitted if together they exceed $4 bytes.
+     * Lists the children, including deleted ones, of the parent's `children` call whose id is $3.
+     * Their results are omitted if together they exceed $4 bytes.
      */
     children: `select id, status, ended_at, run, bytes,
         case when bytes <= $4 then result end as result,

@@ -21,7 +21,10 @@ interface Builder {
   readonly withoutPlugins?: unknown;
 }
 
-/** The connection under a transaction of Drizzle or Knex. Any other value is returned as it is. */
+/**
+ * The connection under a Drizzle transaction, or a promise of it for Knex. Throws if that
+ * transaction has ended, and for Kysely, which hides its connection. Other values are unchanged.
+ */
 export function underlying(transaction: unknown): unknown {
   const builder = Object(transaction) as Builder;
   if (builder.prepare !== undefined) return transaction;
