@@ -44,6 +44,8 @@ function refusedFields({ min, max }: Field): readonly { field: string; code: str
     ...outside(STEP_POSITIONS, 0, "cron.step"),
     ...outside([...VALUE_POSITIONS, ...STEP_POSITIONS], 10_000, "cron.syntax"),
     { field: `V,[${max}-${max - 1}]`, code: "cron.range-order" },
+    { field: "V,[V-V/]", code: "cron.syntax" },
+    { field: "V,[V-]", code: "cron.syntax" },
     { field: "[V/2],V", code: "cron.step-on-value" },
   ];
 }
@@ -174,5 +176,24 @@ it("a dialect's range or step stays within the bounds, also if it wraps around",
       deepStrictEqual(read(`${first}/${step}`), reached(first, 12));
       deepStrictEqual(read(`*/${step}`), reached(1, 12));
     }),
+  );
+});
+
+it("names stand for values within the bounds, and Spring's week runs from 1 to 7", () => {
+  const months = "JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC".split(" ");
+  const weekdays = "MON TUE WED THU FRI SAT SUN".split(" ");
+  fc.assert(
+    fc.property(fc.nat(11), fc.integer({ min: 1, max: 6 }), (month, day) => {
+      const read = (weekday: string) =>
+        parseSchedule(`0 0 0 * ${months[month]} ${weekday}`, { dialect: "spring" }).expressions[0]
+          ?.cron;
+      const week = [0, 1, 2, 3, 4, 5, 6];
+      deepStrictEqual(read("*")?.month, [month + 1]);
+      deepStrictEqual(read(`7-${day}`)?.dayOfWeek, week.slice(0, day + 1));
+      deepStrictEqual(read(`${weekdays[day - 1]}-SUN`)?.dayOfWeek, [0, ...week.slice(day)]);
+      const stepped = week.filter((value) => ((value || 7) - 1) % day === 0);
+      deepStrictEqual(read(`*/${day}`)?.dayOfWeek, stepped);
+    }),
+    { numRuns: 30 },
   );
 });

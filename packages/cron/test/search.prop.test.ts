@@ -129,6 +129,10 @@ describe("the bound of a list (C6, C10)", () => {
           const call = (...args: unknown[]) => Reflect.apply(list, undefined, [cron, ...args]);
           strictEqual([...call({ ...window, ...options }, options)].length, 1);
           throws(() => call({ ...window, ...options }), /belongs in the options/);
+          for (const misnamed of [{ tz: "UTC" }, { zone: "Europe/Paris" }]) {
+            throws(() => call({ ...window, ...misnamed }), /(tz|timeZone) belongs in the options/);
+            strictEqual([...call({ ...window, ...misnamed }, { timeZone: "UTC" })].length, 1);
+          }
           throws(() => call(window, { limit }), /limit must be a number/);
           throws(() => call(window, { dst: "once" }), RangeError);
           throws(() => call({ after, through: new Date(after) }), /both be Dates/);
@@ -181,6 +185,25 @@ describe("a search through the calendar (C3, C12)", () => {
       }
     });
     fc.assert(law, { numRuns: 300 });
+  });
+
+  it("finds a dialect's date in exactly those of its years that have it", () => {
+    const written = fc.option(fc.subarray([2027, 2028, 2030, 2100], { minLength: 1 }));
+    const dayOfMonth = fc.constantFrom(1, 29, 30, 31);
+    const monthLists = fc.subarray([2, 4, 12], { minLength: 1, maxLength: 2 });
+    const law = fc.property(written, dayOfMonth, monthLists, (years, day, months) => {
+      const schedule = parseSchedule(`59 59 23 ${day} ${months} ? ${years ?? "*"}`, {
+        dialect: "quartz",
+      });
+      const expected = (years ?? [2027, 2028])
+        .flatMap((year) => months.map((month) => Date.UTC(year, month - 1, day, 23, 59, 59)))
+        .filter((at) => new Date(at).getUTCDate() === day);
+      const [after, through] = [startOfYear(2027), startOfYear(years ? 2200 : 2029)];
+      strictEqual(isSatisfiable(schedule), expected.length > 0);
+      deepStrictEqual(occurrencesBetween(schedule, { after, through }), expected);
+      strictEqual(previousOccurrence(schedule, through), expected.at(-1));
+    });
+    fc.assert(law, { numRuns: 50 });
   });
 });
 

@@ -179,29 +179,33 @@ describe("the retries of any policy (J4, J6, J7)", () => {
       },
       { requiredKeys: [] },
     );
-    const law = fc.property(retryPolicies, overrides, (policy, given) => {
-      const deadlineMs = (policy.activeDeadlineSeconds ?? Infinity) * 1000;
-      const createdAt = deadlineMs === Infinity ? undefined : START;
-      let state = atlas(policy);
-      for (const [index, entry] of retriesOf(policy, Array(20).fill(given)).entries()) {
-        const { elapsedMs, delayMs = 0 } = entry;
-        const now = START + elapsedMs;
-        const isTooLate = elapsedMs + delayMs >= deadlineMs;
-        const reason = entry.reason ?? (isTooLate ? "deadlineExceeded" : undefined);
-        deepStrictEqual(
-          nextRetry(policy, { failures: index + 1, now, createdAt, ...given }),
-          reason
-            ? { retry: false, reason }
-            : { retry: true, at: now + delayMs, delaySeconds: delayMs / 1000 },
-        );
-        if (given.retryAfterMs === undefined && !given.isPermanent) {
-          strictEqual(isLastAttempt(state, now), reason !== undefined);
+    const law = fc.property(
+      retryPolicies,
+      fc.oneof(fc.constant<Failure>({}), overrides),
+      (policy, given) => {
+        const deadlineMs = (policy.activeDeadlineSeconds ?? Infinity) * 1000;
+        const createdAt = deadlineMs === Infinity ? undefined : START;
+        let state = atlas(policy);
+        for (const [index, entry] of retriesOf(policy, Array(20).fill(given)).entries()) {
+          const { elapsedMs, delayMs = 0 } = entry;
+          const now = START + elapsedMs;
+          const isTooLate = elapsedMs + delayMs >= deadlineMs;
+          const reason = entry.reason ?? (isTooLate ? "deadlineExceeded" : undefined);
+          deepStrictEqual(
+            nextRetry(policy, { failures: index + 1, now, createdAt, ...given }),
+            reason
+              ? { retry: false, reason }
+              : { retry: true, at: now + delayMs, delaySeconds: delayMs / 1000 },
+          );
+          if (given.retryAfterMs === undefined && !given.isPermanent) {
+            strictEqual(isLastAttempt(state, now), reason !== undefined);
+          }
+          state = fail(state, given, now).state as JobState;
         }
-        state = fail(state, given, now).state as JobState;
-      }
-      ok(isLastAttempt(state, START));
-      if (createdAt) throws(() => nextRetry(policy, { failures: 1, now: START }), /createdAt/);
-    });
+        ok(isLastAttempt(state, START));
+        if (createdAt) throws(() => nextRetry(policy, { failures: 1, now: START }), /createdAt/);
+      },
+    );
     fc.assert(law, { numRuns: 300 });
   });
 
