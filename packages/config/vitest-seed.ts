@@ -4,4 +4,7 @@ import fc from "fast-check";
 const seed = Number(process.env.FC_SEED ?? 20260906);
 const numRuns = process.env.FC_RUNS === undefined ? {} : { numRuns: Number(process.env.FC_RUNS) };
 
-fc.configureGlobal({ seed, ...numRuns });
+/** Mutation tests need only the verdict, so they do not shrink a counterexample. */
+const endOnFailure = process.env.FC_SHRINK === "false";
+
+fc.configureGlobal({ seed, endOnFailure, ...numRuns });
