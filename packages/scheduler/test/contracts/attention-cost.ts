@@ -194,6 +194,10 @@ async function withRareFailures(make: MakeStore) {
   await scheduler.runDue();
   clock.now += 3_600 * SECOND;
   /** Each item as `subject count`, with a `+` if that is a lower bound. */
+  // Without a worker, due Jobs get an item of their own, which costs the overview's reads.
+  const times = { startedAt: START, seenAt: clock.now, expiresAt: clock.now + DAY };
+  const worker = { id: "w", host: "h", pid: 1, works: ["rare", "flood"], concurrency: 1 };
+  await store.flow?.saveWorker({ ...worker, ...times });
   const attention = async (): Promise<readonly string[]> =>
     ((await get("attention")) as Attention[])
       .map(({ schedule, namespace, work, count, countIsExact }) => {
