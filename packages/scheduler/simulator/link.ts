@@ -1,6 +1,6 @@
 import type { Store } from "../src/index.ts";
 import { internalOf } from "../src/stores/internal.ts";
-import type { PeerChannel, Topic, TopicListener } from "../src/stores/notifications.ts";
+import type { NewsListener, PeerChannel, Topic } from "../src/stores/notifications.ts";
 import type { Database } from "./databases.ts";
 import type { Channel } from "./notifications.ts";
 import type { Process } from "./process.ts";
@@ -54,7 +54,7 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
   let openStores = 0;
   let deliveredAt = 0;
   /** By the function that ends it. */
-  const subscriptions = new Map<() => void, TopicListener>();
+  const subscriptions = new Map<() => void, NewsListener>();
   const latencyMs = (): number => LATENCY_MS + timeline.random() * conditions.delayMs;
   const isOffline = (): boolean => timeline.now() < conditions.offlineUntil;
   const arrive = (): Promise<void> => new Promise((resolve) => process.after(latencyMs(), resolve));

@@ -1,5 +1,5 @@
 import type { Store } from "../src/index.ts";
-import { emitter, type TopicListener } from "../src/stores/notifications.ts";
+import { emitter, type NewsListener } from "../src/stores/notifications.ts";
 import type { Timeline } from "./timeline.ts";
 
 // What PostgreSQL's LISTEN and NOTIFY give the workers of a rotation. A link adds its own faults.
@@ -27,7 +27,7 @@ export function newChannel({ random }: Timeline): Channel {
 /** PostgreSQL sends its own. There each sender counts from a random number, so any can be next. */
 function withTickets(server: Store, random: () => number): Store["onNews"] {
   if (server.writers > 1) return server.onNews;
-  const news = emitter<Parameters<TopicListener>>();
+  const news = emitter<Parameters<NewsListener>>();
   server.onNews((topic, works) => news.emit(topic, works, Math.floor(random() * 1_000_000)));
   return news.listen;
 }

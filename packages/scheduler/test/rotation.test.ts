@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Store } from "../src/index.ts";
 import { LEAVE_MS } from "../src/runtime/rotation.ts";
-import { emitter, type PeerChannel, type TopicListener } from "../src/stores/notifications.ts";
+import { emitter, type NewsListener, type PeerChannel } from "../src/stores/notifications.ts";
 import { memoryStore } from "../src/testing.ts";
 import { START } from "./support/exchange.ts";
 import { gate, started } from "./support/started.ts";
@@ -18,7 +18,7 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
   vi.useFakeTimers({ now: START, toFake: ["setTimeout", "clearTimeout", "Date", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const messages = emitter<[readonly string[]]>();
-  const news = emitter<Parameters<TopicListener>>();
+  const news = emitter<Parameters<NewsListener>>();
   /** The announcements that have been sent, and the starts of handlers. */
   const log: string[] = [];
   let team = "";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isCallError, typeError } from "../model/errors.ts";
-import type { StoreWarning, Topic, TopicListener } from "./notifications.ts";
+import type { News, NewsListener, StoreWarning } from "./notifications.ts";
 
 /** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */
 export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
@@ -33,10 +33,10 @@ export interface Database extends Dialect {
    */
   forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
-  sendAll(run: Run, statements: readonly Statement[], topics: readonly Topic[]): Promise<void>;
+  sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
   /** Returns a `Run` that sends its statements in the caller's transaction. */
   within(transaction: unknown): Run;
-  onNews(listener: TopicListener): () => void;
+  onNews(listener: NewsListener): () => void;
   readonly onWarning?: ((listener: (warning: StoreWarning) => void) => () => void) | undefined;
   /**
    * Reports inserted rows, so that PostgreSQL's planner statistics are refreshed as tables grow.
@@ -46,12 +46,12 @@ export interface Database extends Dialect {
    * Notifies every process, once what was written with `run` is committed. It rejects only within a
    * transaction, because a failed statement has then aborted that transaction.
    */
-  notify(topic: Topic, run?: Run, works?: readonly string[]): Promise<void>;
+  notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
 }
 
 /** Maps each field of a record to the name and SQL type of its column. */
 export type Columns = readonly (readonly [
-  field: string,
+  member: string,
   column: string,
   type: "text" | "bigint" | "int" | "boolean",
 ])[];

@@ -13,7 +13,7 @@ export type News = "jobs" | "schedules" | "changes" | "events" | "output";
  * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows
  * them. All listeners get the same `ticket`, a number from which workers compute which one claims.
  */
-export type TopicListener = (topic: Topic, works?: readonly string[], ticket?: number) => void;
+export type NewsListener = (news: News, works?: readonly string[], ticket?: number) => void;
 
 /** A flag in a notification's list of handlers: one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";

@@ -30,7 +30,7 @@ import type {
   Steps,
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
-import type { StoreWarning, TopicListener } from "./notifications.ts";
+import type { NewsListener, StoreWarning } from "./notifications.ts";
 import type { WaitStore } from "./waits.ts";
 
 export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
@@ -107,7 +107,7 @@ export interface Store {
    * Subscribes to notifications of commits by any process, and returns the function that
    * unsubscribes. A notification without `works` may concern any handler.
    */
-  onNews(listener: TopicListener): () => void;
+  onNews(listener: NewsListener): () => void;
   /** Calls back when the store works with a limitation that an operator should know of. */
   onWarning?(listener: (warning: StoreWarning) => void): () => void;
 

@@ -18,7 +18,7 @@ import type {
 } from "../flow.ts";
 import type { InternalPauses } from "../internal.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
-import { pauseNotice, type Topic, type TopicListener } from "../notifications.ts";
+import { type NewsListener, pauseNotice, type Topic } from "../notifications.ts";
 import {
   keepingOverrides,
   limitsInForce,
@@ -54,7 +54,7 @@ interface FlowTables {
 export function memoryFlow(
   all: Tables,
   now: () => Instant,
-  notify: TopicListener,
+  notify: NewsListener,
   save: Store["saveJobs"],
 ): MemoryFlow {
   const { jobs } = all;

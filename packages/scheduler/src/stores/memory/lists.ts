@@ -61,7 +61,7 @@ export function listMethods(tables: Tables) {
           (filter.schedule ?? schedule.name) === schedule.name &&
           (origin ?? row.origin) === row.origin &&
           (outcome ?? row.outcome) === row.outcome &&
-          (only === undefined || only.some((kind) => IS[kind](row))) &&
+          (only === undefined || only.some((trouble) => IS[trouble](row))) &&
           row.lastAt >= (since ?? -Infinity) &&
           row.firstAt <= (until ?? Infinity);
         if (!isWanted) return [];

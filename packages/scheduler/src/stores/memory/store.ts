@@ -19,7 +19,7 @@ import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
 import { type Exchange, storedFlags } from "../exchange.ts";
 import { INTERNAL, type InternalStore } from "../internal.ts";
-import { emitter, notificationsOf, type Topic, type TopicListener } from "../notifications.ts";
+import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
 import type { Store } from "../store.ts";
 import { assignmentMethods, dueBy } from "./assignments.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
@@ -42,7 +42,7 @@ export function memoryStore(now: () => Instant): Store {
     ledger: new Map(),
     evidence: new Map(),
   };
-  const { emit: notify, listen } = emitter<Parameters<TopicListener>>();
+  const { emit: notify, listen } = emitter<Parameters<NewsListener>>();
   const { beginRound, pauses, ...ofJobs } = jobMethods(tables, now, notify);
   const { waits, internal } = memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () =>
     notify("jobs"),
@@ -76,7 +76,7 @@ export function memoryStore(now: () => Instant): Store {
   });
 }
 
-function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: TopicListener) {
+function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const jobsWith = (only?: "deadlines" | "expiries") =>
     [...jobs.values()].filter(

@@ -2,10 +2,10 @@ import { rangeError } from "../../model/errors.ts";
 import type { Statement } from "../database.ts";
 import {
   emitter,
+  type NewsListener,
   type PeerChannel,
   type StoreWarning,
   type Topic,
-  type TopicListener,
 } from "../notifications.ts";
 import type { Calls } from "./calls.ts";
 import { listenerOf } from "./listener.ts";
@@ -42,7 +42,7 @@ interface NotificationOptions {
 export function notifications({ pool, listen, schema, calls, warn }: NotificationOptions) {
   const channel = `${schema}_news`;
   const self = Math.random().toString(36).slice(2);
-  const listeners = new Set<TopicListener>();
+  const listeners = new Set<NewsListener>();
   const warned = new Set<string>();
   /**
    * The topics that were sent within the last `NOTIFY_MS`, each with the handler lists of the
@@ -56,7 +56,7 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
    * claims.
    */
   let ticket = randomTicket();
-  const callListeners: TopicListener = (...news) => {
+  const callListeners: NewsListener = (...news) => {
     for (const listener of listeners) listener(...news);
   };
   /** Sends a notification, and ignores errors: without it, a Job only waits for the next poll. */
@@ -98,7 +98,7 @@ export function notifications({ pool, listen, schema, calls, warn }: Notificatio
     }, NOTIFY_MS);
   };
   return {
-    onNews(listener: TopicListener) {
+    onNews(listener: NewsListener) {
       if (listen === pool && sizeOf(pool) === 1) {
         const message = "the pool must have 2 clients or more: one is reserved for notifications";
         throw rangeError("invalidArgument", message);

@@ -7,7 +7,7 @@ import { FOREVER } from "@mesh/views";
 import { realTimers } from "../../model/real-timers.ts";
 import type { WaitingWork } from "../../model/records.ts";
 import type { Run } from "../database.ts";
-import { pauseNotice, type TopicListener } from "../notifications.ts";
+import { type NewsListener, pauseNotice } from "../notifications.ts";
 import { select } from "../sql/builder.ts";
 import { jobStatements } from "../sql/job-statements.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
@@ -49,7 +49,7 @@ interface Source {
 }
 
 /** Calls `notify` soon after commits of other connections. Returns the function that stops it. */
-export function watchChanges(source: Source, notify: TopicListener): () => void {
+export function watchChanges(source: Source, notify: NewsListener): () => void {
   const { dataVersion, logPath, read } = source;
   const { waitingHandlers } = jobStatements(SQLITE_DIALECT);
   let version = dataVersion();

@@ -4,7 +4,7 @@ import type { Instant } from "@mesh/input";
 import { LostRaceError, StoreError } from "../../model/errors.ts";
 import { nextTurn, realTimers } from "../../model/real-timers.ts";
 import type { Database, Row, Run } from "../database.ts";
-import { emitter, type StoreWarning, type Topic, type TopicListener } from "../notifications.ts";
+import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
 import type { Store } from "../store.ts";
@@ -135,7 +135,7 @@ export function sqliteDatabase(
 
 /** One store's handle on a database file, which other stores of the process may have open too. */
 function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMode) {
-  const topics = emitter<Parameters<TopicListener>>();
+  const topics = emitter<Parameters<NewsListener>>();
   const warnings = emitter<[StoreWarning]>();
   const user: FileUser = {
     notify: topics.emit,
@@ -228,7 +228,7 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
      * Subscribes to notifications. Other processes' commits are polled only while a listener
      * exists.
      */
-    onNews(listener: TopicListener): () => void {
+    onNews(listener: NewsListener): () => void {
       const end = topics.listen(listener);
       if (name === IN_MEMORY || mode.lock === "exclusive") return end;
       const read: Run = async (text, values) => opened().commits.read(text, values);

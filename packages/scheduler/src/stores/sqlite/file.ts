@@ -1,6 +1,6 @@
 import { StoreError } from "../../model/errors.ts";
 import { realTimers } from "../../model/real-timers.ts";
-import type { StoreWarning, TopicListener } from "../notifications.ts";
+import type { NewsListener, StoreWarning } from "../notifications.ts";
 import type { Commits, Contended } from "./commits.ts";
 import { groupCommits, hasTimedOut, untilFree } from "./commits.ts";
 import { type Connection, connect, logStillInUse } from "./connection.ts";
@@ -13,7 +13,7 @@ import { walResetCheck } from "./wal-reset.ts";
 
 /** A store that has a file open. */
 export interface FileUser {
-  readonly notify: TopicListener;
+  readonly notify: NewsListener;
   warn(warning: StoreWarning): void;
   /** Whether anybody receives the warnings. If not, the store fails instead of warning. */
   canWarn(): boolean;
