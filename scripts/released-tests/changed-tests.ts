@@ -134,6 +134,12 @@ const PINS_RESTART = "It pins the extra run of a handler at its first wait in a 
 const SINCE_6CCC9D0E: readonly ChangedTest[] = [
   ...changed(
     "wrongResult",
+    ["scheduler/test/stores/sqlite/attention-cost"],
+    ["ten times the Jobs that keep being refused"],
+    "It pins that Needs attention is silent about due Jobs while no worker runs.",
+  ),
+  ...changed(
+    "wrongResult",
     ["scheduler/test/jobs/resumption", "scheduler/system/waits-contract"],
     ["ends the loser with its Job, and runs its finally block"],
     PINS_RESTART,

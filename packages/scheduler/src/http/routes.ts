@@ -8,7 +8,7 @@ import {
   type ScheduleCalls,
 } from "../api/schedules.ts";
 import { attentionOf, stripsOf } from "../inspect/attention.ts";
-import { cached, clearCache } from "../inspect/cache.ts";
+import { clearCache } from "../inspect/cache.ts";
 import { isoText, jobPage, type Naming, withHoldups } from "../inspect/job-page.ts";
 import { jobRows } from "../inspect/list.ts";
 import { loadMissedSpecs, type RunView, reasonText, runView } from "../inspect/views.ts";
@@ -97,14 +97,10 @@ export const ROUTES: readonly Route[] = [
     const rows = await explainedRuns(parts, { ...query, ...kinds, ...limitOf(query) });
     return withHoldups((await parts.ready()).store, rows);
   }),
-  get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => {
-    const runtime = await ready();
-    return [
-      ...(await attention()),
-      ...(await cached(runtime, "unserved", () => findUnserved(runtime))),
-      ...(await attentionOf(runtime, naming)),
-    ];
-  }),
+  get(/^attention$/, [], async ({ ready, naming, attention = async () => [] }) => [
+    ...(await attention()),
+    ...(await attentionOf(await ready(), naming, findUnserved)),
+  ]),
   get(/^strips$/, ["uid", "from", "to", "steps"], async ({ ready }, _, query) => {
     const runtime = await ready();
     return stripsOf(runtime, ...stepsOf(query, runtime.store.now()));

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
+import type { WaitingWork } from "../";
 import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
@@ -38,11 +39,25 @@ export const FAILURE_WINDOW_MS = 7 * DAY;
 /** The most schedules that are shown with a problem, and the most with missed occurrences. */
 const SHOWN = 1_000;
 
-/** Unresolved failures, missed occurrences, refused Jobs, and overdue or invalid schedules. */
-export const attentionOf = (runtime: Runtime, naming: Naming): Promise<readonly Attention[]> =>
-  cached(runtime, "attention", () => findAttention(runtime, naming));
+/** Finds further items among the handlers that have pending Jobs. */
+type FindMore = (
+  runtime: Runtime,
+  waiting: readonly WaitingWork[],
+) => Promise<readonly Attention[]>;
 
-async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly Attention[]> {
+/** Unresolved failures, missed occurrences, refused Jobs, and overdue or invalid schedules. */
+export const attentionOf = (
+  runtime: Runtime,
+  naming: Naming,
+  findMore?: FindMore,
+): Promise<readonly Attention[]> =>
+  cached(runtime, "attention", () => findAttention(runtime, naming, findMore));
+
+async function findAttention(
+  runtime: Runtime,
+  naming: Naming,
+  findMore: FindMore = async () => [],
+): Promise<readonly Attention[]> {
   const { store } = runtime;
   const now = store.now();
   const [failed, missed, withProblem] = await Promise.all([
@@ -78,9 +93,13 @@ async function findAttention(runtime: Runtime, naming: Naming): Promise<readonly
     const when = { firstAt: at, lastAt: at, count: 1, countIsExact: true };
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
-  const refused = await findRefusedJobs(runtime);
+  // A control plane, which has no definitions, reports its own waiting Jobs.
+  const waiting = runtime.definitions && store.monitor && (await store.waitingWorks());
+  const ofQueue = waiting
+    ? [...(await findMore(runtime, waiting)), ...(await findRefusedJobs(runtime, waiting))]
+    : [];
   const overdue = await findOverdue(runtime);
-  const all = [...problems, ...overdue, ...refused, ...found.flatMap((one) => one ?? [])];
+  const all = [...problems, ...overdue, ...ofQueue, ...found.flatMap((one) => one ?? [])];
   return all.sort((a, b) => (a.lastAt < b.lastAt ? 1 : -1));
 }
 

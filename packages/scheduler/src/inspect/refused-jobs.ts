@@ -1,5 +1,6 @@
 import { isPersistent } from "@mesh/jobs/deadlines";
 import type { Attention } from "@mesh/views";
+import type { WaitingWork } from "../";
 import { groupBy } from "../model/collections.ts";
 import { refusalsOf } from "../model/job-state.ts";
 import type { Runtime } from "../runtime/context.ts";
@@ -11,12 +12,13 @@ import { countRequeued } from "./requeued.ts";
 const MAX_EXAMINED = 2_000;
 
 /** The queued Jobs that keep throwing `RateLimitError`: one item for each handler and namespace. */
-export async function findRefusedJobs({ store, definitions }: Runtime): Promise<Attention[]> {
+export async function findRefusedJobs(
+  { store }: Runtime,
+  waiting: readonly WaitingWork[],
+): Promise<Attention[]> {
   const { listRefused } = internalOf(store);
   if (listRefused === undefined || store.monitor === undefined) return [];
-  // The Jobs of a control plane have no handlers that could throw.
-  if (definitions === undefined) return [];
-  const works = (await store.waitingWorks()).map(({ work }) => work);
+  const works = waiting.map(({ work }) => work);
   const counts = await countRequeued(store.monitor, works, MAX_EXAMINED);
   const windows = counts.filter(({ count }) => count > 0);
   if (windows.length === 0) return [];

@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { type Attention, formatCount, type HandlerOverview } from "@mesh/views";
+import type { WaitingWork } from "../";
 import { partsOf } from "../compat/fallbacks.ts";
 import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
@@ -23,6 +24,12 @@ interface Unserved {
   readonly isEstimate?: boolean;
 }
 
+/** Since when a handler's oldest Job has been due, if that is known. */
+interface Oldest {
+  readonly work: string;
+  readonly since: Instant | undefined;
+}
+
 const NAMED_HANDLERS = 3;
 
 /** The most Jobs that are read of a handler with paused or ordered groups. */
@@ -33,13 +40,22 @@ const MAX_EXAMINED = 2_000;
  * process that calls only `runDue` is no listed worker, so due Jobs count only after the grace
  * period, while a Job whose lease has expired counts at once.
  */
-export async function findUnserved(runtime: Runtime): Promise<readonly Attention[]> {
-  const { store, definitions } = runtime;
-  // A control plane, which has no definitions, reports the Jobs that wait for a node itself.
-  if (definitions === undefined || !store.flow || !store.monitor) return [];
+export async function findUnserved(
+  runtime: Runtime,
+  waiting: readonly WaitingWork[],
+): Promise<readonly Attention[]> {
+  const { store } = runtime;
+  if (store.flow === undefined) return [];
+  const leases = await store.flow.leases();
+  const oldest = [...waiting, ...(await findWoken(store)).values()];
+  const isOld = ({ since = Infinity }: Oldest): boolean => since <= store.now() - GRACE_MS;
+  if (leases.length === 0 && !oldest.some(isOld)) return [];
   const served = new Set((await store.flow.workers()).flatMap(({ works }) => works));
-  const lost = await findLost(store, served);
-  const due = await findDue(runtime, served, new Set(lost.map(({ work }) => work)));
+  const lost = await findLost(
+    store,
+    leases.filter(({ work }) => !served.has(work)),
+  );
+  const due = await findDue(runtime, oldest, served, new Set(lost.map(({ work }) => work)));
   const all = [...lost, ...due];
   if (all.length === 0) return [];
   const works = [...new Set(all.map(({ work }) => work))].sort();
@@ -62,9 +78,8 @@ export async function findUnserved(runtime: Runtime): Promise<readonly Attention
 }
 
 /** A worker renews all its leases together, so one Job of each worker and handler is read. */
-async function findLost(store: Store, served: ReadonlySet<string>): Promise<readonly Unserved[]> {
-  const leases = await partsOf(store).flow.leases();
-  const orphaned = leases.filter(({ work, worker }) => worker !== "" && !served.has(work));
+async function findLost(store: Store, leases: readonly LeasedJob[]): Promise<readonly Unserved[]> {
+  const orphaned = leases.filter(({ worker }) => worker !== "");
   const lost: Unserved[] = [];
   for (const own of groupBy(orphaned, ({ work, worker }) => `${worker} ${work}`).values()) {
     const [job] = await store.loadJobs([own[0] as LeasedJob]);
@@ -77,6 +92,7 @@ async function findLost(store: Store, served: ReadonlySet<string>): Promise<read
 /** The grace period does not apply to the handlers in `withLoss`, which have lost a worker. */
 async function findDue(
   runtime: Runtime,
+  oldest: readonly Oldest[],
   served: ReadonlySet<string>,
   withLoss: ReadonlySet<string>,
 ): Promise<readonly Unserved[]> {
@@ -84,8 +100,7 @@ async function findDue(
   const now = store.now();
   const isLate = (work: string, since: Instant = Infinity): boolean =>
     !served.has(work) && since <= now - (withLoss.has(work) ? 0 : GRACE_MS);
-  // These reads are small, and spare a healthy queue the overview.
-  const oldest = [...(await store.waitingWorks()), ...(await findWoken(store)).values()];
+  // A healthy queue is spared the reads of the overview.
   if (!oldest.some(({ work, since }) => isLate(work, since))) return [];
   const { handlers } = await cached(runtime, "overview", () => readOverview(store));
   const late: Unserved[] = [];
