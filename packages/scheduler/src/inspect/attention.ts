@@ -1,12 +1,12 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
-import type { WaitingWork } from "../";
 import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
+import type { WaitingWork } from "../model/records.ts";
 import {
   byKeyText,
   type JobKey,

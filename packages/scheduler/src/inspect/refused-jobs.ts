@@ -1,8 +1,8 @@
 import { isPersistent } from "@mesh/jobs/deadlines";
 import type { Attention } from "@mesh/views";
-import type { WaitingWork } from "../";
 import { groupBy } from "../model/collections.ts";
 import { refusalsOf } from "../model/job-state.ts";
+import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { internalOf } from "../stores/internal.ts";
 import { isoText } from "./job-page.ts";

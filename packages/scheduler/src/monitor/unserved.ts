@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
 import { type Attention, formatCount, type HandlerOverview } from "@mesh/views";
-import type { WaitingWork } from "../";
 import { partsOf } from "../compat/fallbacks.ts";
 import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
@@ -9,6 +8,7 @@ import { findWoken } from "../inspect/woken.ts";
 import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { groupKeyOf, NO_GROUP } from "../model/flow-keys.ts";
 import { leaseExpiredAt } from "../model/phase.ts";
+import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { LeasedJob } from "../stores/flow.ts";
 import type { TimedQueuedCount } from "../stores/internal.ts";
