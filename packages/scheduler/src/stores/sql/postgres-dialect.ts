@@ -149,11 +149,14 @@ const SORTED_QUEUE = 100_000;
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
 /**
  * `CLAIMED`, `BLOCKED` and `QUEUED` are the predicates of the partial indexes that together hold
- * each unfinished Job once. A prefetched Job can have a lease without a worker, and is `QUEUED`.
+ * every unfinished Job.
  */
-const CLAIMED = ["lease_expires_at is not null and worker is not null", "remote_state is not null"];
+const CLAIMED = ["lease_expires_at is not null", "remote_state is not null"];
 const BLOCKED = "due_at is null and worker is null and status = 'pending'";
 const QUEUED = "due_at is not null and worker is null";
+
+/** `QUEUED` without the prefetched Jobs that have a lease, which are `CLAIMED` too. */
+const ONLY_QUEUED = `${QUEUED} and lease_expires_at is null`;
 
 const isUnfinished = (status: string | undefined): boolean =>
   status === "pending" || status === "running";
@@ -198,7 +201,7 @@ function listing(jobs: string, stored: string): Listing {
     if (has("succeeded") || sumOf(rows, ({ count }) => Number(count)) > SORTED_QUEUE) return;
     const predicates = [
       ...CLAIMED.map((claimed) => `${claimed} and status || '' in ('pending', 'running')`),
-      `${QUEUED} and ${OF_WORKS}`,
+      `${ONLY_QUEUED} and ${OF_WORKS}`,
       BLOCKED,
       ...["failed", "cancelled"].filter(has).map((status) => `status = '${status}'`),
     ];
@@ -243,7 +246,7 @@ function listing(jobs: string, stored: string): Listing {
       const total = `select sum(count) as total from ${counts} ${text} ${INDEX_ORDER}`;
       const [row] = await run(total, values);
       if (Number(row?.total) > ((works ?? due) ? SORTED_QUEUE : SHORT_QUEUE)) return undefined;
-      const queued = works ? `${QUEUED} and ${OF_WORKS}` : QUEUED;
+      const queued = works ? `${ONLY_QUEUED} and ${OF_WORKS}` : ONLY_QUEUED;
       const predicates = status === "running" ? CLAIMED : [...CLAIMED, queued, BLOCKED];
       return `${inIndexes(jobs, predicates)} unfinished`;
     },
