@@ -9,7 +9,12 @@ const INVOICE = "invoiced by release";
 /** What must hold for the stored errors, races and calls from SQL of `531be66c/write.ts`. */
 export function releasedErrorsContract(released: ReleasedStore): void {
   const hasRequests = released.kind === "postgres";
-  const requests = { count: 2, uncounted: { refund: { ready: 1, delayed: 1 } } };
+  // One checkout has its message from SQL, and the release counted it as delayed.
+  const [refund, checkout] = [
+    { ready: 1, delayed: 1 },
+    { ready: 1, delayed: 1 },
+  ];
+  const requests = { count: 2, uncounted: { refund, checkout } };
   releasedStoreContract(released, readStore, hasRequests ? requests : undefined);
 
   const setUp = () => resumeReleased(released, workOf("test"));
