@@ -69,7 +69,11 @@ export async function measureWork(bench: Bench, subject: Subject, work: Work): P
   return { ...sample, bulkPerSecond: figure(bulk, "perSecond") };
 }
 
-export function runTask(bench: Bench, subject: Subject, task: Task): Promise<Sample> {
+export function runTask<Result = Sample>(
+  bench: Bench,
+  subject: Subject,
+  task: Task,
+): Promise<Result> {
   const assignment = assign(bench, subject, task);
   return runProgram(bench, [fileURLToPath(TASK_PROGRAM), JSON.stringify(assignment)]);
 }
@@ -86,7 +90,10 @@ export function assign(bench: Bench, subject: Subject, task: Task): Assignment {
 }
 
 /** Runs a program in a fresh process and returns the JSON object that ends its output. */
-export async function runProgram(bench: Bench, args: readonly string[]): Promise<Sample> {
+export async function runProgram<Result = Sample>(
+  bench: Bench,
+  args: readonly string[],
+): Promise<Result> {
   const child = spawn(bench.node, args, {
     stdio: ["ignore", "pipe", "inherit"],
     timeout: TIMEOUT_MS + Math.ceil(bench.snapshotSeconds * 1000),

@@ -40,7 +40,8 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
       .join(" ");
     const body = [section.headings[0], "", ...(await section.run(bench))].join("\n");
     console.log(`\n${body}\n\n${environment}\n`);
-    if (bench.writesPage) publish(section, `${body}\n\nFlags: \`${flags}\`.\n${environment}`);
+    const method = `Flags: \`${flags}\`${bench.runs === 1 ? ", so each figure is from one run" : ""}.`;
+    if (bench.writesPage) publish(section, `${body}\n\n${method}\n${environment}`);
   }
 }
 

@@ -94,6 +94,13 @@ export async function query(connectionString: string, text: string): Promise<str
   return String(rows[0]?.[0] ?? "");
 }
 
+/** Makes every later connection to this database wait `delayMs` before it syncs a commit. */
+export async function delayCommits(location: string, delayMs: number): Promise<void> {
+  const alter = `alter database ${new URL(location).pathname.slice(1)} set`;
+  await query(location, `${alter} commit_delay = ${delayMs * 1000}`);
+  await query(location, `${alter} commit_siblings = 0`);
+}
+
 /** Returns the server's version; throws unless a new database syncs every commit. */
 export function checkPostgres(options: Options): Promise<string> {
   return withStorage(options, "postgres", async (url) => {

@@ -41,8 +41,13 @@ describe("the arrivals of an ordinary day", () => {
 
 describe("the summary of waits", () => {
   it("has the median and p99 by nearest rank", () => {
-    const waitsMs = Array.from({ length: 200 }, (_, i) => 200 - i);
-    expect(summarizeWaits(waitsMs)).toEqual({ medianWaitMs: 100, p99WaitMs: 198 });
+    const waitsMs = Array.from({ length: 1000 }, (_, i) => 1000 - i);
+    expect(summarizeWaits(waitsMs)).toEqual({ medianWaitMs: 500, p99WaitMs: 990 });
+  });
+
+  it("has no p99 from fewer than 1000 waits", () => {
+    const waitsMs = Array.from({ length: 999 }, (_, i) => 999 - i);
+    expect(summarizeWaits(waitsMs)).toEqual({ medianWaitMs: 500 });
   });
 
   it("is empty for an idle run", () => {

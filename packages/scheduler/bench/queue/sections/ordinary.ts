@@ -1,9 +1,10 @@
 import { libraryNamed } from "../libraries/catalog.ts";
 import { type Bench, type Case, figure, interleave, runTask, type Section } from "../measure.ts";
 import { install, VERSIONS } from "../peers.ts";
-import { formatNumber, median, summary, table } from "../report.ts";
-import { withStorage } from "../storage.ts";
-import { INPUT_BYTES, TENANTS } from "../tasks/arrivals.ts";
+import { formatNumber, summary, table } from "../report.ts";
+import { delayCommits, withStorage } from "../storage.ts";
+import { INPUT_BYTES, MIN_WAITS_FOR_P99, summarizeWaits, TENANTS } from "../tasks/arrivals.ts";
+import type { SteadyRun } from "../tasks/steady.ts";
 import type { Sample } from "../tasks/stopwatch.ts";
 import type { Steady } from "../tasks/task.ts";
 
@@ -25,7 +26,16 @@ interface Row {
   readonly load: Partial<Steady>;
   /** The row runs only when results are printed instead of published. */
   readonly isExtra?: boolean;
+  /** Added to every commit. Such a row appears only among the waits. */
+  readonly commitDelayMs?: number;
 }
+
+interface SteadyCase extends Case {
+  /** The waits of all its runs so far. */
+  waitsMs(): readonly number[];
+}
+
+const COMMIT_DELAY_MS = 2;
 
 const ROWS: readonly Row[] = [
   { name: "ordinary-1", title: "1 worker", load: { workers: 1 } },
@@ -35,6 +45,12 @@ const ROWS: readonly Row[] = [
     name: "ordinary-tenants",
     title: `${TENANTS} tenants`,
     load: { groups: { count: TENANTS, limit: 1 } },
+  },
+  {
+    name: "ordinary-slow-commit",
+    title: "1 worker, slow commits",
+    load: { workers: 1 },
+    commitDelayMs: COMMIT_DELAY_MS,
   },
   { name: "ordinary-sql", title: "from SQL", load: { isFromSql: true }, isExtra: true },
   {
@@ -84,17 +100,26 @@ export const ordinary: Section = {
         .map((library) => caseOf(bench, row, library)),
     );
     const results = await interleave(cases, bench.runs);
-    const figures = (title: string, field: string, shown = rows): string =>
+    const byLibrary = (
+      title: string,
+      shown: readonly Row[],
+      cellOf: (name: string) => string,
+    ): string =>
       table(
         [title, ...libraries.map((name) => libraryNamed(name).title)],
         shown.map((row) => [
           row.title,
-          ...libraries.map((library) => cell(results(caseName(row, library)), field)),
+          ...libraries.map((library) => cellOf(caseName(row, library))),
         ]),
       );
+    const withCosts = rows.filter(({ commitDelayMs }) => commitDelayMs === undefined);
+    const figures = (title: string, field: string, shown = withCosts): string =>
+      byLibrary(title, shown, (name) => cell(results(name), field));
+    const p99 = (name: string): string => p99Of(cases.find((one) => one.name === name));
+    const jobs = Math.ceil(BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds) * bench.runs;
     const withJobs = rows.filter(({ load }) => load.jobsPerSecond !== 0);
     // WAL hardly depends on the number of workers, so the page has one row of it.
-    const withWal = bench.writesPage ? rows.slice(0, 1) : rows;
+    const withWal = bench.writesPage ? rows.slice(0, 1) : withCosts;
     return [
       "On an ordinary day the queue is nearly empty.",
       `Here ${BASE.jobsPerSecond} Jobs a second, with ${INPUT_BYTES}-byte inputs, arrive at random for ${BASE.handlers} handlers that take ${BASE.handlerMs} ms on average.`,
@@ -111,9 +136,12 @@ export const ordinary: Section = {
       WAIT_HEADING,
       "",
       "In the same runs, a wait lasts from the enqueue call to the start of the handler.",
-      `A run measures ${formatNumber(BASE.jobsPerSecond * bench.ordinaryTiming.windowSeconds)} Jobs, which is too few for a high percentile.`,
+      `Slow commits take ${COMMIT_DELAY_MS} ms longer, as on a hosted database; PostgreSQL's \`commit_delay\` adds that time.`,
+      `A p99 covers the ${formatNumber(jobs)} Jobs of all runs together.`,
       "",
       figures("median wait, ms", "medianWaitMs", withJobs),
+      "",
+      byLibrary("p99 wait, ms", withJobs, p99),
       ...(cases.some(({ name }) => fellBehind(results(name)))
         ? [
             "",
@@ -131,33 +159,66 @@ export const snapshot: Section = {
   flags: ({ snapshotSeconds }) => `--snapshot ${snapshotSeconds}`,
   async run(bench) {
     const windowSeconds = bench.snapshotSeconds / 10;
-    const load = {
-      jobsPerSecond: SNAPSHOT_JOBS_PER_SECOND,
+    const load = { jobsPerSecond: SNAPSHOT_JOBS_PER_SECOND, windowSeconds };
+    const held = {
+      ...load,
       holdsSnapshot: true,
       warmUpSeconds: bench.snapshotSeconds - windowSeconds,
-      windowSeconds,
     };
-    const held = caseOf(bench, { name: "snapshot", title: "snapshot", load }, "mesh");
-    const samples = (await interleave([held], bench.runs))(held.name);
-    const value = (field: string): string => formatNumber(median(samples, field));
+    const rows: readonly Row[] = [
+      { name: "snapshot-baseline", title: "baseline", load },
+      { name: "snapshot", title: "open transaction", load: held },
+    ];
+    const cases = rows.map((row) => caseOf(bench, row, "mesh"));
+    const results = await interleave(cases, bench.runs);
     return [
       `An open transaction blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
-      `In the last ${windowSeconds} s, the median wait is ${value("medianWaitMs")} ms, and a Job costs ${value("databaseCpuMs")} ms of PostgreSQL CPU.`,
-      `The number of Jobs waiting at the end is ${value("backlog")}.`,
+      `The figures cover the ${formatNumber(Math.ceil(SNAPSHOT_JOBS_PER_SECOND * windowSeconds))} Jobs of the last ${windowSeconds} s.`,
+      "The baseline has as many Jobs, on a new database without that transaction.",
+      "",
+      table(
+        [
+          "situation",
+          "median wait, ms",
+          "p99 wait, ms",
+          "PostgreSQL CPU per Job, ms",
+          "Jobs left waiting",
+        ],
+        cases.map((one, i) => [
+          rows[i]?.title ?? "",
+          summary(results(one.name), "medianWaitMs"),
+          p99Of(one),
+          summary(results(one.name), "databaseCpuMs"),
+          summary(results(one.name), "backlog"),
+        ]),
+      ),
     ];
   },
 };
 
-function caseOf(bench: Bench, row: Row, library: string): Case {
+function caseOf(bench: Bench, row: Row, library: string): SteadyCase {
   const name = caseName(row, library);
   const task = { ...BASE, ...bench.ordinaryTiming, ...row.load, kind: "steady" } as const;
+  const runs: SteadyRun[] = [];
   return {
     name,
+    waitsMs: () => runs.flatMap(({ waitsMs }) => waitsMs),
     measure: () =>
-      withStorage(bench, "postgres", (location) =>
-        runTask(bench, { name, library, location }, task),
-      ),
+      withStorage(bench, "postgres", async (location) => {
+        if (row.commitDelayMs !== undefined) await delayCommits(location, row.commitDelayMs);
+        const run = await runTask<SteadyRun>(bench, { name, library, location }, task);
+        runs.push(run);
+        return run.sample;
+      }),
   };
+}
+
+function p99Of(measured: SteadyCase | undefined): string {
+  if (measured === undefined) return "–";
+  const { p99WaitMs } = summarizeWaits(measured.waitsMs());
+  return p99WaitMs === undefined
+    ? `under ${formatNumber(MIN_WAITS_FOR_P99)} Jobs`
+    : formatNumber(p99WaitMs);
 }
 
 function cell(samples: readonly Sample[], field: string): string {

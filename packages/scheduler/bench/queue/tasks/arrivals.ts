@@ -36,13 +36,17 @@ export function planArrivals(traffic: Traffic): { warmUp: Arrival[]; window: Arr
   return { warmUp, window };
 }
 
-/** Returns the median and p99 by nearest rank, or no figures if there are no waits. */
+/** With fewer waits, the p99 would depend on under ten Jobs. */
+export const MIN_WAITS_FOR_P99 = 1000;
+
+/** Returns the median and p99 by nearest rank, without a figure that has too few waits. */
 export function summarizeWaits(waitsMs: readonly number[]): Sample {
   if (waitsMs.length === 0) return {};
   const sorted = waitsMs.toSorted((a, b) => a - b);
   const percentile = (percent: number): number =>
     Number(sorted[Math.ceil((sorted.length * percent) / 100) - 1]?.toFixed(1));
-  return { medianWaitMs: percentile(50), p99WaitMs: percentile(99) };
+  const hasP99 = sorted.length >= MIN_WAITS_FOR_P99;
+  return { medianWaitMs: percentile(50), ...(hasP99 && { p99WaitMs: percentile(99) }) };
 }
 
 function planPhase(

@@ -4,13 +4,13 @@ import { fanOut } from "./fan-out.ts";
 import { seedExpired, seedObstacle } from "./obstacles.ts";
 import { timeQueries } from "./queries.ts";
 import { serve } from "./serve.ts";
-import { produceSteadily, serveSteadily } from "./steady.ts";
+import { produceSteadily, type SteadyRun, serveSteadily } from "./steady.ts";
 import type { Sample } from "./stopwatch.ts";
 import type { Assignment } from "./task.ts";
 import { commitTransactions } from "./transactions.ts";
 import { work } from "./work.ts";
 
-function perform({ task, ...rest }: Assignment): Promise<Sample> {
+function perform({ task, ...rest }: Assignment): Promise<Sample | SteadyRun> {
   switch (task.kind) {
     case "bulk":
       return enqueueInBulk({ ...rest, task });

@@ -14,13 +14,19 @@ import { type Assignment, type Steady, TASK_PROGRAM } from "./task.ts";
 /** Outlasts the slowest fallback poll, which is that of pg-boss at 30 s. */
 const START_TIMEOUT_MS = 35_000;
 
+/** The figures of a run, and its waits, so that several runs can share one percentile. */
+export interface SteadyRun {
+  readonly sample: Sample;
+  readonly waitsMs: readonly number[];
+}
+
 interface Start {
   readonly input: Job["input"];
   readonly startedAt: number;
 }
 
 /** Returns the waits and the cost per Job, or per second if idle. Every Job must start once. */
-export async function produceSteadily(assignment: Assignment<Steady>): Promise<Sample> {
+export async function produceSteadily(assignment: Assignment<Steady>): Promise<SteadyRun> {
   const { target, task } = assignment;
   const { warmUp, window } = planArrivals(task);
   const jobs = warmUp.length + window.length;
@@ -55,14 +61,16 @@ export async function produceSteadily(assignment: Assignment<Steady>): Promise<S
   await stopWorkers();
   tally.verify(false);
   const units = window.length || task.windowSeconds;
-  return {
+  const measuredMs = waitsMs.slice(warmUp.length);
+  const sample = {
     jobs: window.length,
     backlog,
     statements: Number((cost.statements / units).toFixed(1)),
     databaseCpuMs: Number((cost.databaseCpuMs / units).toFixed(2)),
     walKilobytes: Number((cost.walBytes / 1000 / units).toFixed(2)),
-    ...summarizeWaits(waitsMs.slice(warmUp.length)),
+    ...summarizeWaits(measuredMs),
   };
+  return { sample, waitsMs: measuredMs };
 }
 
 /** Runs all workers, each with its own pool, in one process, so that a small machine holds 32. */
