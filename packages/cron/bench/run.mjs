@@ -203,7 +203,7 @@ cron-schedule supports only the process's time zone, and node-cron's matcher is 
 ${lines.join("\n")}
 
 Mesh reads a table of each time zone once, so the first use of a zone takes ${show(first)} (median of 200).
-A \`nextOccurrence\` call on numbers allocates ${allocated} bytes.
+A \`nextOccurrence\` call on numbers allocates ${allocated} bytes (one run of 100 000 calls).
 
 The bundles hold one typical use, minified by esbuild and compressed by gzip at level 9.
 
