@@ -214,7 +214,7 @@ it("each row of figures in the README is a row of the benchmarks", () => {
     /^\| next, Belgrade `0 9.*/m.exec(page)?.[0].split(" | ") ?? [];
   expect(cron).toBe(`| ${mesh} | ${croner} | ${parser} | ${nodeCron} `);
   const measured = rowsOf("docs/reference/benchmarks/scheduler.md");
-  expect(quoted).toHaveLength(5);
+  expect(quoted).toHaveLength(7);
   expect(quoted.filter((row) => !measured.includes(row))).toEqual([]);
 });
 
