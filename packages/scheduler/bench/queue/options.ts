@@ -41,7 +41,7 @@ export const USAGE = `Usage: npm run bench -w @mesh/scheduler -- [flags]
   --warm-up SECONDS     time from the first handler to that window (${TIMING.warmUp}; ordinary: ${ORDINARY_TIMING.warmUp})
   --snapshot SECONDS    how long the snapshot section holds its snapshot (${FLAGS.snapshot.default})
   --set LIB.NAME=N    * override a setting, such as pg-boss.batchSize=500; repeatable
-  --database-url URL    create the temporary databases on this PostgreSQL server
+  --database-url URL    create the temporary databases on this server, as a superuser
   --mesh FOLDER       * measure another built checkout
   --peers FOLDER        install the peers here
   --profile FOLDER    * write CPU profiles of Mesh, except in the operations section

@@ -40,7 +40,7 @@ async function main(args: string[], signal: AbortSignal): Promise<void> {
       .join(" ");
     const body = [section.headings[0], "", ...(await section.run(bench))].join("\n");
     console.log(`\n${body}\n\n${environment}\n`);
-    const method = `Flags: \`${flags}\`${bench.runs === 1 ? ", so each figure is from one run" : ""}.`;
+    const method = `Flags: \`${flags}\`${bench.runs === 1 ? ", so this is a single run" : ""}.`;
     if (bench.writesPage) publish(section, `${body}\n\n${method}\n${environment}`);
   }
 }

@@ -301,6 +301,8 @@ async function finishedBeforeKill(
       if (polls % 1000 === 999) await send("read");
       if (polls * 2 > TIMEOUT_MS) throw new Error("the worker did not reach the point of its kill");
     }
+    // Timed handlers end together, so a count is always reached at the same point of their cycle.
+    await sleep(Math.random() * (load.handlerMs ?? 0));
     await kill();
     return statSync(journal).size;
   }).finally(() => rm(folder, { recursive: true }));

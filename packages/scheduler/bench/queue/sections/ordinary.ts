@@ -26,7 +26,7 @@ interface Row {
   readonly load: Partial<Steady>;
   /** The row runs only when results are printed instead of published. */
   readonly isExtra?: boolean;
-  /** Added to every commit. Such a row appears only among the waits. */
+  /** The delay of every commit. A row that has one appears only in the tables of waits. */
   readonly commitDelayMs?: number;
 }
 
@@ -76,6 +76,7 @@ const ROWS: readonly Row[] = [
 
 const WAIT_HEADING = "## How long does a Job wait?";
 const SNAPSHOT_JOBS_PER_SECOND = 100;
+const BASELINE_WARM_UP_SECONDS = 5;
 
 export const ordinary: Section = {
   name: "ordinary",
@@ -135,9 +136,9 @@ export const ordinary: Section = {
       "",
       WAIT_HEADING,
       "",
-      "In the same runs, a wait lasts from the enqueue call to the start of the handler.",
-      `Slow commits take ${COMMIT_DELAY_MS} ms longer, as on a hosted database; PostgreSQL's \`commit_delay\` adds that time.`,
-      `A p99 covers the ${formatNumber(jobs)} Jobs of all runs together.`,
+      "A wait lasts from the enqueue call to the start of the handler.",
+      `The load is as above, and in the last row PostgreSQL's \`commit_delay\` adds ${COMMIT_DELAY_MS} ms to every commit, as a hosted database would.`,
+      `A p99 covers the ${formatNumber(jobs)} Jobs of all runs, which have the same arrival times.`,
       "",
       figures("median wait, ms", "medianWaitMs", withJobs),
       "",
@@ -166,7 +167,11 @@ export const snapshot: Section = {
       warmUpSeconds: bench.snapshotSeconds - windowSeconds,
     };
     const rows: readonly Row[] = [
-      { name: "snapshot-baseline", title: "baseline", load },
+      {
+        name: "snapshot-baseline",
+        title: "baseline",
+        load: { ...load, warmUpSeconds: BASELINE_WARM_UP_SECONDS },
+      },
       { name: "snapshot", title: "open transaction", load: held },
     ];
     const cases = rows.map((row) => caseOf(bench, row, "mesh"));
@@ -174,7 +179,7 @@ export const snapshot: Section = {
     return [
       `An open transaction blocks vacuum for ${bench.snapshotSeconds} s, while ${BASE.workers} workers get ${SNAPSHOT_JOBS_PER_SECOND} Jobs a second.`,
       `The figures cover the ${formatNumber(Math.ceil(SNAPSHOT_JOBS_PER_SECOND * windowSeconds))} Jobs of the last ${windowSeconds} s.`,
-      "The baseline has as many Jobs, on a new database without that transaction.",
+      `The baseline has no such transaction, and a shorter history: it is measured from ${BASELINE_WARM_UP_SECONDS} s after the start.`,
       "",
       table(
         [

@@ -39,7 +39,7 @@ export function planArrivals(traffic: Traffic): { warmUp: Arrival[]; window: Arr
 /** With fewer waits, the p99 would depend on under ten Jobs. */
 export const MIN_WAITS_FOR_P99 = 1000;
 
-/** Returns the median and p99 by nearest rank, without a figure that has too few waits. */
+/** Returns the median and p99 by nearest rank. The p99 is omitted if the waits are too few. */
 export function summarizeWaits(waitsMs: readonly number[]): Sample {
   if (waitsMs.length === 0) return {};
   const sorted = waitsMs.toSorted((a, b) => a - b);
