@@ -26,7 +26,7 @@ const INTRODUCTION = `# The scheduler against its peers
 To repeat a measurement, install PostgreSQL and Redis, and run \`npm run bench -w @mesh/scheduler -- FLAGS\` with the flags below it.
 
 Every library gets the same Jobs, in interleaved runs on the database's machine, and a figure is the median of those runs.
-Runs are short and share two cores with the database, so ignore small differences.
+Runs are short, so ignore small differences.
 A dash marks a missing feature.
 
 Mesh has its default options, and the peers are tuned for each workload: graphile-worker ${VERSIONS["graphile-worker"]}, pg-boss ${VERSIONS["pg-boss"]}, BullMQ ${VERSIONS.bullmq} and plainjob ${SQLITE_VERSIONS.plainjob}.

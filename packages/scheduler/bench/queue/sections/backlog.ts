@@ -106,7 +106,7 @@ export const backlog: Section = {
     );
     return [
       `One process with ${SLOTS} slots drains a backlog of ${HANDLER_MS} ms Jobs, with a ${ROUND_TRIP_MS} ms round trip to the database.`,
-      "Utilization is the time spent in handlers, divided by the most that slots and limits allow.",
+      "Utilization is the time spent in handlers, which grows when the processor is busy, divided by the most that slots and limits allow.",
       "",
       figures,
       ...(figures.includes("†") ? ["", "† A lower bound, because the backlog ran out."] : []),

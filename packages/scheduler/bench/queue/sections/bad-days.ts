@@ -276,7 +276,7 @@ async function repeatedByKill(bench: Bench, fixtures: Fixtures): Promise<string[
     KILL_HEADING,
     "",
     `A worker with ${SLOTS} slots is killed at a random moment; Jobs whose results it had not stored run again.`,
-    `The count depends on that moment, so a figure is the highest of ${kills} kills.`,
+    `A figure is the highest of ${kills} kills.`,
     "",
     table(header, figures),
   ];
