@@ -140,6 +140,7 @@ export const ordinary: Section = {
       `In the last row, PostgreSQL's \`commit_delay\` adds ${COMMIT_DELAY_MS} ms to every commit, as a hosted database would.`,
       `A p99 covers the ${formatNumber(jobs)} Jobs of all runs, which share their arrival times.`,
       "In each worker, pg-boss runs one batch per handler at a time.",
+      "With `--set pg-boss.steadyLocalConcurrency=4` it runs four, and one worker has a p99 of 4.8 ms, for 7 statements per Job.",
       "",
       figures("median wait, ms", "medianWaitMs", withJobs),
       "",
