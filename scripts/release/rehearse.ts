@@ -61,7 +61,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
 await main(async () => {
   const { values } = parseArgs({ options: { keep: { type: "boolean" } } });
   cpSync(join(import.meta.dirname, "tools"), tools, { recursive: true });
-  await run("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd: tools, env });
+  await run("npm", ["ci", "--ignore-scripts"], { cwd: tools, env });
   const npm12 = await findNpm12();
   const registry = await startRegistry({ cwd: tools, env }, SCOPE);
   const clone = await cloneForRelease(withVariables({ cwd: scratch, env }, cache), registry);
@@ -135,7 +135,7 @@ async function checkInstalls(clone: Project, registry: Registry, npm12: NodeJS.P
 /** The variable that puts npm 12 first on the path, with a Node.js that it supports. */
 async function findNpm12(): Promise<{ PATH: string }> {
   const cwd = join(tools, "npm-12");
-  await run("npm", ["ci", "--ignore-scripts", "--prefer-offline"], { cwd, env });
+  await run("npm", ["ci", "--ignore-scripts"], { cwd, env });
   const node = dirname(process.env.MESH_TEST_NODE_24 ?? process.execPath);
   return { PATH: [join(cwd, "node_modules/.bin"), node, env.PATH].join(delimiter) };
 }

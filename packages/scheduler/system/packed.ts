@@ -32,7 +32,8 @@ export async function installPacked(
   try {
     writeFileSync(join(folder, "package.json"), manifestWith(dependencies));
     cpSync(join(pinned, "package-lock.json"), join(folder, "package-lock.json"));
-    const install = ["install", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+    // With --prefer-offline, npm cannot find a locked version that is newer than its cache.
+    const install = ["install", "--ignore-scripts", "--no-audit", "--no-fund"];
     const tarballs = await pack([...PACKAGES, ...others], join(folder, "packed"));
     // `npm run` exports this setting, and an install refuses it as a variable.
     const env = { ...process.env, npm_config_allow_scripts: undefined };
