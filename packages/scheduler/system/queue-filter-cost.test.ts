@@ -3,6 +3,12 @@ import { createScheduler, defineWork, type Scheduler } from "../src/index.ts";
 import { postgresStore } from "../src/postgres.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
+/**
+ * Other tests' schema changes can reset a connection's caches, at a cost of about 40 pages each
+ * time. A call that reads the finished Jobs grows by thousands.
+ */
+const NOISE_PAGES = 200;
+
 const CALLS: Readonly<Record<string, (scheduler: Scheduler) => Promise<unknown>>> = {
   ready: (scheduler) => scheduler.jobs({ queue: "media", isDue: true }),
   delayed: (scheduler) => scheduler.jobs({ queue: "media", isDue: false }),
@@ -62,7 +68,7 @@ it("the filters by queue and due time read no more with ten times the finished J
   expect(items).toHaveLength(3);
   expect(few.ready).toBeGreaterThan(0);
   const grown = Object.keys(CALLS).filter(
-    (name) => (many[name] as number) > (few[name] as number) + 20,
+    (name) => (many[name] as number) > (few[name] as number) + NOISE_PAGES,
   );
   expect(grown, JSON.stringify({ few, many })).toEqual([]);
 });
