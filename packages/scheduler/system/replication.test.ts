@@ -29,6 +29,16 @@ afterAll(async () => {
 const WAITING = "from pg_stat_activity where wait_event = 'SyncRep'";
 const waitingCommits = async () => (await admin.query(`select ${WAITING}`)).rows.length;
 
+/** Runs a `do` block until it waits for the standby. The block ends before the next test starts. */
+async function awaitCommitOf(body: string): Promise<void> {
+  const block = admin.query(`do $$ begin ${body}; end $$`);
+  onTestFinished(async () => {
+    await cluster.startStandby();
+    await block;
+  });
+  await waitUntil(async () => (await waitingCommits()) === 1, "the commit");
+}
+
 interface Ending {
   readonly config: pg.PoolConfig;
   readonly cancels?: boolean;
@@ -269,19 +279,17 @@ it.each([
   await admin.query(`create table ${schema}.backfill (n int)`);
   // The pause keeps the commit in its wait, which a healthy standby ends within milliseconds.
   await loseStandby();
-  void admin.query(`do $$ begin ${body.replace("backfill", `${schema}.backfill`)}; end $$`);
-  await waitUntil(async () => (await waitingCommits()) === 1, "the commit");
+  await awaitCommitOf(body.replace("backfill", `${schema}.backfill`));
   release(pool, await connect(pool), true);
   expect(await outcomeOf(scheduler.job("absent"))).toBe("resolved");
 });
 
 it("a lock of a statement that commits in a loop is not part of an outage", async () => {
-  const { loseStandby, restoreStandby, schema } = await setUp({ config: {} });
-  onTestFinished(restoreStandby);
+  const { loseStandby, schema } = await setUp({ config: {} });
   await loseStandby();
-  void admin.query(`do $$ begin
-    perform pg_sleep(4); commit; insert into ${schema}.key_locks values (1); commit; end $$`);
-  await waitUntil(async () => (await waitingCommits()) === 1, "the commit");
+  await awaitCommitOf(
+    `perform pg_sleep(4); commit; insert into ${schema}.key_locks values (1); commit`,
+  );
   const run: Run = async (text, values) => (await admin.query(text, [...values])).rows;
   expect(await lockError(run, { schema, retryMs: 8_000 }, undefined)).toMatchObject({
     code: "locked",
