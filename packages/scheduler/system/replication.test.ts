@@ -30,7 +30,7 @@ const WAITING = "from pg_stat_activity where wait_event = 'SyncRep'";
 const waitingCommits = async () => (await admin.query(`select ${WAITING}`)).rows.length;
 
 /** Runs a `do` block until it waits for the standby. The block ends before the next test starts. */
-async function awaitCommitOf(body: string): Promise<void> {
+async function runUntilCommitWaits(body: string): Promise<void> {
   const block = admin.query(`do $$ begin ${body}; end $$`);
   onTestFinished(async () => {
     await cluster.startStandby();
@@ -279,7 +279,7 @@ it.each([
   await admin.query(`create table ${schema}.backfill (n int)`);
   // The pause keeps the commit in its wait, which a healthy standby ends within milliseconds.
   await loseStandby();
-  await awaitCommitOf(body.replace("backfill", `${schema}.backfill`));
+  await runUntilCommitWaits(body.replace("backfill", `${schema}.backfill`));
   release(pool, await connect(pool), true);
   expect(await outcomeOf(scheduler.job("absent"))).toBe("resolved");
 });
@@ -287,7 +287,7 @@ it.each([
 it("a lock of a statement that commits in a loop is not part of an outage", async () => {
   const { loseStandby, schema } = await setUp({ config: {} });
   await loseStandby();
-  await awaitCommitOf(
+  await runUntilCommitWaits(
     `perform pg_sleep(4); commit; insert into ${schema}.key_locks values (1); commit`,
   );
   const run: Run = async (text, values) => (await admin.query(text, [...values])).rows;
