@@ -13,7 +13,7 @@ permissions:
   contents: read
 
 jobs:
-  # For a tag, this runs .ci/run, the previous release's tests and the rehearsal.
+  # For a tag, this runs .ci/run, the tests beside the newest libraries and the rehearsal.
   test:
     uses: ./.github/workflows/test.yml
 

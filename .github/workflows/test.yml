@@ -1,5 +1,5 @@
-# Runs .ci/run for every change, with the previous release's tests and the release rehearsal for a
-# tag or when started by hand. Every test and the Windows job run nightly.
+# Runs .ci/run for every change, with the tests beside the newest libraries and the release
+# rehearsal for a tag or when started by hand. Every test and the Windows job run nightly.
 name: Test
 
 on:
@@ -31,21 +31,20 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The upgrade tests and the previous release's tests read commits from the history.
+          # Tests read earlier releases from their commits.
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v3
       - name: Give the checkout to root, as Git requires
         run: chown -R root:root .
       - if: env.IS_NIGHTLY == 'false'
         run: bash .ci/run
-      - name: Run the previous release's tests and those beside the newest libraries, and rehearse
+      - name: Test beside the newest libraries, and rehearse the release
         if: env.IS_NIGHTLY == 'false' && (github.ref_type == 'tag' || github.event_name == 'workflow_dispatch')
         shell: bash
         run: |
           . .ci/tools
           provide_node_24
           provide_bun_and_deno
-          npm run test:released
           npm run test:newest
           npm run release:rehearse
       - if: env.IS_NIGHTLY == 'true'

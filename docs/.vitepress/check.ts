@@ -5,16 +5,11 @@ import { linkProblems, siteProblems } from "./checks/links.ts";
 import { exemptionProblems, testedElsewhere } from "./checks/tested-elsewhere.ts";
 import { base } from "./hosting.ts";
 import { readPages, repositoryFiles, root } from "./markdown.ts";
-import { moved } from "./moved.ts";
-import { findRedirects, readReleased } from "./redirects.ts";
 import { sidebarProblems } from "./sidebar.ts";
 
 const checks: Record<string, () => string[] | Promise<string[]>> = {
   sidebar: () => sidebarProblems(readPages("docs/")),
-  markdown: () => [
-    ...linkProblems(readPages(), repositoryFiles()),
-    ...findRedirects(readPages("docs/"), readReleased(), moved).problems,
-  ],
+  markdown: () => linkProblems(readPages(), repositoryFiles()),
   site: () => siteProblems(join(root, "docs/.vitepress/dist"), base),
   schedules: checkSchedules,
   examples: checkExamples,

@@ -3,24 +3,16 @@ import { defineConfig, type MarkdownRenderer } from "vitepress";
 import { base } from "./hosting.ts";
 import { copyLinkedFiles, linkApiPages, publicDir, rewriteFileLinks } from "./linked-files.ts";
 import { readPages } from "./markdown.ts";
-import { moved } from "./moved.ts";
-import { findRedirects, readReleased, redirectScript, writeMovedPages } from "./redirects.ts";
 import { buildSidebar } from "./sidebar.ts";
 
 const pages = readPages("docs/");
 copyLinkedFiles(pages);
-const { redirects } = findRedirects(pages, readReleased(), moved);
 
 export default defineConfig({
   base,
   title: "Mesh",
   description: "Background Jobs and cron schedules for Node.js, on PostgreSQL or SQLite.",
   head: [["link", { rel: "icon", href: "data:," }]],
-  transformHead: ({ page }) => {
-    const script = redirectScript(page, redirects);
-    return script === undefined ? [] : [["script", {}, script]];
-  },
-  buildEnd: ({ outDir }) => writeMovedPages(outDir, redirects),
   metaChunk: true,
   // `npm run links` checks the built site instead, including anchors and copied files.
   ignoreDeadLinks: true,

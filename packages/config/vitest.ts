@@ -35,7 +35,6 @@ const SOURCES: readonly Alias[] = [
  */
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   scripts: [
-    "releases",
     "declarations",
     "boundaries",
     "examples",
