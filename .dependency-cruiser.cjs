@@ -226,7 +226,7 @@ module.exports = {
         path: "^packages/",
         pathNot: [
           "^packages/($2|config)/",
-          "^packages/[^/]+/src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|deadlines|settings)\\.ts$",
+          "^packages/[^/]+/src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|internal)\\.ts$",
           "^packages/[^/]+/(package\\.json$|schema/)",
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",

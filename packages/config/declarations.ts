@@ -17,8 +17,8 @@ const sourceOf = (name: string, entry = "index"): string[] => [
 /** The workspaces and entries that are bundled. All other packages stay imports. */
 const BUNDLED: Readonly<Record<string, string[]>> = {
   "@mesh/input": sourceOf("input"),
-  "@mesh/jobs/deadlines": sourceOf("jobs", "deadlines"),
-  "@mesh/concurrency/settings": sourceOf("concurrency", "settings"),
+  "@mesh/jobs/internal": sourceOf("jobs", "internal"),
+  "@mesh/concurrency/internal": sourceOf("concurrency", "internal"),
   "@mesh/views": sourceOf("views"),
   "@mesh/dashboard": sourceOf("dashboard"),
 };

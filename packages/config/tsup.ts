@@ -2,6 +2,9 @@ import type { Options } from "tsup";
 import { buildDeclarations } from "./declarations.ts";
 import { inlineSql } from "./inline-sql.ts";
 
+/** The unpublished entries, which are bundled even where their package is a dependency. */
+const INTERNAL_ENTRIES: RegExp[] = [/^@mesh\/[a-z]+\/internal$/];
+
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
  * is only a development dependency (`@mesh/input`, `@mesh/views` and `@mesh/dashboard`) is
@@ -17,6 +20,7 @@ export function packageBuild(entry: string[]): Options {
     target: "es2022",
     platform: "neutral",
     splitting: true,
+    noExternal: INTERNAL_ENTRIES,
     esbuildPlugins: [inlineSql],
     tsconfig: "tsconfig.src.json",
   };
@@ -32,6 +36,7 @@ export function appBuild(entry: string[]): Options {
     target: "node20",
     platform: "node",
     splitting: true,
+    noExternal: INTERNAL_ENTRIES,
     esbuildPlugins: [inlineSql],
     sourcemap: true,
   };

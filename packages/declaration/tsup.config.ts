@@ -1,7 +1,4 @@
 import { defineConfig } from "tsup";
 import { packageBuild } from "../config/tsup.ts";
 
-export default defineConfig({
-  ...packageBuild(["src/index.ts", "src/yaml.ts", "src/testing.ts"]),
-  noExternal: ["@mesh/concurrency/settings"],
-});
+export default defineConfig(packageBuild(["src/index.ts", "src/yaml.ts", "src/testing.ts"]));

@@ -1,7 +1,4 @@
 import { defineConfig } from "tsup";
 import { appBuild } from "../config/tsup.ts";
 
-export default defineConfig({
-  ...appBuild(["src/index.ts"]),
-  noExternal: ["@mesh/jobs/deadlines"],
-});
+export default defineConfig(appBuild(["src/index.ts"]));

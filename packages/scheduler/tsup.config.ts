@@ -11,7 +11,6 @@ export default defineConfig({
     "src/testing.ts",
   ]),
   platform: "node",
-  noExternal: ["@mesh/jobs/deadlines"],
   plugins: [
     {
       // For CommonJS, tsup would move the import into a callback, out of the `try` block that tells

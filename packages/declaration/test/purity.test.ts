@@ -10,7 +10,7 @@ const LIBRARIES = [
   "@mesh/cron",
   "@mesh/jobs",
   "@mesh/concurrency",
-  "@mesh/concurrency/settings",
+  "@mesh/concurrency/internal",
   "@noble/hashes/sha2",
   "@noble/hashes/utils",
   "valibot",

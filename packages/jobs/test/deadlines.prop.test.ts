@@ -1,13 +1,13 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { createJob } from "../src/index.ts";
 import {
   attemptLimits,
   deadlineStartAt,
   deadlineWithDelay,
   deadlineWithoutDelay,
   postponedDeadline,
-} from "../src/deadlines.ts";
-import { createJob } from "../src/index.ts";
+} from "../src/internal.ts";
 
 const createdAt = Date.UTC(2026, 0, 1);
 const seconds = fc.integer({ min: 1, max: 1e6 });

@@ -1,5 +1,4 @@
 import { expect, it } from "vitest";
-import { isLossTimeout } from "../src/deadlines.ts";
 import {
   crashIsolationMs,
   createJob,
@@ -10,6 +9,7 @@ import {
   parseJobState,
   transitionJob,
 } from "../src/index.ts";
+import { isLossTimeout } from "../src/internal.ts";
 
 const send = (state: JobState, event: JobEvent) => transitionJob(state, event).state as JobState;
 

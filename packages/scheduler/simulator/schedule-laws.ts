@@ -1,4 +1,5 @@
-import { checkSchedule, spreadOffsetMs } from "@mesh/concurrency";
+import { checkSchedule } from "@mesh/concurrency";
+import { spreadOffsetMs } from "@mesh/concurrency/internal";
 import { admitSchedule, localTime, type Timetable, timetable } from "@mesh/cron";
 import { type Applied, type CronJobInput, isStoreError, type RunView } from "../src/index.ts";
 import type { Tally } from "./facts.ts";

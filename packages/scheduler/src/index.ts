@@ -1,4 +1,5 @@
-export type { Debounce, FlowLimits, WaitReason } from "@mesh/concurrency";
+export type { FlowLimits } from "@mesh/concurrency";
+export type { Debounce, WaitReason } from "@mesh/concurrency/internal";
 export type { Diagnostic, Instant } from "@mesh/input";
 export { parseRetryAfter } from "@mesh/jobs";
 export type { InNamespace, ScheduleScope } from "./api/arguments.ts";

@@ -1,4 +1,4 @@
-import { ineffectiveSettings } from "@mesh/concurrency/settings";
+import { ineffectiveSettings } from "@mesh/concurrency/internal";
 import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
 import { isPathWithin, type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";

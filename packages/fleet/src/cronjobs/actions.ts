@@ -1,4 +1,4 @@
-import { triggerName } from "@mesh/concurrency";
+import { triggerName } from "@mesh/concurrency/internal";
 import { type DashboardOptions, randomId } from "@mesh/scheduler/control-plane";
 import { refusalForStep } from "../admission/declared-containers.ts";
 import { findJob } from "../jobs/lookup.ts";

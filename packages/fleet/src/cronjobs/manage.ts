@@ -4,8 +4,8 @@ import {
   parseEvidence,
   parseScheduleState,
   replayDecision,
-  triggerName,
 } from "@mesh/concurrency";
+import { triggerName } from "@mesh/concurrency/internal";
 import { activeRun } from "@mesh/jobs";
 import type { ActiveRunsView, CronJobView, DecisionView, ResumeAnswer } from "@mesh/protocol";
 import type { JobTemplate } from "@mesh/scheduler";

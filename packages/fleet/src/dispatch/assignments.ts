@@ -1,5 +1,5 @@
 import { deadlineOf, type JobSpec } from "@mesh/jobs";
-import { isPastStartDeadline } from "@mesh/jobs/deadlines";
+import { isPastStartDeadline } from "@mesh/jobs/internal";
 import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";

@@ -1,12 +1,12 @@
 import { compareManifests, type JobManifest } from "@mesh/declaration";
 import {
-  decideApplication,
   isJobSpecError,
   isTerminalJob,
   isTerminalTask,
   type JobSpec,
   type JobStatus,
 } from "@mesh/jobs";
+import { decideApplication } from "@mesh/jobs/internal";
 import type { ApplyAnswer, JobView } from "@mesh/protocol";
 import {
   factsOf,

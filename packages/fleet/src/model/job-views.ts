@@ -1,4 +1,4 @@
-import { scheduleOfRun } from "@mesh/concurrency";
+import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { JobState, JobStatus } from "@mesh/jobs";
 import type { JobView, RunOrigin } from "@mesh/protocol";
 import { factsOf, readJob, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";

@@ -4,7 +4,7 @@
 
 import type { Instant } from "@mesh/input";
 import { currentTask, deadlineOf, isTerminalJob } from "@mesh/jobs";
-import { attemptLimits } from "@mesh/jobs/deadlines";
+import { attemptLimits } from "@mesh/jobs/internal";
 import type { HeartbeatRequest } from "@mesh/protocol";
 import type { JobTransition, WorkState } from "@mesh/scheduler/control-plane";
 import type { NodeRecord } from "../db/tables.ts";

@@ -1,5 +1,5 @@
 import type { Writable } from "node:stream";
-import { scheduleOfRun } from "@mesh/concurrency";
+import { scheduleOfRun } from "@mesh/concurrency/internal";
 import { type DestinationStream, type Logger, pino } from "pino";
 import { oneLine } from "../errors/one-line.ts";
 import type { NewEvent } from "../events/feed.ts";

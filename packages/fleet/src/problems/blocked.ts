@@ -1,4 +1,5 @@
-import { explainReason, overrunAt, parseScheduleState } from "@mesh/concurrency";
+import { explainReason, parseScheduleState } from "@mesh/concurrency";
+import { overrunAt } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import { deadlineOf } from "@mesh/jobs";
 import {

@@ -6,7 +6,7 @@ import {
   parseQuantity,
   renderDeclaration,
 } from "@mesh/declaration";
-import { type RunFacts, runEnvironment } from "@mesh/jobs";
+import { type RunFacts, runEnvironment } from "@mesh/jobs/internal";
 import type { Accounts } from "../containers/accounts.ts";
 import type { ContainerSpec, Mount } from "../engine/engine.ts";
 import { EngineError } from "../engine/errors.ts";

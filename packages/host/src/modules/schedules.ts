@@ -4,11 +4,11 @@ import {
   decideSchedule,
   explainReason,
   type Interval,
-  occurrenceName,
   recoverClock,
   rememberDecided,
   updateSchedule,
 } from "@mesh/concurrency";
+import { occurrenceName } from "@mesh/concurrency/internal";
 import { scheduleFromContainer } from "@mesh/declaration";
 import type { RunRecord } from "@mesh/protocol";
 import { messageOf } from "../engine/errors.ts";

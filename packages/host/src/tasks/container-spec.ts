@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type HostBound, safeParseImageReference, safeParseManifest } from "@mesh/declaration";
-import { runEnvironment } from "@mesh/jobs";
+import { runEnvironment } from "@mesh/jobs/internal";
 import type { TaskAssignment } from "@mesh/protocol";
 import { type Accounts, namespaceAccount, type Ownership } from "../containers/accounts.ts";
 import { type ContainerSpec, type Mount, SECRETS_VARIABLE } from "../engine/engine.ts";

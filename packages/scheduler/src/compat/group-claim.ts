@@ -1,6 +1,6 @@
 // The deprecated methods of `FlowTransaction` on a SQL database. Only a caller's code calls them.
 
-import { compareQueued, type QueuePosition } from "@mesh/concurrency";
+import { compareQueued, type QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { mergeDefaults } from "@mesh/jobs/deadlines";
+import { mergeDefaults } from "@mesh/jobs/internal";
 import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { isContract } from "../model/contract.ts";

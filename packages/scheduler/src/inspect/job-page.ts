@@ -1,4 +1,4 @@
-import { scheduleOfRun } from "@mesh/concurrency";
+import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";

@@ -1,4 +1,5 @@
-import { baseOf, nextOccurrenceOf, spreadOffsetMs } from "@mesh/concurrency";
+import { baseOf, nextOccurrenceOf } from "@mesh/concurrency";
+import { spreadOffsetMs } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { type Mark, overdueSince } from "@mesh/views";

@@ -1,4 +1,4 @@
-import { isPersistent } from "@mesh/jobs/deadlines";
+import { isPersistent } from "@mesh/jobs/internal";
 import type { Attention } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
 import { refusalsOf } from "../model/job-state.ts";

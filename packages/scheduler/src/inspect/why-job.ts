@@ -1,7 +1,8 @@
-import { decideWait, type FlowLimits, type WaitFacts, type WaitReason } from "@mesh/concurrency";
+import type { FlowLimits } from "@mesh/concurrency";
+import { decideWait, type WaitFacts, type WaitReason } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
-import { startWindowMs } from "@mesh/jobs/deadlines";
+import { startWindowMs } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { isWaitOver } from "../jobs/notices.ts";

@@ -1,17 +1,20 @@
-import type { Decision, RunTimes } from "@mesh/concurrency";
+import type { Decision } from "@mesh/concurrency";
 import {
   explainDecision,
   explainOccurrence,
-  explainWait,
-  mayHaveSeconds,
   parseEvidence,
   replayDecision,
+} from "@mesh/concurrency";
+import type { RunTimes } from "@mesh/concurrency/internal";
+import {
+  explainWait,
+  mayHaveSeconds,
   resolveOccurrence,
   spreadOffsetMs,
-} from "@mesh/concurrency";
+} from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { startWindowMs } from "@mesh/jobs/deadlines";
+import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
 import { readJob, type WorkState } from "../model/job-state.ts";

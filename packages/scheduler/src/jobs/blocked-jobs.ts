@@ -1,4 +1,5 @@
-import { currentTask, decideDependencies } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
+import { decideDependencies } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf, readJob } from "../model/job-state.ts";

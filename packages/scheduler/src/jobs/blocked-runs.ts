@@ -1,13 +1,9 @@
 import type { Decision, ScheduleState } from "@mesh/concurrency";
-import {
-  decideSchedule,
-  parseScheduleState,
-  policyBesideRequestedRun,
-  startableRuns,
-} from "@mesh/concurrency";
+import { decideSchedule, parseScheduleState } from "@mesh/concurrency";
+import { policyBesideRequestedRun, startableRuns } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
-import { deadlineStartAt } from "@mesh/jobs/deadlines";
+import { deadlineStartAt } from "@mesh/jobs/internal";
 import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
 import { asBlocked, isActive, isBlocked, isFinished } from "../model/phase.ts";
 import type { JobRecord, JobWrite, ScheduleChange, ScheduleFacts } from "../model/records.ts";

@@ -1,7 +1,7 @@
-import { debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency";
+import { debouncedDueAt, mayHaveSeconds, scheduleOfRun } from "@mesh/concurrency/internal";
 import { type Instant, isLabel, parseInstant, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { deadlineWithDelay } from "@mesh/jobs/deadlines";
+import { deadlineWithDelay } from "@mesh/jobs/internal";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { DEFAULT_INPUT_BYTES, encodeInput, type InputLosses } from "../model/input.ts";

@@ -1,7 +1,7 @@
-import { type Debounce, debouncedDueAt } from "@mesh/concurrency";
+import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { postponedDeadline } from "@mesh/jobs/deadlines";
+import { postponedDeadline } from "@mesh/jobs/internal";
 import { findKeyHolders, partsOf } from "../compat/fallbacks.ts";
 import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
-import { deadlineWithDelay } from "@mesh/jobs/deadlines";
+import { deadlineWithDelay } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";

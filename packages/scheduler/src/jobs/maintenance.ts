@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { ttlSecondsOf } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";

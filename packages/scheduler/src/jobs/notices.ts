@@ -1,4 +1,5 @@
-import { type ChildrenFacts, decideChildren, isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { isTerminalJob, type JobStatus } from "@mesh/jobs";
+import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { mailboxOf } from "../compat/mailbox.ts";
 import { jobEvent } from "../model/events.ts";

@@ -1,7 +1,7 @@
 // What a `RateLimitError` does: it pauses a queue or group, and then snoozes its Job.
 
 import type { Instant } from "@mesh/input";
-import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/deadlines";
+import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/internal";
 import { extendPause } from "../compat/pauses.ts";
 import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
-import type { Refusals } from "@mesh/jobs/deadlines";
+import type { Refusals } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";

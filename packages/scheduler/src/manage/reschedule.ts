@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
-import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/deadlines";
+import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";

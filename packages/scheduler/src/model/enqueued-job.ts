@@ -1,6 +1,7 @@
-import type { Debounce } from "@mesh/concurrency";
+import type { Debounce } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
-import type { DependencyFailurePolicy, JobPolicy } from "@mesh/jobs";
+import type { JobPolicy } from "@mesh/jobs";
+import type { DependencyFailurePolicy } from "@mesh/jobs/internal";
 import type { InputSchema, Snoozed, WorkContract, WorkDefinition } from "./handler.ts";
 import type { WorkState } from "./job-state.ts";
 import type { Stored } from "./values.ts";

@@ -1,14 +1,8 @@
 import { type Decision, explainReason, type Interval, type Outcome } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import type { Transition } from "@mesh/jobs";
-import {
-  crashIsolationMs,
-  currentTask,
-  explainJobReason,
-  isTerminalJob,
-  isTerminalTask,
-} from "@mesh/jobs";
-import { startWindowMs } from "@mesh/jobs/deadlines";
+import { currentTask, explainJobReason, isTerminalJob, isTerminalTask } from "@mesh/jobs";
+import { crashIsolationMs, startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { factsOf, startsOf, type WorkSpec, type WorkState } from "./job-state.ts";
 import { explainCause, isLossMessage } from "./losses.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { createJob, currentTask, failureReasonOf } from "@mesh/jobs";
-import { ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { ttlSecondsOf } from "@mesh/jobs/internal";
 import { copyOfInput } from "./input.ts";
 import {
   type FailureReport,

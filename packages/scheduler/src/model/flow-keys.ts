@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Debounce } from "@mesh/concurrency";
+import type { Debounce } from "@mesh/concurrency/internal";
 import type { FlowColumns } from "./records.ts";
 
 /** The key of Jobs without a group, and of a pause or rate limit for a whole handler. */

@@ -1,7 +1,7 @@
-import type { Debounce, Interval, ScheduleState } from "@mesh/concurrency";
+import type { Interval, ScheduleState } from "@mesh/concurrency";
+import type { Debounce } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type {
-  DependencyFailurePolicy,
   FailurePolicy,
   JobEvent,
   JobPolicy,
@@ -11,7 +11,8 @@ import type {
   Transition,
 } from "@mesh/jobs";
 import { currentTask, parseJobState, transitionJob } from "@mesh/jobs";
-import { deadlineWithoutDelay, type Refusals, type StartTimes } from "@mesh/jobs/deadlines";
+import type { DependencyFailurePolicy } from "@mesh/jobs/internal";
+import { deadlineWithoutDelay, type Refusals, type StartTimes } from "@mesh/jobs/internal";
 import { flowColumns, NO_GROUP } from "./flow-keys.ts";
 import type { FlowColumns, JobRecord } from "./records.ts";
 

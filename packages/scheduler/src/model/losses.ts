@@ -6,7 +6,7 @@ import {
   type JobReason,
   type TaskEnding,
 } from "@mesh/jobs";
-import { attemptDeadlineOf, attemptLimits, isLossTimeout, ruleFor } from "@mesh/jobs/deadlines";
+import { attemptDeadlineOf, attemptLimits, isLossTimeout, ruleFor } from "@mesh/jobs/internal";
 import { readJob, type WorkState } from "./job-state.ts";
 import type { JobRecord } from "./records.ts";
 

@@ -1,4 +1,4 @@
-import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/deadlines";
+import { fitText, MAX_MESSAGE_BYTES } from "@mesh/jobs/internal";
 import { isPrivateField, mayHoldSecret, OMITTED } from "./credentials.ts";
 
 /** An error can have an `exitCode` of its own, for the rules of a `failurePolicy`. */

@@ -1,6 +1,6 @@
 import { type Instant, quote } from "@mesh/input";
 import type { JobWaitFor, Snooze } from "@mesh/jobs";
-import { placeInQueue } from "@mesh/jobs/deadlines";
+import { placeInQueue } from "@mesh/jobs/internal";
 import { factsOf, readJob, storedState } from "./job-state.ts";
 import { delayOf, dueAtOf } from "./phase.ts";
 import type { JobRecord, JobWrite } from "./records.ts";

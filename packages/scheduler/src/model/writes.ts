@@ -8,7 +8,7 @@ import {
   promoteJob,
   transitionJob,
 } from "@mesh/jobs";
-import { type Refusals, ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { type Refusals, ttlSecondsOf } from "@mesh/jobs/internal";
 import {
   factsOf,
   readJob,

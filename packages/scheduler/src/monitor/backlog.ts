@@ -1,4 +1,4 @@
-import type { WaitReason } from "@mesh/concurrency";
+import type { WaitReason } from "@mesh/concurrency/internal";
 import { type Backlog, type BacklogCause, formatCount } from "@mesh/views";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";

@@ -1,4 +1,5 @@
-import { decideBacklog, type FlowLimits, type FlowUsage, type WaitFacts } from "@mesh/concurrency";
+import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
+import { decideBacklog, type WaitFacts } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
 import { findStalledGroups, findStarts, partsOf } from "../compat/fallbacks.ts";

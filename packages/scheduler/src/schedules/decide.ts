@@ -2,7 +2,7 @@ import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurre
 import { baseOf, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
-import { startLimitOf } from "@mesh/jobs/deadlines";
+import { startLimitOf } from "@mesh/jobs/internal";
 import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import {
   decideBesideRequestedRun,

@@ -1,12 +1,12 @@
+import { baseOf } from "@mesh/concurrency";
 import {
   backfillName,
-  baseOf,
   mayHaveSeconds,
   rerunName,
   scheduleOfRun,
   secondsSuffix,
   triggerName,
-} from "@mesh/concurrency";
+} from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";

@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { Dependency } from "@mesh/jobs";
+import type { Dependency } from "@mesh/jobs/internal";
 import { sumOf } from "../model/collections.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
 

@@ -1,10 +1,5 @@
-import {
-  compareQueued,
-  decideStarts,
-  type FlowUsage,
-  type QueuePosition,
-  type StartDecision,
-} from "@mesh/concurrency";
+import { decideStarts, type FlowUsage, type StartDecision } from "@mesh/concurrency";
+import { compareQueued, type QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { HandlerState, Scope } from "./flow.ts";

@@ -1,4 +1,5 @@
-import type { FlowLimits, RateChange } from "@mesh/concurrency";
+import type { FlowLimits } from "@mesh/concurrency";
+import type { RateChange } from "@mesh/concurrency/internal";
 import { groupBy } from "../model/collections.ts";
 import type { HandlerRecord } from "./flow.ts";
 

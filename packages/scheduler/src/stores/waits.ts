@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { ChildrenFacts } from "@mesh/jobs";
+import type { ChildrenFacts } from "@mesh/jobs/internal";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import type { JobDataEntry } from "./job-data.ts";
 

@@ -1,6 +1,6 @@
 import { type Check, type Instant, isPlainMap, problem, quote } from "@mesh/input";
 import type { JobPolicy } from "@mesh/jobs";
-import { wholeMs } from "@mesh/jobs/deadlines";
+import { wholeMs } from "@mesh/jobs/internal";
 import type { When } from "../model/enqueued-job.ts";
 import { optionalInstantOf } from "./instants.ts";
 

@@ -1,4 +1,4 @@
-import type { Debounce } from "@mesh/concurrency";
+import type { Debounce } from "@mesh/concurrency/internal";
 import type { Check, Diagnostic } from "@mesh/input";
 import {
   describeProblems,

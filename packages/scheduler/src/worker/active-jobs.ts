@@ -1,5 +1,5 @@
-import { crashIsolationMs, currentTask } from "@mesh/jobs";
-import { attemptLimits, startWindowMs, ttlSecondsOf } from "@mesh/jobs/deadlines";
+import { currentTask } from "@mesh/jobs";
+import { attemptLimits, crashIsolationMs, startWindowMs, ttlSecondsOf } from "@mesh/jobs/internal";
 import type { RateLimit } from "../handlers/attempt/rate-limit.ts";
 import { runHandler } from "../handlers/execute.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";

@@ -1,4 +1,4 @@
-import { startWindowMs } from "@mesh/jobs/deadlines";
+import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { attemptNumber } from "../handlers/context.ts";
 import { type AttemptEnding, endOf } from "../jobs/transitions.ts";

@@ -1,4 +1,5 @@
-import { currentTask, lateSuccess } from "@mesh/jobs";
+import { currentTask } from "@mesh/jobs";
+import { lateSuccess } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { NOT_COMMITTED } from "../handlers/context.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";

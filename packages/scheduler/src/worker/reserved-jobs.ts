@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { deadlineOf, decideStart } from "@mesh/jobs";
+import { deadlineOf } from "@mesh/jobs";
+import { decideStart } from "@mesh/jobs/internal";
 import { awaitsDefaults } from "../jobs/late-defaults.ts";
 import { readJob, type WorkSpec } from "../model/job-state.ts";
 import { leaseEndOf } from "../model/phase.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
-import { crashIsolationMs, currentTask } from "@mesh/jobs";
-import { freezeSuspicion } from "@mesh/jobs/deadlines";
+import { currentTask } from "@mesh/jobs";
+import { crashIsolationMs, freezeSuspicion } from "@mesh/jobs/internal";
 import { awaitsDefaults, storeLateDefaults } from "../jobs/late-defaults.ts";
 import { readJobs } from "../jobs/maintenance.ts";
 import type { PendingEvent } from "../jobs/transitions.ts";

@@ -1,5 +1,4 @@
-import { crashIsolationMs } from "@mesh/jobs";
-import { freezeSuspicion } from "@mesh/jobs/deadlines";
+import { crashIsolationMs, freezeSuspicion } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";

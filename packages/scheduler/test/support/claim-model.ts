@@ -1,4 +1,5 @@
-import { compareQueued, decideStarts, type FlowUsage } from "@mesh/concurrency";
+import { decideStarts, type FlowUsage } from "@mesh/concurrency";
+import { compareQueued } from "@mesh/concurrency/internal";
 import type { FlowLimits } from "../../src/index.ts";
 import { groupBy } from "../../src/model/collections.ts";
 import type { JobRecord } from "../../src/model/records.ts";

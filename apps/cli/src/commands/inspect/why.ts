@@ -1,4 +1,4 @@
-import { scheduleOfRun } from "@mesh/concurrency";
+import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { ContainerRunView, CronJobView, DecisionView, JobView } from "@mesh/protocol";
 import type { Command } from "commander";
 import {

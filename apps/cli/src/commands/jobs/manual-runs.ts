@@ -1,4 +1,4 @@
-import { triggerName } from "@mesh/concurrency";
+import { triggerName } from "@mesh/concurrency/internal";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { parseName } from "../../client/names.ts";

@@ -2,7 +2,7 @@
 // have ended, and then stores their outcomes in a second entry.
 
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
-import { type ChildrenFacts, decideChildren } from "@mesh/jobs";
+import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { partsOf } from "../../compat/fallbacks.ts";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";

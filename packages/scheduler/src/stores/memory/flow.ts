@@ -1,4 +1,4 @@
-import { carryStarts } from "@mesh/concurrency";
+import { carryStarts } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { groupBy } from "../../model/collections.ts";

@@ -1,6 +1,6 @@
 // The Jobs of the memory store, with the indexes that let a claim of one Job avoid a scan.
 
-import type { QueuePosition } from "@mesh/concurrency";
+import type { QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { parentOf } from "../../model/job-state.ts";

@@ -1,4 +1,4 @@
-import { carryStarts } from "@mesh/concurrency";
+import { carryStarts } from "@mesh/concurrency/internal";
 import { groupBy } from "../../model/collections.ts";
 import { factsOf } from "../../model/job-state.ts";
 import { type JobKey, type JobRecord, type KeptJobs, keyText } from "../../model/records.ts";

@@ -1,4 +1,4 @@
-import { compareQueued } from "@mesh/concurrency";
+import { compareQueued } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../../model/collections.ts";
 import { NO_GROUP } from "../../model/flow-keys.ts";

@@ -1,0 +1,29 @@
+// The rules that only Mesh's own runtimes call. This entry is not published: each package that
+// imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
+
+export { overrunAt } from "./decide/overrun.ts";
+export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
+export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
+export { resolveOccurrence } from "./explain/decision.ts";
+export { explainWait, type RunTimes } from "./explain/wait.ts";
+export { type BacklogDecision, type DueJobs, decideBacklog } from "./flow/backlog.ts";
+export {
+  compareQueued,
+  type Debounce,
+  debouncedDueAt,
+  decideWait,
+  type QueuePosition,
+  type WaitFacts,
+  type WaitReason,
+} from "./flow/queue.ts";
+export { type CountedStarts, carryStarts, type RateChange } from "./flow/rate-change.ts";
+export {
+  backfillName,
+  occurrenceName,
+  rerunName,
+  scheduleOfRun,
+  secondsSuffix,
+  triggerName,
+} from "./model/names.ts";
+export { mayHaveSeconds } from "./model/spec.ts";
+export { spreadOffsetMs } from "./model/state.ts";

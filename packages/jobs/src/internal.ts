@@ -1,0 +1,38 @@
+// The rules that only Mesh's own runtimes call. This entry is not published: each package that
+// imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
+
+export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
+export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
+export {
+  attemptDeadlineOf,
+  attemptLimits,
+  deadlineStartAt,
+  deadlineWithDelay,
+  deadlineWithoutDelay,
+  isPastStartDeadline,
+  postponedDeadline,
+  type StartTimes,
+  startLimitOf,
+  startWindowMs,
+  ttlSecondsOf,
+} from "./policy/deadlines.ts";
+export { mergeDefaults } from "./policy/defaults.ts";
+export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
+export { retryDelaySeconds, ruleFor } from "./policy/retry.ts";
+export { decideApplication, type JobApplication } from "./queries/apply.ts";
+export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
+export {
+  type Dependency,
+  type DependencyDecision,
+  type DependencyFailurePolicy,
+  decideDependencies,
+} from "./queries/dependencies.ts";
+export { type RunFacts, runEnvironment } from "./queries/environment.ts";
+export {
+  crashIsolationMs,
+  freezeSuspicion,
+  isLossTimeout,
+  lateSuccess,
+  placeInQueue,
+} from "./queries/lost-attempts.ts";
+export { decideStart, type StartFacts } from "./queries/start.ts";
