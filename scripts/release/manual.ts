@@ -48,7 +48,6 @@ const SHIPPED: Readonly<Record<string, readonly string[]>> = {
     "examples/embed/README.md",
     "examples/embed/src/",
     "examples/tasks/",
-    "operate/rollback/",
     "reference/compatibility.md",
     "reference/errors/scheduler.md",
     "reference/http-api.md",

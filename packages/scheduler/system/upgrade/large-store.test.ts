@@ -1,6 +1,5 @@
-import { createHash, randomUUID } from "node:crypto";
+import { createHash } from "node:crypto";
 import { copyFileSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import type { Store } from "../../src/index.ts";
@@ -9,10 +8,12 @@ import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { WRITTEN_AT } from "../../test/fixtures/e67ec33/read.ts";
+import { newFile } from "../../test/support/sqlite.ts";
 import { freshDatabase } from "../fresh-database.ts";
-import { buildReleases, type Release } from "./releases.ts";
+import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
 
-const { previous, current, scratch } = await buildReleases("e67ec33", ["open-store"]);
+const previous = await buildRelease("e67ec33");
+const current = await buildWorkTree(["open-store"]);
 const JOBS = 1_000_000;
 /** Each Job of the fixture is copied this often. Waiting and succeeded Jobs make up the rest. */
 const COPIES = 1_000;
@@ -47,7 +48,7 @@ async function postgres() {
 }
 
 async function sqlite() {
-  const location = join(scratch, `${randomUUID()}.db`);
+  const location = newFile();
   copyFileSync(fixture("sqlite.db"), location);
   const Driver = await defaultDriver();
   async function run(sql: string) {
@@ -61,7 +62,6 @@ async function sqlite() {
   }
   return {
     location,
-    Driver,
     jobs: "mesh_jobs",
     listLastIndex: "select 1 from sqlite_master where name = 'mesh_jobs_requeued'",
     run,
@@ -152,21 +152,3 @@ it.each([
     });
   },
 );
-
-it("the manual's rollback returns a SQLite file to e67ec33, and it upgrades again", async () => {
-  const { location, Driver, store } = await sqlite();
-  const listJobs = (release: Release) =>
-    withStore(store(release), (open) => open.listJobs({ limit: 1000 }));
-  const jobs = await withStore(store(previous), addAssignments);
-  expect(await listJobs(current)).toEqual(jobs);
-  await expect(listJobs(previous)).rejects.toMatchObject({ code: "newer" });
-
-  const connection = new Driver(location);
-  for (const commit of ["9348852", "e67ec33"]) {
-    const script = `../../../../docs/operate/rollback/sqlite-to-${commit}.sql`;
-    connection.exec(readFileSync(new URL(script, import.meta.url), "utf8"));
-  }
-  connection.close();
-  expect(await listJobs(previous)).toEqual(jobs);
-  expect(await listJobs(current)).toEqual(jobs);
-});

@@ -1,15 +1,18 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { HandlerContext, Scheduler } from "../../src/index.ts";
 import { migrate, migrationSql } from "../../src/postgres.ts";
+import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
+import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import { WAIT } from "../../test/support/exchange.ts";
 import { newFile } from "../../test/support/sqlite.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
-import { buildReleases, type Release } from "./releases.ts";
+import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
 
-const { previous: previewTwo } = await buildReleases("e67ec33");
-const { previous: previewThree } = await buildReleases("9348852");
-const { previous: previewFour } = await buildReleases("2726143");
-const { previous: previewFive, current } = await buildReleases("c91b7496");
+const previewTwo = await buildRelease("e67ec33");
+const previewThree = await buildRelease("9348852");
+const previewFour = await buildRelease("2726143");
+const previewFive = await buildRelease("c91b7496");
+const current = await buildWorkTree();
 
 /** A worker of the release, on a schema of preview 2. Its Job `held` runs until it is stopped. */
 async function withWorker(release: Release, now?: () => number) {
@@ -137,3 +140,16 @@ it.each(["start", "runDue"] as const)(
     expect(await later.job("p")).toMatchObject({ result: ["done", "yes"] });
   },
 );
+
+it("the migration from c91b7496 scans no Jobs", async () => {
+  const { admin, schema } = postgresFixture();
+  await previewFive.migrate(admin, { schema });
+  await admin.query(`insert into ${schema}.jobs (namespace, id, version, work, status, spec, created_at)
+    select 'old', n, 1, 'mail', 'succeeded', repeat(' ', 1700), 0 from generate_series(1, 10000) n`);
+  const client = await postgresFixture().admin.connect();
+  onTestFinished(() => client.release(true));
+  await client.query(`begin; ${postgresTarget(schedulerMigrations(schema)).upgradeFrom(15)}`);
+  const { rows } = await client.query(`select seq_scan + idx_scan as scans
+    from pg_stat_xact_user_tables where relid = '${schema}.jobs'::regclass`);
+  expect(rows).toEqual([{ scans: "0" }]);
+});

@@ -11,26 +11,28 @@ import { inlineSql } from "../../../config/inline-sql.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-type Program = "open-store" | "flow-service" | "idle-worker";
+type Program = "open-store" | "idle-worker";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
-/** The releases whose processes may share a database with those of the work tree. */
-export const ROLLING_RELEASES = ["c91b7496", "531be66c", "6ccc9d0e"] as const;
-
-/** Builds a release from the Git history, which a shallow clone lacks, and the work tree. */
-export async function buildReleases(commit: string, programs: readonly Program[] = []) {
-  const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
-  afterAll(() => rmSync(scratch, { recursive: true }));
+/** Builds a release from the Git history, which a shallow clone lacks. */
+export function buildRelease(commit: string, programs: readonly Program[] = []): Promise<Release> {
+  const scratch = newScratch();
   const archive = join(scratch, "release.tar");
   execFileSync("git", ["archive", "-o", archive, commit, "packages/*/src/*"], { cwd: root });
   execFileSync("tar", ["-xf", archive, "-C", scratch]);
+  return bundle(scratch, join(scratch, "bundle"), programs);
+}
+
+export const buildWorkTree = (programs: readonly Program[] = []): Promise<Release> =>
+  bundle(root, join(newScratch(), "bundle"), programs);
+
+/** A folder in which the dependencies can be imported. It is deleted after the last test. */
+function newScratch(): string {
+  const scratch = mkdtempSync(join(tmpdir(), "mesh-upgrade-"));
+  afterAll(() => rmSync(scratch, { recursive: true }));
   symlinkSync(join(root, "node_modules"), join(scratch, "node_modules"));
-  return {
-    scratch,
-    previous: await bundle(scratch, join(scratch, "previous"), programs),
-    current: await bundle(root, join(scratch, "current"), programs),
-  };
+  return scratch;
 }
 
 async function bundle(checkout: string, outdir: string, programs: readonly Program[]) {

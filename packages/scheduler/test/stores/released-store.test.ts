@@ -1,8 +1,8 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, onTestFinished } from "vitest";
 import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedErrorsContract } from "../contracts/released-errors.ts";
@@ -82,23 +82,4 @@ describe("the SQLite file of 531be66c, with stored errors", () => {
 
 describe("the SQLite file of 6ccc9d0e, with lost values and rate limits", () => {
   releasedReplaysContract(storeIn("6ccc9d0e"));
-});
-
-it("the manual's rollback restores the SQLite schema of 9348852", async () => {
-  const file = scratchFile();
-  copyFileSync(fixture("sqlite.db", "9348852"), file);
-  const released = schemaOf(file);
-  const store = sqliteStore(file);
-  await store.open();
-  await store.close();
-  expect(schemaOf(file)).not.toEqual(released);
-
-  const script = "../../../../docs/operate/rollback/sqlite-to-9348852.sql";
-  const database = new DatabaseSync(file);
-  database.exec(readFileSync(new URL(script, import.meta.url), "utf8"));
-  database.close();
-  // The newer view has the same columns, and that release never reads it.
-  const withoutView = (schema: typeof released) =>
-    schema.filter((object) => !JSON.stringify(object).includes("mesh_job_view"));
-  expect(withoutView(schemaOf(file))).toEqual(withoutView(released));
 });
