@@ -54,7 +54,7 @@ async function startOn(release: string, serverData: "released" | "empty") {
   return { mesh, outcomes };
 }
 
-it.each(["938587e", "e67ec33", "9348852", "2726143", "531be66c", "6ccc9d0e"] as const)(
+it.each(["938587e", "e67ec33", "9348852", "2726143", "531be66c", "6ccc9d0e", "5172e100"] as const)(
   "an agent continues the journal of %s",
   async (release) => {
     const { mesh, outcomes } = await startOn(release, "released");
@@ -72,7 +72,10 @@ it.each(["938587e", "e67ec33", "9348852", "2726143", "531be66c", "6ccc9d0e"] as 
   },
 );
 
-it("a step gets the secret that an agent of 6ccc9d0e has stored, if the server lacks it", async () => {
-  const { outcomes } = await startOn("6ccc9d0e", "empty");
-  await expect.poll(outcomes, WAIT).toContain("container.succeeded greeter/tick");
-});
+it.each(["6ccc9d0e", "5172e100"])(
+  "a step gets the secret that an agent of %s has stored, if the server lacks it",
+  async (release) => {
+    const { outcomes } = await startOn(release, "empty");
+    await expect.poll(outcomes, WAIT).toContain("container.succeeded greeter/tick");
+  },
+);

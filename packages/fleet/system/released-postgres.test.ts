@@ -7,7 +7,15 @@ import { fixture, recordingOf } from "../test/fixtures/unpack.ts";
 import { releasedDataContract } from "../test/support/released-data-contract.ts";
 
 const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
-const releases = ["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", "6ccc9d0e"] as const;
+const releases = [
+  "e67ec33",
+  "9348852",
+  "2726143",
+  "c91b7496",
+  "531be66c",
+  "6ccc9d0e",
+  "5172e100",
+] as const;
 
 describe.skipIf(!connectionString).each(releases)("a PostgreSQL dump of release %s", (release) => {
   releasedDataContract(recordingOf(release, "postgres"), async (now) => {

@@ -31,7 +31,9 @@ function comparable(views: Recording["views"]) {
       run.kind === "cronjob" && !jobIds.has(run.jobId ?? "") ? { ...run, jobId: "" } : run,
     ),
     // After a restore, a node is ahead only from its next poll on.
-    nodes: views.nodes.map(({ leaseExpiresAt: _, ahead: __, ...node }) => node),
+    nodes: views.nodes.map(
+      ({ leaseExpiresAt: _, ahead: __, differingModules: ___, ...node }) => node,
+    ),
     decisions: views.decisions.map(({ id: _, ...decision }) => decision),
   };
 }
@@ -136,7 +138,9 @@ export function releasedDataContract(
       const { mesh, clock, advance, jobOf } = await open();
       const { pruned } = await mesh.pruneCronJobs("team", { owner: "ops", keep: [] });
       expect(pruned).toEqual(["owned"]);
-      for (const name of ["forbid", "skip", "limited"]) await mesh.deleteCronJob("default", name);
+      for (const { schedule } of await mesh.cronJobs("default")) {
+        await mesh.deleteCronJob("default", schedule.spec.name);
+      }
       clock.pass(400 * DAY);
       await advance(MINUTE);
       expect((await refusalOf(jobOf("claiming"))).status).toBe(404);

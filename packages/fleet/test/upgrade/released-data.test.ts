@@ -16,6 +16,7 @@ describe.each([
   "c91b7496",
   "531be66c",
   "6ccc9d0e",
+  "5172e100",
 ] as const)("a data folder of release %s", (release) => {
   releasedDataContract(recordingOf(release), async (now) => {
     const dataDir = unpackServer(release, temporaryFolder());
@@ -24,15 +25,20 @@ describe.each([
   });
 });
 
-describe.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", "6ccc9d0e"] as const)(
-  "a backup of release %s",
-  (release) => {
-    releasedDataContract(recordingOf(release), async (now) => {
-      const dataDir = temporaryFolder();
-      const backup = `${temporaryFolder()}/backup.db`;
-      writeFileSync(backup, fixture(release, "backup.db"));
-      await restoreState({ dataDir, now }, { backup, catchUp: true });
-      return sqliteStore(openDataFolder(dataDir), { now });
-    });
-  },
-);
+describe.each([
+  "e67ec33",
+  "9348852",
+  "2726143",
+  "c91b7496",
+  "531be66c",
+  "6ccc9d0e",
+  "5172e100",
+] as const)("a backup of release %s", (release) => {
+  releasedDataContract(recordingOf(release), async (now) => {
+    const dataDir = temporaryFolder();
+    const backup = `${temporaryFolder()}/backup.db`;
+    writeFileSync(backup, fixture(release, "backup.db"));
+    await restoreState({ dataDir, now }, { backup, catchUp: true });
+    return sqliteStore(openDataFolder(dataDir), { now });
+  });
+});
