@@ -10,7 +10,7 @@ import { pooledCalls } from "./stores/postgres/calls.ts";
 import { withDatabaseClock } from "./stores/postgres/clock.ts";
 import { readStatuses } from "./stores/postgres/commit-watcher.ts";
 import { postgresDatabase } from "./stores/postgres/database.ts";
-import { withAnyStepName } from "./stores/postgres/encoding.ts";
+import { withEscapedStepNames } from "./stores/postgres/escaped-step-names.ts";
 import {
   AWAIT_QUEUES,
   LOCK_QUEUE,
@@ -77,7 +77,7 @@ export function postgresStore(
     claimMethods,
     wakeGroups: postgresGroupWaker(clocked),
     requests: postgresRequests(database, calls),
-    adaptJobData: withAnyStepName,
+    adaptJobData: withEscapedStepNames,
     ...callerEnqueue(database),
     checkOpen: (transaction) => checkOpen(database.within(transaction)),
     checkHoldsLocks: checkOpen,

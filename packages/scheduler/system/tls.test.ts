@@ -30,7 +30,10 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), "mesh-tls-"));
   await chmod(folder, 0o777);
   port = await freePort();
-  await run(join(programsFolder(), "initdb"), "-D data -U mesh -A trust --locale C --no-sync");
+  await run(
+    join(programsFolder(), "initdb"),
+    "-D data -U mesh -A trust -E UTF8 --locale C --no-sync",
+  );
   await run(
     "openssl",
     `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost

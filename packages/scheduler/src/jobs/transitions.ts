@@ -1,5 +1,11 @@
 import type { Instant } from "@mesh/input";
-import { currentTask, type SnoozeEvent, type TaskEnding, type TransitionEvent } from "@mesh/jobs";
+import {
+  currentTask,
+  isTerminalTask,
+  type SnoozeEvent,
+  type TaskEnding,
+  type TransitionEvent,
+} from "@mesh/jobs";
 import type { Refusals } from "@mesh/jobs/internal";
 import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
@@ -19,6 +25,7 @@ import {
   withResult,
 } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { isEncodingError, unstorableOutcome } from "../stores/encoding-errors.ts";
 import type { Store } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
@@ -71,7 +78,23 @@ export async function sendEvents(
     if (jobs.some(needsArchive)) jobs = await Promise.all(jobs.map((job) => archive(store, job)));
     if (jobs.some(({ write }) => failsForGood(write))) jobs = await withHooks(runtime, jobs);
     const writes = jobs.map(({ write }) => write).filter((write) => write !== undefined);
-    const keys = writes.length === 0 ? [] : await store.saveJobs(writes);
+    let keys: readonly JobKey[];
+    try {
+      keys = writes.length === 0 ? [] : await store.saveJobs(writes);
+    } catch (error) {
+      if (!isEncodingError(error)) throw error;
+      // Send each Job alone, so that only the one with the rejected character fails.
+      for (const items of byJob.values()) {
+        const own = items.map(({ pending }) => pending);
+        const sent = await sendEvents(
+          runtime,
+          byJob.size > 1 ? own : asFailed(own, error),
+          options,
+        );
+        for (const [i, { index }] of items.entries()) results[index] = sent[i];
+      }
+      break;
+    }
     const written = keys.length === writes.length ? undefined : new Set(keys.map(keyText));
     const conflicts: Item[] = [];
     const at = store.now();
@@ -90,6 +113,28 @@ export async function sendEvents(
     left = options?.skipsConflicts ? [] : await reload(runtime, conflicts, results);
   }
   return results;
+}
+
+/**
+ * The events of one Job whose write met an encoding error, with the end of its attempt replaced by
+ * a permanent failure. Rethrows if that changes nothing, as for a cancellation's reason.
+ */
+function asFailed(events: readonly PendingEvent[], cause: unknown): readonly PendingEvent[] {
+  const error = unstorableOutcome("the attempt's result, error or reason to wait", cause);
+  const message = `${error.name}: ${error.message}`;
+  const failure = { status: "failed", exitCode: 1, isPermanent: true, message } as const;
+  const replaced = events.map((pending): PendingEvent => {
+    const { record, state, event, completion } = pending;
+    const endsAttempt =
+      event.type === "taskSnoozed" ||
+      (event.type === "taskReported" && isTerminalTask(event.status));
+    if (!endsAttempt || ("message" in event && event.message === message)) return pending;
+    const { taskId, at } = event;
+    const failed = { type: "taskReported", taskId, at, ...failure } as const;
+    return { record, state, event: failed, error, completion };
+  });
+  if (replaced.every((pending, i) => pending === events[i])) throw cause;
+  return replaced;
 }
 
 /** Deletes the dependency edges of Jobs that have ended while they were blocked. */

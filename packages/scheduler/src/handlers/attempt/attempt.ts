@@ -7,6 +7,7 @@ import { readJob } from "../../model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../model/records.ts";
 import { advanceJob, withResult } from "../../model/writes.ts";
 import type { Runtime } from "../../runtime/context.ts";
+import { isEncodingError, unstorableOutcome } from "../../stores/encoding-errors.ts";
 import { anyValue, check } from "../../validation/input.ts";
 
 /** A running attempt, as steps, progress, logs and `complete` need it to write to its Job. */
@@ -69,6 +70,9 @@ export async function completeWithin(
   );
   const { store, retention } = runtime;
   const result = options.result === undefined ? undefined : encode(options.result);
+  const refuse = (error: unknown): never => {
+    throw isEncodingError(error) ? unstorableOutcome("the result", error) : error;
+  };
   const complete = async (transaction: unknown): Promise<JobWrite> => {
     if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
     const state = readJob(record);
@@ -76,7 +80,7 @@ export async function completeWithin(
     const event = { ...success, taskId: currentTask(state).id, at: store.now() };
     const write = withResult(advanceJob(record, state, event, retention).write, result);
     if (write?.next?.status === "succeeded") {
-      if (await partsOf(store).jobData.saveWithin(transaction, write)) return write;
+      if (await partsOf(store).jobData.saveWithin(transaction, write).catch(refuse)) return write;
     }
     throw leaseLost(`${record.id} was not completed`);
   };

@@ -4,6 +4,7 @@ import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { errorOf } from "../../model/values.ts";
+import { isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { encodeOrWarn } from "./warnings.ts";
@@ -12,6 +13,7 @@ const FLUSH_MS = 250;
 const MAX_PROGRESS_BYTES = 4 * 1024;
 const MAX_LINES = 200;
 const MAX_LINE_LENGTH = 1_000;
+const NOT_ASCII = /\P{ASCII}/u;
 
 /**
  * Stores the progress and log of one attempt: the first call at once, and later ones in batches.
@@ -31,6 +33,7 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   const unsaved = new Set<"progress" | "log">();
   const warnings = new Set<string>();
   let earlier: StoredLog | undefined;
+  let storedLines: ReadonlySet<StoredLine> = new Set();
   let progress = "";
   let writing: Promise<void> = Promise.resolve();
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -45,15 +48,30 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
     const dropped = earlier.dropped + own.dropped + Math.max(0, lines.length - MAX_LINES);
     return JSON.stringify({ lines: lines.slice(-MAX_LINES), dropped });
   };
+  /**
+   * Drops the lines that the database's encoding may have rejected, so that later lines can be
+   * stored. Returns whether there were any.
+   */
+  const dropRejectedLines = (): boolean => {
+    const kept = own.lines.filter((line) => storedLines.has(line) || !NOT_ASCII.test(line.text));
+    const count = own.lines.length - kept.length;
+    own.lines.splice(0, Infinity, ...kept);
+    own.dropped += count;
+    return count > 0;
+  };
   const write = async (): Promise<void> => {
-    for (const kind of [...unsaved]) {
+    const kinds = [...unsaved];
+    for (const kind of kinds) {
       unsaved.delete(kind);
+      const lines = [...own.lines];
       try {
         const value = kind === "log" ? await wholeLog() : progress;
         await data.writeReport(attempt.record, { kind, name: "", value, at: store.now() });
-      } catch {
+        if (kind === "log") storedLines = new Set(lines);
+      } catch (error) {
         // Try again at the next flush. Progress and logs are not worth failing the attempt for.
-        unsaved.add(kind);
+        if (!isEncodingError(error)) unsaved.add(kind);
+        else if (kind === "log" && dropRejectedLines()) kinds.push(kind);
       }
     }
   };

@@ -6,7 +6,6 @@ import { MAIN_QUERY, postgresDialect } from "../sql/postgres-dialect.ts";
 import { type Calls, lockRetryMs, pooledCalls } from "./calls.ts";
 import { type DatabaseClock, databaseClock } from "./clock.ts";
 import { commitWatcher } from "./commit-watcher.ts";
-import { inAscii } from "./encoding.ts";
 import { LOCK_TIMEOUT, lockError, noResponse, sqlStateOf } from "./errors.ts";
 import { checkHealth, type ServerSettings } from "./health.ts";
 import { hostingWarnings } from "./hosting-warnings.ts";
@@ -57,7 +56,7 @@ export function postgresDatabase(
    * retrying once this has changed and no scheduler is left.
    */
   let cancellations = 0;
-  let settings: ServerSettings = { isUtf8: true, allowsPrepared: false };
+  let settings: ServerSettings = { allowsPrepared: false };
   const watcher = commitWatcher(run, notifier.notify);
   let enqueuedAt = -Infinity;
   /**
@@ -124,12 +123,7 @@ export function postgresDatabase(
       await run(...together([...statements, ...included]));
       if (isCallerRun(run)) for (const topic of topics) await notifyForCaller(run, topic);
     },
-    // Unless the database is UTF8, escape values to ASCII from the start. An encoding error would
-    // abort the caller's transaction, so it cannot be retried.
-    within: (transaction) =>
-      isOwnRun(transaction)
-        ? transaction
-        : within(transaction, settings.isUtf8 ? undefined : inAscii),
+    within: (transaction) => (isOwnRun(transaction) ? transaction : within(transaction)),
     onNews: notifier.onNews,
     onWarning(listener) {
       const unsubscribe = warnings.listen(listener);

@@ -11,7 +11,6 @@ import { isUnfinished } from "./migrations/deferred.ts";
 import { advanceSequences } from "./migrations/maintenance-routines.ts";
 
 export interface ServerSettings {
-  readonly isUtf8: boolean;
   /** Whether `PREPARE TRANSACTION` is enabled. */
   readonly allowsPrepared: boolean;
 }
@@ -32,7 +31,7 @@ export async function checkHealth(
   const missing = indexes.filter(({ name }) => names.includes(name));
   if (missing.some(({ isUnique }) => isUnique)) throw missingIndexError(schema, missing);
   if (missing.length > 0) warn(missingIndexWarning(schema, missing));
-  const { client = "UTF8", server } = facts;
+  const { client = "UTF8" } = facts;
   if (client !== "UTF8") {
     const message =
       `client_encoding is ${client}, but pg sends UTF8, so other clients misread all but ASCII` +
@@ -40,10 +39,7 @@ export async function checkHealth(
     warn({ code: "clientEncoding", message });
   }
   if (facts.may_repair) await repair(run, schema);
-  return {
-    isUtf8: client === "UTF8" && server === "UTF8",
-    allowsPrepared: facts.allows_prepared === true,
-  };
+  return { allowsPrepared: facts.allows_prepared === true };
 }
 
 /**
@@ -61,7 +57,6 @@ function inspection(schema: string, indexes: readonly Index[]): string {
           (select true from pg_index where indrelid = to_regclass(keyed_table) and indisprimary),
           to_regclass('${schema}.' || name) is not null)) as missing,
       current_setting('client_encoding') as client,
-      current_setting('server_encoding') as server,
       current_setting('max_prepared_transactions') <> '0' as allows_prepared,
       has_table_privilege('${schema}.jobs', 'insert') and not ${isUnfinished(schema)}
         and current_setting('transaction_read_only') = 'off'

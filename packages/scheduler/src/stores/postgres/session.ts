@@ -1,8 +1,8 @@
 import { isStoreError, StoreError } from "../../model/errors.ts";
 import type { Row, Run, Statement } from "../database.ts";
+import { isEncodingError, unstorableArgument } from "../encoding-errors.ts";
 import { INDEX_ORDER } from "../sql/builder.ts";
 import { PINNED_PLAN } from "../sql/postgres-dialect.ts";
-import { type Encode, withAsciiFallback } from "./encoding.ts";
 import { lostConnection, noResponse, READ_ONLY, severityOf, sqlStateOf } from "./errors.ts";
 import { OWN_TRANSACTION } from "./migrations/table-lock.ts";
 import type { PostgresClient, Timeouts } from "./pool.ts";
@@ -85,6 +85,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
   };
   const classify = async (error: unknown): Promise<never> => {
+    if (isEncodingError(error)) throw unstorableArgument(error);
     if (isStoreError(error) || !(await isLostAfter(error))) throw error;
     isBroken = true;
     throw lostConnection(error);
@@ -102,8 +103,8 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     ).catch(classify);
   const command = (text: string, timeoutMs?: number): Promise<Result> =>
     timed(() => sendCommands(client, text), timeoutMs);
-  const send = ([text, values]: Statement, encode: Encode): Promise<readonly Row[]> => {
-    const encoded = values.map((value) => asParameter(encode(value)));
+  const send = ([text, values]: Statement): Promise<readonly Row[]> => {
+    const encoded = values.map(asParameter);
     return timed(() => sendStatement(client, [text, encoded], isPrepared));
   };
   const rollBack = async (error: unknown): Promise<never> => {
@@ -117,27 +118,26 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
     throw error;
   };
-  const commitOne = async (statement: Statement, encode: Encode): Promise<readonly Row[]> => {
+  const commitOne = async (statement: Statement): Promise<readonly Row[]> => {
     // Set the timeouts in an earlier round trip, because a statement already waits for table locks
     // while it is parsed.
     await command(begin(planOf(statement[0])));
-    const rows = await send(statement, encode);
+    const rows = await send(statement);
     await command("commit");
     return rows;
   };
-  const run: Run = (...statement) =>
-    withAsciiFallback((encode) => commitOne(statement, encode).catch(rollBack));
-  const runBare: Run = (...statement) =>
-    withAsciiFallback(async (encode) => send(statement, encode)).catch((error) => {
+  const run: Run = (...statement) => commitOne(statement).catch(rollBack);
+  const runBare: Run = async (...statement) =>
+    send(statement).catch((error) => {
       isBroken ||= sqlStateOf(error) === READ_ONLY;
       throw error;
     });
-  const transact = async <T>(work: (run: Run) => Promise<T>, encode: Encode): Promise<T> => {
+  const transact = async <T>(work: (run: Run) => Promise<T>): Promise<T> => {
     await command(begin());
     const result = await work(async (text, values) => {
       const plan = planOf(text);
       if (plan) await command(setLocal(plan));
-      return send([text, values], encode);
+      return send([text, values]);
     });
     // PostgreSQL answers a commit with ROLLBACK if `work` has swallowed a statement's error.
     if ((await command("commit")).command === "ROLLBACK") {
@@ -161,7 +161,7 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     run,
     runBare,
     timeouts,
-    transact: (work) => withAsciiFallback((encode) => transact(work, encode).catch(rollBack)),
+    transact: (work) => transact(work).catch(rollBack),
     runOutsideTransaction,
     isBroken: () => isBroken,
   };

@@ -81,11 +81,10 @@ export async function guardCall<T>(
   return result;
 }
 
-/** Returns a `Run` for a caller's transaction. `encode` is applied to each parameter. */
-export function within(transaction: unknown, encode = (value: unknown) => value): CallerRun {
+/** Returns a `Run` for a caller's transaction. */
+export function within(transaction: unknown): CallerRun {
   const call = calls.get(transaction as object) ?? { connection: connectionOf(transaction) };
-  const run: Run = (text, values) =>
-    runGuarded(call, [text, values.map((value) => asParameter(encode(value)))]);
+  const run: Run = (text, values) => runGuarded(call, [text, values.map(asParameter)]);
   return Object.assign(run, { call });
 }
 

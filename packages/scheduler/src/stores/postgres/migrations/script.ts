@@ -113,6 +113,13 @@ export const migrationLock = ({ lockKey }: PostgresMigrations): string =>
 const hasLargeTable = (set: PostgresMigrations): set is PostgresMigrations & WithLargeTable =>
   set.largeTable !== undefined;
 
+/** Refuses a first installation in a database that could not store every string. */
+const REQUIRE_UTF8 = `if applied_step = 0 and current_setting('server_encoding') <> 'UTF8' then
+    raise exception 'the database % has the encoding %, but Mesh needs UTF8: use one made with %',
+      current_database(), current_setting('server_encoding'),
+      'createdb --encoding=UTF8 --locale=C --template=template0 NAME';
+  end if`;
+
 /**
  * Builds the `do` block that applies all missing steps. `finishes` says when it also does their
  * deferred work. The block restores the settings that it changes.
@@ -136,6 +143,7 @@ begin
   end if;
   create table if not exists ${schema}.${set.stepsTable} (step int primary key);
   applied_step := ${recordedStep(set)};
+  ${REQUIRE_UTF8};
   ${lockTables(pendingLocks(set), set.lockTimeoutMs)};
 ${blocks.join("\n")}
   perform set_config('lock_timeout', previous_lock_timeout, true);
