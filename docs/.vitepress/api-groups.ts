@@ -3,12 +3,6 @@
 /** Section titles and the names of their exports, both in reading order. */
 export type Groups = Readonly<Record<string, string>>;
 
-/** The title of a page's last section, with the exports that most programs do not need. */
-export const ENGINE = "Building an engine";
-
-/** The doc comment of each export in that section has this sentence, so that editors show it. */
-export const ENGINE_NOTE = "For building an engine, such as a scheduler, a queue or an agent.";
-
 const MAIN = "Main calls";
 const TESTING = "Generating test data";
 
@@ -39,12 +33,12 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
   },
   jobs: {
     [MAIN]: "nextRetry parseRetryAfter createJob transitionJob parseJobState",
-    "Deciding a retry": `retryDelaySeconds isLastAttempt RetryPolicy Backoff FailurePolicy
-      FailureRule NextRetryOptions NextRetry`,
+    "Deciding a retry": `isLastAttempt Backoff FailurePolicy FailureRule NextRetryOptions
+      NextRetry`,
     "Writing a spec": `JobPolicy JobSpec Resources ResourceLimits ImagePullPolicy SecretReference
       PlacementConstraint VolumeClaim HostFolder`,
-    "Applying events": `parseJobEvent pendingEffects promoteJob Creation Transition JobEffect
-      TransitionEvent JobEvent StopEvent RetryEvent SnoozeEvent CancelEvent TaskReport
+    "Applying events": `parseJobEvent pendingEffects promoteJob archiveTasks Creation Transition
+      JobEffect TransitionEvent JobEvent StopEvent RetryEvent SnoozeEvent CancelEvent TaskReport
       TaskBeginning TaskEnding IgnoredReason`,
     "Reading a Job's state": `currentTask assignableAt deadlineOf isTerminalJob isTerminalTask
       activeRun JobState Job JobStatus Task TaskStatus Snooze JobWaitFor RetryBudget ArchivedTasks
@@ -53,9 +47,6 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
       FailureReason`,
     "Handling errors": `JobSpecError isJobSpecError TransitionError isTransitionError StateError
       isStateError ErrorData Diagnostic Position`,
-    [ENGINE]: `decideStart lateSuccess crashIsolationMs decideDependencies decideChildren
-      decideApplication archiveTasks attemptEnvironment runEnvironment StartFacts Dependency
-      DependencyFailurePolicy DependencyDecision ChildrenFacts JobApplication RunFacts`,
   },
   "jobs-testing": {
     [TESTING]: `jobPolicies jobSpecs jobNames backoffs failurePolicies jobEvents jobHistories
@@ -68,18 +59,14 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
     "Committing a decision": `stopRequest DecideOptions ActiveRun Decision Outcome OutcomeReason
       Wake Interval ScheduleState Instant`,
     "Suspending and restoring": "suspendSchedule resumeSchedule restoreSchedule ScheduleEdit",
-    "Previewing a schedule": "nextOccurrenceOf dueSet simulate DueSet SimulatedStep",
-    "Explaining what happened": `explainReason explainOccurrence explainWait replayDecision
-      parseEvidence Evidence RunTimes`,
+    "Recovering from a wrong clock": "recoverClock rememberDecided baseOf ClockRecovery DecidedRow",
+    "Previewing a schedule": "nextOccurrenceOf simulate SimulatedStep",
+    "Explaining what happened": `explainReason explainOccurrence replayDecision parseEvidence
+      Evidence`,
     "Limiting concurrency and rates": `decideStarts checkFlowLimits FlowLimits FlowFacts FlowUsage
-      StartDecision Debounce WaitReason`,
+      StartDecision`,
     "Handling errors": `ScheduleSpecError isScheduleSpecError ScheduleStateError
       isScheduleStateError Diagnostic`,
-    [ENGINE]: `recoverClock rememberDecided resetCheckpoint baseOf spreadOffsetMs overrunAt
-      startableRuns policyBesideRequestedRun occurrenceName triggerName backfillName rerunName
-      scheduleOfRun secondsSuffix mayHaveSeconds resolveOccurrence compareQueued debouncedDueAt
-      decideWait decideBacklog dealStarts carryStarts ClockRecovery DecidedRow QueuePosition
-      WaitFacts DueJobs BacklogDecision CountedStarts RateChange`,
   },
   "concurrency-testing": {
     [TESTING]: `scheduleSpecs scheduleStates scheduleEvents activeRuns cronTexts timeZones instants
@@ -93,11 +80,12 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
     "Comparing manifests": "compareManifests ManifestComparison ManifestChange",
     "Parsing images and quantities": `parseImageReference safeParseImageReference parseQuantity
       safeParseQuantity ImageReference CpuQuantity MemoryQuantity`,
-    "Planning the changes to a host": `emptyAppliedState recordStep isCurrent Plan PlanStep
-      DeclaredStep RemoveStep StepPlace AppliedState AppliedResource HostDeclaration HostModule
-      HostResource HostDirectory HostFile HostContainer HostVolume`,
+    "Planning the changes to a host": `emptyAppliedState recordStep isCurrent resourceKey
+      scheduleFromContainer Plan PlanStep DeclaredStep RemoveStep StepPlace AppliedState
+      AppliedResource HostDeclaration HostModule HostResource HostDirectory HostFile HostContainer
+      HostVolume`,
+    "Enforcing host limits": "checkBound safeParseDeclaration HostBound",
     "Handling errors": "DeclarationError isDeclarationError ParseResult Diagnostic Position",
-    [ENGINE]: "checkBound safeParseDeclaration scheduleFromContainer resourceKey HostBound",
   },
   "declaration-yaml": {
     "Reading YAML": `parseManifestYaml parseManifestsYaml formatDiagnostic YamlOptions ParsedYaml
@@ -116,24 +104,13 @@ export const isGrouped = (page: string): boolean =>
 
 export const namesIn = (group: string): string[] => group.match(/\S+/g) ?? [];
 
-/** What is wrong with a page's groups. `comments` has the doc comment of each export, by name. */
-export function groupProblems(groups: Groups, comments: ReadonlyMap<string, string>): string[] {
+/** What is wrong with the groups of a page that has these exports. */
+export function groupProblems(groups: Groups, exported: readonly string[]): string[] {
   const listed = Object.values(groups).flatMap(namesIn);
-  const forEngines = namesIn(groups[ENGINE] ?? "");
   const problems = listed.flatMap((name, index) => {
-    if (!comments.has(name)) return `${name} is in a group, but is not exported`;
+    if (!exported.includes(name)) return `${name} is in a group, but is not exported`;
     return listed.indexOf(name) < index ? `${name} is listed twice` : [];
   });
-  for (const [name, comment] of comments) {
-    const hasNote = comment.replace(/\s+/g, " ").includes(ENGINE_NOTE);
-    if (!listed.includes(name)) problems.push(`${name} has no group`);
-    else if (hasNote && !forEngines.includes(name)) problems.push(`${name} belongs in ${ENGINE}`);
-    else if (!hasNote && forEngines.includes(name)) {
-      problems.push(`the doc comment of ${name} must say: ${ENGINE_NOTE}`);
-    }
-  }
-  if (forEngines.length > 0 && Object.keys(groups).at(-1) !== ENGINE) {
-    problems.push(`${ENGINE} must be the last group`);
-  }
-  return problems;
+  const unlisted = exported.filter((name) => !listed.includes(name));
+  return [...problems, ...unlisted.map((name) => `${name} has no group`)];
 }

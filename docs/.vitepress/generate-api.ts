@@ -3,7 +3,6 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   Application,
-  Comment,
   type DeclarationReflection,
   ReflectionGroup,
   type TypeDocOptions,
@@ -65,7 +64,8 @@ for (const { specifier, page } of entryPoints) {
 function groupsOf(module: DeclarationReflection): ReflectionGroup[] {
   const groups = apiGroups[module.name] ?? {};
   const all = module.children ?? [];
-  const problems = groupProblems(groups, new Map(all.map((one) => [one.name, commentOf(one)])));
+  const exported = all.map(({ name }) => name);
+  const problems = groupProblems(groups, exported);
   if (problems.length > 0) {
     const help = "help: the groups are in docs/.vitepress/api-groups.ts";
     throw new Error([...problems.map((problem) => `${module.name}: ${problem}`), help].join("\n"));
@@ -74,9 +74,4 @@ function groupsOf(module: DeclarationReflection): ReflectionGroup[] {
     const children = namesIn(names).flatMap((name) => all.filter((one) => one.name === name));
     return Object.assign(new ReflectionGroup(title, module), { children });
   });
-}
-
-/** The text of an export's doc comment. TypeDoc keeps a function's comment with its signature. */
-function commentOf({ comment, signatures }: DeclarationReflection): string {
-  return Comment.combineDisplayParts((comment ?? signatures?.[0]?.comment)?.summary);
 }

@@ -42,6 +42,25 @@ describe("index pages", () => {
   );
 });
 
+describe.each(["cron", "jobs", "concurrency", "declaration"])("@mesh/%s", (name) => {
+  const folder = `packages/${name}`;
+  const guides = readdirSync(join(root, "docs/pure")).filter((page) => page.startsWith(name));
+  const pages = [`${folder}/README.md`, ...guides.map((page) => `docs/pure/${page}`)];
+  // Only code counts, because a name such as `occurrences` is also a word.
+  const code = pages.flatMap((page) => readText(root, page).match(/```.*?```|`[^`]+`/gs) ?? []);
+  const shown = new Set(code.join(" ").match(/\w+/g));
+  const entries = Object.keys(readManifest(root, folder).exports)
+    .filter((entry) => !/testing$|\.json$/.test(entry))
+    .map((entry) => (entry === "." ? "index" : entry.slice(2)));
+
+  it.each(entries)("its README or a guide shows every value of %s.ts", async (entry) => {
+    const exported = Object.keys(await import(join(root, folder, `src/${entry}.ts`)));
+    const help = "show it there, or export it from src/internal.ts if only Mesh calls it";
+    const missing = exported.filter((value) => !shown.has(value));
+    expect(missing, help).toEqual([]);
+  });
+});
+
 describe("docs/internals/architecture.md", () => {
   const page: string = readText(root, "docs/internals/architecture.md");
   const { forbidden } = createRequire(import.meta.url)(join(root, ".dependency-cruiser.cjs")) as {

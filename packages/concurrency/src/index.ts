@@ -18,48 +18,22 @@ export {
   rememberDecided,
 } from "./decide/clock-recovery.ts";
 export { decideSchedule, replayDecision, stopRequest } from "./decide/decide.ts";
-export type { DecideOptions, DueSet } from "./decide/evidence.ts";
-export { dueSet, nextOccurrenceOf } from "./decide/evidence.ts";
-export { overrunAt } from "./decide/overrun.ts";
-export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
+export type { DecideOptions } from "./decide/evidence.ts";
+export { nextOccurrenceOf } from "./decide/evidence.ts";
 export type { SimulatedStep } from "./decide/simulate.ts";
 export { simulate } from "./decide/simulate.ts";
 export { checkSchedule } from "./edit/check-schedule.ts";
 export type { ScheduleEdit } from "./edit/schedule.ts";
 export {
   createSchedule,
-  resetCheckpoint,
   restoreSchedule,
   resumeSchedule,
   suspendSchedule,
   updateSchedule,
 } from "./edit/schedule.ts";
-export {
-  explainDecision,
-  explainOccurrence,
-  explainReason,
-  resolveOccurrence,
-} from "./explain/decision.ts";
-export { explainWait, type RunTimes } from "./explain/wait.ts";
-export { type BacklogDecision, type DueJobs, decideBacklog } from "./flow/backlog.ts";
+export { explainDecision, explainOccurrence, explainReason } from "./explain/decision.ts";
 export { checkFlowLimits, type FlowLimits } from "./flow/limits.ts";
-export {
-  compareQueued,
-  type Debounce,
-  debouncedDueAt,
-  decideWait,
-  type QueuePosition,
-  type WaitFacts,
-  type WaitReason,
-} from "./flow/queue.ts";
-export { type CountedStarts, carryStarts, type RateChange } from "./flow/rate-change.ts";
-export {
-  dealStarts,
-  decideStarts,
-  type FlowFacts,
-  type FlowUsage,
-  type StartDecision,
-} from "./flow/starts.ts";
+export { decideStarts, type FlowFacts, type FlowUsage, type StartDecision } from "./flow/starts.ts";
 export type {
   ActiveRun,
   Decision,
@@ -68,14 +42,6 @@ export type {
   OutcomeReason,
   Wake,
 } from "./model/decision.ts";
-export {
-  backfillName,
-  occurrenceName,
-  rerunName,
-  scheduleOfRun,
-  secondsSuffix,
-  triggerName,
-} from "./model/names.ts";
 export type {
   ConcurrencyPolicy,
   DaylightSaving,
@@ -83,9 +49,8 @@ export type {
   ScheduleInput,
   ScheduleSpec,
 } from "./model/spec.ts";
-export { mayHaveSeconds } from "./model/spec.ts";
 export type { ScheduleState } from "./model/state.ts";
-export { baseOf, spreadOffsetMs } from "./model/state.ts";
+export { baseOf } from "./model/state.ts";
 export type { Interval } from "./model/window.ts";
 export {
   isScheduleSpecError,

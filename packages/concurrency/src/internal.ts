@@ -6,7 +6,7 @@ export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
-export { type BacklogDecision, type DueJobs, decideBacklog } from "./flow/backlog.ts";
+export { type DueJobs, decideBacklog } from "./flow/backlog.ts";
 export {
   compareQueued,
   type Debounce,
@@ -16,7 +16,7 @@ export {
   type WaitFacts,
   type WaitReason,
 } from "./flow/queue.ts";
-export { type CountedStarts, carryStarts, type RateChange } from "./flow/rate-change.ts";
+export { carryStarts, type RateChange } from "./flow/rate-change.ts";
 export {
   backfillName,
   occurrenceName,

@@ -1,12 +1,7 @@
 // `wrong-arguments.test.ts` of `@mesh/declaration` covers every export. These pin the messages.
 import { expect, it } from "vitest";
-import {
-  createSchedule,
-  debouncedDueAt,
-  decideSchedule,
-  decideStarts,
-  recoverClock,
-} from "../src/index.ts";
+import { createSchedule, decideSchedule, decideStarts, recoverClock } from "../src/index.ts";
+import { debouncedDueAt } from "../src/internal.ts";
 import { at, schedule } from "./example-schedule.ts";
 
 const state = schedule({ schedule: "0 * * * *" });

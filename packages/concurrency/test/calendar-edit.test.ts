@@ -6,9 +6,9 @@ import {
   restoreSchedule,
   type ScheduleInput,
   type ScheduleState,
-  spreadOffsetMs,
   updateSchedule,
 } from "../src/index.ts";
+import { spreadOffsetMs } from "../src/internal.ts";
 
 type Fields = Omit<ScheduleInput, "name">;
 

@@ -7,12 +7,12 @@ import {
   type Instant,
   type Interval,
   type Outcome,
-  occurrenceName,
   recoverClock,
   rememberDecided,
   type ScheduleSpec,
   type ScheduleState,
 } from "../src/index.ts";
+import { occurrenceName } from "../src/internal.ts";
 import { at, created, schedule } from "./example-schedule.ts";
 
 const MINUTE = 60_000;

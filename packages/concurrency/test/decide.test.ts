@@ -2,14 +2,13 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import {
   createSchedule,
   decideSchedule,
-  dueSet,
   isScheduleSpecError,
   resumeSchedule,
   type ScheduleSpec,
   stopRequest,
   suspendSchedule,
 } from "../src/index.ts";
-import { at, clock, created, others, running, schedule } from "./example-schedule.ts";
+import { at, clock, created, dueBy, others, running, schedule } from "./example-schedule.ts";
 
 afterEach(() => {
   vi.useRealTimers();
@@ -47,7 +46,7 @@ describe("fields and defaults", () => {
 
   it("suspended: nothing is made (D2)", () => {
     const state = schedule({ suspended: true });
-    expect(dueSet(state, { now: at("12:03") }).due).toEqual([]);
+    expect(dueBy(state, at("12:03"))).toEqual([]);
     for (const concurrencyPolicy of ["Allow", "Replace", "Supersede"] as const) {
       const suspended = schedule({ suspended: true, concurrencyPolicy });
       const decision = decideSchedule(suspended, running("r1"), { now: at("12:03") });
@@ -66,11 +65,11 @@ describe("fields and defaults", () => {
       countIsExact: true,
     });
     expect(resumed.reason).toBe("suspended");
-    expect(dueSet(resumed.schedule, { now: at("12:10:59") }).due).toEqual([]);
-    expect(dueSet(resumed.schedule, { now: at("12:11") }).due).toEqual([at("12:11")]);
+    expect(dueBy(resumed.schedule, at("12:10:59"))).toEqual([]);
+    expect(dueBy(resumed.schedule, at("12:11"))).toEqual([at("12:11")]);
     const kept = resumeSchedule(suspended, { now: at("12:10:30"), catchUp: true });
     expect(kept.passedOver).toBeUndefined();
-    expect(dueSet(kept.schedule, { now: at("12:10:30") }).due).toHaveLength(10);
+    expect(dueBy(kept.schedule, at("12:10:30"))).toHaveLength(10);
   });
 
   it("time comes in: the machine's clock changes no decision, and nothing waits", () => {
@@ -114,30 +113,27 @@ describe("base, window, limit", () => {
   it("the base is the last scheduled instant, or creation if there is none (D2)", () => {
     const state = schedule();
     const now = at("12:03");
-    expect(dueSet(state, { now }).due.map(clock)).toEqual(["12:01", "12:02", "12:03"]);
-    expect(dueSet({ ...state, lastScheduleAt: at("12:02") }, { now }).due.map(clock)).toEqual([
-      "12:03",
-    ]);
+    expect(dueBy(state, now).map(clock)).toEqual(["12:01", "12:02", "12:03"]);
+    expect(dueBy({ ...state, lastScheduleAt: at("12:02") }, now).map(clock)).toEqual(["12:03"]);
   });
 
   it("due is after the base and through now (C6, D2)", () => {
     const state = { ...schedule(), lastScheduleAt: at("12:01") };
-    expect(dueSet(state, { now: at("12:02") }).due.map(clock)).toEqual(["12:02"]);
-    expect(dueSet(state, { now: at("12:02") - 1 }).due).toEqual([]);
+    expect(dueBy(state, at("12:02")).map(clock)).toEqual(["12:02"]);
+    expect(dueBy(state, at("12:02") - 1)).toEqual([]);
   });
 
-  it("the due set says whether the limit cut it, and no policy or deadline touches it (D2)", () => {
-    const spec = { missedScheduleLimit: 2, startingDeadlineSeconds: 0, missed: "None" } as const;
-    const state = schedule({ ...spec, concurrencyPolicy: "Supersede" });
+  it("the evidence says whether the limit cut the due set (D2)", () => {
+    const state = schedule({ missedScheduleLimit: 2 });
     const baseAt = at("12:00");
     const [first, second] = [at("12:01"), at("12:02")];
-    const dueAt = (time: string) => dueSet(state, { now: at(time) });
-    expect(dueAt("12:03")).toEqual({ baseAt, due: [first, second], truncated: true });
-    expect(dueAt("12:02")).toEqual({ baseAt, due: [first, second], truncated: false });
-    expect(dueAt("12:01")).toEqual({ baseAt, due: [first], truncated: false });
-    expect(dueAt("11:59")).toEqual({ baseAt, due: [], truncated: false });
+    const evidenceAt = (time: string) => decideSchedule(state, [], { now: at(time) }).evidence;
+    expect(evidenceAt("12:03")).toMatchObject({ baseAt, due: [first, second], truncated: true });
+    expect(evidenceAt("12:02")).toMatchObject({ baseAt, due: [first, second], truncated: false });
+    expect(evidenceAt("12:01")).toMatchObject({ baseAt, due: [first], truncated: false });
+    expect(evidenceAt("11:59")).toMatchObject({ baseAt, due: [], truncated: false });
     const { schedule: suspended } = suspendSchedule(state, { now: baseAt });
-    expect(dueSet(suspended, { now: at("12:03") })).toEqual({ baseAt, due: [], truncated: false });
+    expect(dueBy(suspended, at("12:03"))).toEqual([]);
   });
 
   it.each([undefined, 0, -5])("limit %s means 100 (D1, D2)", (missedScheduleLimit) => {

@@ -8,9 +8,9 @@ import {
   parseEvidence,
   replayDecision,
   type ScheduleInput,
-  spreadOffsetMs,
   updateSchedule,
 } from "../src/index.ts";
+import { spreadOffsetMs } from "../src/internal.ts";
 
 /** A Friday. */
 const START = Date.parse("2027-01-01T00:00Z");

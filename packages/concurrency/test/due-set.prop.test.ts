@@ -6,17 +6,15 @@ import {
   type ActiveRun,
   type Decision,
   decideSchedule,
-  dueSet,
   type Interval,
   nextOccurrenceOf,
   type Outcome,
-  policyBesideRequestedRun,
   replayDecision,
   type ScheduleState,
-  startableRuns,
   stopRequest,
   type Wake,
 } from "../src/index.ts";
+import { policyBesideRequestedRun, startableRuns } from "../src/internal.ts";
 import { POLICIES } from "../src/model/spec.ts";
 import { activeRuns } from "../src/testing.ts";
 import { type Backlog, backlogs, dateOf } from "./backlogs.ts";
@@ -62,13 +60,10 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
 
 const anyBacklog = fc.oneof(...POLICIES.map(backlogs));
 
-it("the due set is the oldest occurrences after the base, up to the limit (D2)", () => {
-  const law = fc.property(anyBacklog, ({ state, now, baseAt, through, included, limit }) => {
-    const all = state.spec.suspended ? [] : included.filter((at) => at > baseAt);
-    const due = all.filter((at) => at <= through);
-    const truncated = due.length > limit;
-    deepStrictEqual(dueSet(state, { now }), { baseAt, due: due.slice(0, limit), truncated });
-    strictEqual(nextOccurrenceOf(state, { now }), all[due.length]);
+it("the next occurrence is the first after the base that is not due (D2)", () => {
+  const law = fc.property(anyBacklog, ({ state, now, baseAt, through, included }) => {
+    const next = included.find((at) => at > baseAt && at > through);
+    strictEqual(nextOccurrenceOf(state, { now }), state.spec.suspended ? undefined : next);
   });
   fc.assert(law, { numRuns: 200 });
 });
@@ -121,7 +116,6 @@ it("nothing is due without a valid time, and the error names it", () => {
   const invalid = fc.constantFrom<unknown>(undefined, {}, { now: Number.NaN }, { now: "12:00" });
   const law = fc.property(anyBacklog, invalid, ({ state }, given) => {
     const options = given as { now: number };
-    throws(() => dueSet(state, options), /Error: now /);
     throws(() => nextOccurrenceOf(state, options), /Error: now /);
     throws(() => decideSchedule(state, [], options), /Error: now /);
   });

@@ -1,14 +1,13 @@
 import { describe, expect, it } from "vitest";
+import { resetCheckpoint } from "../src/edit/schedule.ts";
 import {
   decideSchedule,
-  dueSet,
-  resetCheckpoint,
   restoreSchedule,
   resumeSchedule,
   suspendSchedule,
   updateSchedule,
 } from "../src/index.ts";
-import { at, created, others, running, schedule } from "./example-schedule.ts";
+import { at, created, dueBy, others, running, schedule } from "./example-schedule.ts";
 
 describe("edits are not retroactive (D2a)", () => {
   const state = schedule();
@@ -28,7 +27,7 @@ describe("edits are not retroactive (D2a)", () => {
     });
     expect(edit.reason).toBe("edited");
     expect(edit.schedule).toMatchObject({ generation: 2, effectiveFrom: now });
-    expect(dueSet(edit.schedule, { now }).due).toEqual([]);
+    expect(dueBy(edit.schedule, now)).toEqual([]);
   });
 
   it.each([
@@ -40,7 +39,7 @@ describe("edits are not retroactive (D2a)", () => {
     expect(edit).toEqual({
       schedule: { ...state, spec: { ...state.spec, ...change }, generation: 2 },
     });
-    expect(dueSet(edit.schedule, { now }).due).toHaveLength(3);
+    expect(dueBy(edit.schedule, now)).toHaveLength(3);
   });
 
   it("an equal spec changes nothing, whether defaults are written out or not", () => {
@@ -55,7 +54,7 @@ describe("edits are not retroactive (D2a)", () => {
     expect(updateSchedule(paused, spec, { now }).schedule).toBe(paused);
     const edited = updateSchedule(paused, { ...spec, concurrencyPolicy: "Queue" }, { now });
     expect(edited.schedule.spec).toMatchObject({ suspended: true, concurrencyPolicy: "Queue" });
-    expect(dueSet(edited.schedule, { now }).due).toEqual([]);
+    expect(dueBy(edited.schedule, now)).toEqual([]);
     const resumed = updateSchedule(paused, { ...spec, suspended: false }, { now });
     expect(resumed).toMatchObject({ reason: "suspended", passedOver: { count: 3 } });
     expect(resumed.schedule.spec.suspended).toBe(false);
@@ -246,8 +245,8 @@ describe("a schedule that was restored from a backup (S2)", () => {
     const edit = restoreSchedule(schedule(), { now });
     expect(edit).toMatchObject({ reason: "restored", passedOver: { count: 3 } });
     expect(edit.schedule.generation).toBe(1);
-    expect(dueSet(edit.schedule, { now }).due).toEqual([]);
-    expect(dueSet(edit.schedule, { now: at("12:04") }).due).toEqual([at("12:04")]);
+    expect(dueBy(edit.schedule, now)).toEqual([]);
+    expect(dueBy(edit.schedule, at("12:04"))).toEqual([at("12:04")]);
     expect(restoreSchedule(edit.schedule, { now })).toEqual({ schedule: edit.schedule });
   });
 
@@ -256,6 +255,6 @@ describe("a schedule that was restored from a backup (S2)", () => {
     const restored = restoreSchedule(paused, { now }).schedule;
     expect(restored.spec.suspended).toBe(true);
     const resumed = resumeSchedule(restored, { now: at("12:05"), catchUp: true }).schedule;
-    expect(dueSet(resumed, { now: at("12:05") }).due).toEqual([at("12:04"), at("12:05")]);
+    expect(dueBy(resumed, at("12:05"))).toEqual([at("12:04"), at("12:05")]);
   });
 });

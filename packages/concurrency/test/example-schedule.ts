@@ -2,6 +2,7 @@ import {
   type ActiveRun,
   createSchedule,
   type Decision,
+  decideSchedule,
   type Outcome,
   type ScheduleSpec,
   type ScheduleState,
@@ -30,6 +31,11 @@ export function schedule(spec: Partial<ScheduleSpec> = {}, createdAt = at("12:00
 
 export function running(...ids: readonly string[]): readonly ActiveRun[] {
   return ids.map((id) => ({ id, status: "running" }));
+}
+
+/** The occurrences that a decision at `now` finds due. */
+export function dueBy(state: ScheduleState, now: number): readonly number[] {
+  return decideSchedule(state, [], { now }).evidence.due;
 }
 
 /** The occurrences created, as `hh:mm`. */

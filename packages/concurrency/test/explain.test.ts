@@ -4,11 +4,11 @@ import {
   explainDecision,
   explainOccurrence,
   explainReason,
-  explainWait,
   type OutcomeReason,
   resumeSchedule,
   suspendSchedule,
 } from "../src/index.ts";
+import { explainWait } from "../src/internal.ts";
 import { at, running, schedule } from "./example-schedule.ts";
 
 describe("one occurrence in a sentence", () => {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { decideBacklog, decideWait } from "../src/index.ts";
+import { decideBacklog, decideWait } from "../src/internal.ts";
 
 const small = fc.integer({ min: 1, max: 6 });
 const limitsOf = fc.record(

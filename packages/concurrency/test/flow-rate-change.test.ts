@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { carryStarts } from "../src/index.ts";
+import { carryStarts } from "../src/internal.ts";
 
 const NOW = 100_000;
 const per = (perSeconds: number, perGroup = false) => ({ starts: 1, perSeconds, perGroup });

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { dealStarts, debouncedDueAt, decideStarts } from "../src/index.ts";
+import { decideStarts } from "../src/index.ts";
+import { debouncedDueAt } from "../src/internal.ts";
 
 const small = fc.integer({ min: 1, max: 6 });
 const usage = fc.record({
@@ -50,25 +51,6 @@ it("a rate limit opens exactly at its wake time", () => {
         decideStarts({ limits: { rateLimit: { starts, perSeconds: 1 } }, handler, now });
       const until = at(0).until as number;
       expect([at(until - 1).count > 0, at(until).count > 0]).toEqual([false, true]);
-    }),
-  );
-});
-
-it("no group starves: it gets all it may have, or at most one start less than any other", () => {
-  fc.assert(
-    fc.property(fc.nat(30), fc.array(fc.nat(8)), (total, allowed) => {
-      const turns = dealStarts(total, allowed);
-      const counts = allowed.map((_, group) => turns.filter((turn) => turn === group).length);
-      expect(turns).toHaveLength(
-        Math.min(
-          total,
-          allowed.reduce((a, b) => a + b, 0),
-        ),
-      );
-      for (const [group, most] of allowed.entries()) {
-        expect(counts[group]).toBeLessThanOrEqual(most);
-        expect(counts[group]).toBeGreaterThanOrEqual(Math.min(most, Math.max(...counts) - 1));
-      }
     }),
   );
 });

@@ -4,7 +4,6 @@ import {
   type ActiveRun,
   type DecideOptions,
   decideSchedule,
-  dueSet,
   parseEvidence,
   parseScheduleState,
   replayDecision,
@@ -49,7 +48,7 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
     );
   });
 
-  it("ActiveRun, DueSet, Evidence, Outcome, Wake and Decision", () => {
+  it("ActiveRun, Evidence, Outcome, Wake and Decision", () => {
     fc.assert(
       fc.property(
         scheduleStates(),
@@ -59,7 +58,6 @@ describe("exported data is plain JSON, and a copy works in its place", () => {
         (state, active, later, decided) => {
           const now = baseOf(state) + later;
           const options: DecideOptions = { now, decided, namesInUse: ["other-202610130000"] };
-          isPlainData(dueSet(state, { now }));
           const decision = decideSchedule(state, active, options);
           const stored = isPlainData(decision);
           const evidence = parseEvidence(stored.evidence);

@@ -3,7 +3,6 @@ import { describe, expect, it } from "vitest";
 import {
   type ConcurrencyPolicy,
   decideSchedule,
-  dueSet,
   replayDecision,
   type ScheduleSpec,
   type ScheduleState,
@@ -15,6 +14,7 @@ import {
   scheduleSpecs,
   scheduleStates,
 } from "../src/testing.ts";
+import { dueBy } from "./example-schedule.ts";
 import { allOccurrences, baseOf, happen, pass, type World, worldOf } from "./ledger.ts";
 
 /** Specs in which nothing expires, so that what is created is what is due. */
@@ -262,8 +262,8 @@ describe("the shape of a decision (D9)", () => {
         const now = baseOf(state) + later;
         const { wake, schedule } = decideSchedule(state, [], { now });
         if (wake.kind !== "at" || wake.at === now) return;
-        expect(dueSet(schedule, { now: wake.at - 1 }).due).toEqual([]);
-        expect(dueSet(schedule, { now: wake.at }).due).toEqual([wake.at]);
+        expect(decideSchedule(schedule, [], { now: wake.at - 1 }).outcomes).toEqual([]);
+        expect(dueBy(schedule, wake.at)).toEqual([wake.at]);
       }),
     );
   });

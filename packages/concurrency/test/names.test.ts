@@ -6,7 +6,7 @@ import {
   rerunName,
   scheduleOfRun,
   triggerName,
-} from "../src/index.ts";
+} from "../src/internal.ts";
 import { at } from "./example-schedule.ts";
 
 const LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { createSchedule, overrunAt, type ScheduleInput, spreadOffsetMs } from "../src/index.ts";
+import { createSchedule, type ScheduleInput } from "../src/index.ts";
+import { overrunAt, spreadOffsetMs } from "../src/internal.ts";
 
 const MINUTE = 60_000;
 const START = Date.UTC(2026, 10, 1);

@@ -9,7 +9,8 @@ import {
 } from "@mesh/cron";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { createSchedule, dueSet } from "../src/index.ts";
+import { createSchedule } from "../src/index.ts";
+import { dueBy } from "./example-schedule.ts";
 
 const HOUR = 3_600_000;
 const YEARS = { from: Date.UTC(2027, 0), through: Date.UTC(2029, 0) };
@@ -58,7 +59,7 @@ it.each([undefined, ...CRON_DIALECTS])(
         const [after, through] = [at - 4 * HOUR, at + 4 * HOUR];
         const spec = { name: "s", schedule, dialect, timezone: timeZone, dst };
         const stored = createSchedule({ ...spec, missed: "All" }, { uid: "u", now: after });
-        const { due } = dueSet(stored, { now: through });
+        const due = dueBy(stored, through);
         const parsed = parseSchedule(schedule, { dialect });
         expect(occurrencesBetween(parsed, { after, through }, { timeZone, dst })).toEqual(due);
         expect(timetable(spec).between(after, through)).toEqual(due);

@@ -3,12 +3,12 @@ import { describe, expect, it } from "vitest";
 import {
   type Decision,
   decideSchedule,
-  occurrenceName,
   resumeSchedule,
   type ScheduleState,
   suspendSchedule,
   updateSchedule,
 } from "../src/index.ts";
+import { occurrenceName } from "../src/internal.ts";
 import { activeRuns, cronTexts, scheduleStates } from "../src/testing.ts";
 import { allOccurrences, baseOf, pass, type World, worldOf } from "./ledger.ts";
 import { referenceDecision } from "./reference-decision.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { startableRuns } from "../src/index.ts";
+import { startableRuns } from "../src/internal.ts";
 
 it.each([
   [undefined, 6, 6],

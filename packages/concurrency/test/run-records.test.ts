@@ -1,11 +1,6 @@
 import { describe, expect, it } from "vitest";
-import {
-  type Decision,
-  decideSchedule,
-  explainDecision,
-  occurrenceName,
-  replayDecision,
-} from "../src/index.ts";
+import { type Decision, decideSchedule, explainDecision, replayDecision } from "../src/index.ts";
+import { occurrenceName } from "../src/internal.ts";
 import { at, created, others, running, schedule } from "./example-schedule.ts";
 
 describe("names and evidence", () => {

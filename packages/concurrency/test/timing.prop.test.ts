@@ -10,10 +10,9 @@ import {
   parseEvidence,
   replayDecision,
   type ScheduleInput,
-  scheduleOfRun,
-  spreadOffsetMs,
   updateSchedule,
 } from "../src/index.ts";
+import { scheduleOfRun, spreadOffsetMs } from "../src/internal.ts";
 import { MISSED, POLICIES } from "../src/model/spec.ts";
 
 const HOUR = 3_600_000;

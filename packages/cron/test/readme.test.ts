@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { formatInTimeZone } from "date-fns-tz";
 import { describe, expect, it } from "vitest";
-import { convertCrontab } from "../src/crontab.ts";
+import * as crontab from "../src/crontab.ts";
 import * as cron from "../src/index.ts";
 
 // An `import` would scan the whole compiler for its exports first.
@@ -27,7 +27,7 @@ function written(value: unknown): string {
 
 /** Each statement that a comment follows is run; what it gives must be what the comment says. */
 function run(example: string): (readonly [found: string, documented: string])[] {
-  const known = { ...cron, convertCrontab, formatInTimeZone };
+  const known = { ...cron, ...crontab, formatInTimeZone };
   const names = Object.keys(known).join(", ");
   const body = example
     .replace(/^import .*$/gm, "")

@@ -113,79 +113,38 @@ const ledger = [
   { ...interval, outcome: "skip" },
 ];
 const stateNow = { state, options: { now } };
-const runName = { scheduleName: "report", id: "x1" };
 const rateLimit = { starts: 2, perSeconds: 60 };
 const starts = [{ groupKey: "", count: 1, expiresAt: now + 1000 }];
 const usage = { running: 1, starts, pausedUntil: before };
 const flow = { limits: { rateLimit }, handler: usage, group: usage, now };
-const workers = [{ freeSlots: 2, running: 1 }];
 
 const CONCURRENCY = {
-  backfillName: { ...runName, at: now },
   baseOf: { state },
-  carryStarts: { starts, change: { from: rateLimit, to: { starts: 2, perSeconds: 90 } }, now },
   checkFlowLimits: { "value|map": { rateLimit } },
   checkSchedule: specs.map((one) => ({ "spec|plain data": one, "options?": { now } })),
-  compareQueued: {
-    a: { priority: 0, dueAt: later, seq: 1 },
-    b: { priority: 0, dueAt: now, seq: 2 },
-  },
   createSchedule: specs.map((one) => ({ "spec|schedule": one, options: { uid: "s1", now } })),
-  dealStarts: { total: 3, allowed: [2, 2] },
-  debouncedDueAt: {
-    debounce: { seconds: 30, maxSeconds: 60 },
-    requests: { firstAt: now, lastAt: now + 10_000 },
-  },
-  decideBacklog: { facts: { ...flow, workers }, due: [{ count: 5, group: usage }] },
   decideSchedule: {
     state,
     active: [{ id: "a", status: "running", occurrenceAt: before }],
     options: { now, decided },
   },
   decideStarts: { facts: flow },
-  decideWait: [before, later].map((dueAt) => ({
-    facts: { ...flow, workers, dueAt, delay: "delayed" },
-  })),
-  dueSet: stateNow,
   explainDecision: { decision },
   explainOccurrence: { decisions: [decision], at: at("11:15") },
   explainReason: { reason: "missed", "spec?": spec },
-  explainWait: {
-    run: { id: "b", dueAt: before, createdAt: now, startedAt: later },
-    "facts?": {
-      policy: "Queue",
-      others: [{ id: "a", dueAt: before, createdAt: before, endedAt: now }],
-      pause: { since: before, until: now },
-    },
-  },
   isScheduleSpecError: guard,
   isScheduleStateError: guard,
-  mayHaveSeconds: { spec },
   nextOccurrenceOf: stateNow,
-  occurrenceName: { scheduleName: "report", at: now },
-  overrunAt: { state, options: { startedAt: before, deadlineAt: now } },
   parseEvidence: { evidence },
   parseScheduleState: { schedule: state },
-  policyBesideRequestedRun: { "policy?": "Skip" },
   recoverClock: [before, now].map((time) => ({ state, options: { now: time, decided: ledger } })),
   rememberDecided: { decided: [interval], decision },
   replayDecision: { evidence },
-  rerunName: { ...runName, at: now },
-  resetCheckpoint: { state, options: { at: before } },
-  resolveOccurrence: {
-    spec: returned({ ...spec, ...dialect, schedule: "30 0 * * * ?" }),
-    at: at("12:15"),
-  },
   restoreSchedule: stateNow,
   resumeSchedule: { ...stateNow, state: suspended },
-  scheduleOfRun: { runName: "report-tx1", "origin?": "trigger:x1" },
-  secondsSuffix: { at: now + 1000 },
   simulate: { state, options: { from: now, through: later, runSeconds: 90 } },
-  spreadOffsetMs: { state },
-  startableRuns: { "policy?": "Queue", runs: { active: 1, waiting: 2 } },
   stopRequest: { decision },
   suspendSchedule: stateNow,
-  triggerName: runName,
   updateSchedule: { state, "spec|schedule": { ...spec, schedule: "5 * * * *" }, options: { now } },
 };
 
@@ -219,21 +178,14 @@ const states = [
 ];
 const withState = (rest: Call = {}): Call[] => states.map((one) => ({ state: one, ...rest }));
 const event = { type: "timeReached", at: later };
-const standsFor = { firstAt: before, count: 2 };
 
 const JOBS = {
   activeRun: withState({ "options?": { occurrenceAt: now } }),
   archiveTasks: withState({ keep: 3 }),
   assignableAt: withState(),
-  attemptEnvironment: { state: running, attempt: { taskId: "j-1", occurrenceAt: now, standsFor } },
-  crashIsolationMs: withState(),
   createJob: { spec: jobSpec, context },
   currentTask: { state: running },
   deadlineOf: states.map(({ job }) => ({ job: returned(job) })),
-  decideApplication: { "known?": { status: "failed", isSame: false }, options: { replace: true } },
-  decideChildren: { facts: { hasUnfinished: true, hasFailed: true }, onFailure: "Fail" },
-  decideDependencies: { dependencies: [{ id: "a", status: "cancelled" }] },
-  decideStart: { facts: { deadlineAt: later, heldUntil: now + 30_000, leaseMs: 30_000, now } },
   explainFailure: { failure: { reason: "nodeLost", message: "no heartbeat" } },
   explainJobReason: { reason: "nodeLost" },
   failureReasonOf: withState(),
@@ -243,15 +195,12 @@ const JOBS = {
   isTerminalJob: { status: "failed" },
   isTerminalTask: { status: "failed" },
   isTransitionError: guard,
-  lateSuccess: { state: running, attempt: { taskId: "j-1", at: now } },
   nextRetry: { policy, options: { failures: 1, now, createdAt: before, seed: "j" } },
   parseJobEvent: { event },
   parseJobState: { state: failed },
   parseRetryAfter: { "header?": "Fri, 31 Dec 2027 23:59:59 GMT", now },
   pendingEffects: withState(),
   promoteJob: { state: waiting, at: now + 1000 },
-  retryDelaySeconds: { "backoff?": backoff, options: { failures: 1, jobId: "j" } },
-  runEnvironment: { facts: { name: "report", attempt: 1, scheduledAt: now, standsFor } },
   transitionJob: [
     ...withState({ event }),
     { state: running, event: { type: "taskSnoozed", taskId: "j-4", at: now, until: later } },

@@ -73,23 +73,7 @@ export { parseJobEvent } from "./parse/event.ts";
 export { parseRetryAfter } from "./parse/retry-after.ts";
 export { parseJobState } from "./parse/state.ts";
 export { deadlineOf } from "./policy/deadlines.ts";
-export {
-  isLastAttempt,
-  type NextRetry,
-  type RetryPolicy,
-  retryDelaySeconds,
-} from "./policy/retry.ts";
+export { isLastAttempt, type NextRetry } from "./policy/retry.ts";
 export { type ActiveRun, activeRun } from "./queries/active-run.ts";
-export { decideApplication, type JobApplication } from "./queries/apply.ts";
-export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
-export {
-  type Dependency,
-  type DependencyDecision,
-  type DependencyFailurePolicy,
-  decideDependencies,
-} from "./queries/dependencies.ts";
-export { attemptEnvironment, type RunFacts, runEnvironment } from "./queries/environment.ts";
 export { explainFailure, explainJobReason, failureReasonOf } from "./queries/failure.ts";
-export { crashIsolationMs, lateSuccess } from "./queries/lost-attempts.ts";
 export { type NextRetryOptions, nextRetry } from "./queries/next-retry.ts";
-export { decideStart, type StartFacts } from "./queries/start.ts";

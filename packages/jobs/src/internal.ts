@@ -19,11 +19,10 @@ export {
 export { mergeDefaults } from "./policy/defaults.ts";
 export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { retryDelaySeconds, ruleFor } from "./policy/retry.ts";
-export { decideApplication, type JobApplication } from "./queries/apply.ts";
+export { decideApplication } from "./queries/apply.ts";
 export { type ChildrenFacts, decideChildren } from "./queries/children.ts";
 export {
   type Dependency,
-  type DependencyDecision,
   type DependencyFailurePolicy,
   decideDependencies,
 } from "./queries/dependencies.ts";
@@ -35,4 +34,4 @@ export {
   lateSuccess,
   placeInQueue,
 } from "./queries/lost-attempts.ts";
-export { decideStart, type StartFacts } from "./queries/start.ts";
+export { decideStart } from "./queries/start.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { decideApplication } from "../src/index.ts";
+import { decideApplication } from "../src/internal.ts";
 
 it.each([
   ["nothing has the name", undefined, "create", "create"],

@@ -2,15 +2,14 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   activeRun,
-  attemptEnvironment,
   createJob,
   isJobSpecError,
   type JobPolicy,
   parseJobEvent,
   pendingEffects,
-  retryDelaySeconds,
   transitionJob,
 } from "../src/index.ts";
+import { retryDelaySeconds } from "../src/internal.ts";
 import {
   backoffs,
   failurePolicies,
@@ -51,12 +50,6 @@ describe("JSON there and back is the same value (J11)", () => {
         activeRun(state) ?? {},
         activeRun(state, { occurrenceAt: 0 }) ?? {},
       ]),
-    ],
-    [
-      "an attempt's environment",
-      jobStates().map((state) =>
-        attemptEnvironment(state, { taskId: state.job.taskIds[0] ?? "", occurrenceAt: 0 }),
-      ),
     ],
   ])("%s", (_, values) => {
     fc.assert(fc.property(values, expectPlain));

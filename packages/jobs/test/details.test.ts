@@ -7,9 +7,9 @@ import {
   type JobState,
   parseJobEvent,
   parseJobState,
-  retryDelaySeconds,
   transitionJob,
 } from "../src/index.ts";
+import { retryDelaySeconds } from "../src/internal.ts";
 import { after, ask, at, atlas, failed, running, stopped, taskOf } from "./atlas.ts";
 
 const now = at("09:05");

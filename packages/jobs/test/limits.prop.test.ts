@@ -9,8 +9,8 @@ import {
   type JobPolicy,
   type JobState,
   nextRetry,
-  retryDelaySeconds,
 } from "../src/index.ts";
+import { retryDelaySeconds } from "../src/internal.ts";
 import { backoffs, jobPolicies } from "../src/testing.ts";
 import { after, at, atlas, failed, step, stopped } from "./atlas.ts";
 import { delayMsOf, type Failure, failureRuns, retriesOf, retryPolicies } from "./retry-ledger.ts";

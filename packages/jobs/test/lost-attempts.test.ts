@@ -1,15 +1,13 @@
 import { expect, it } from "vitest";
 import {
-  crashIsolationMs,
   createJob,
   currentTask,
   type JobEvent,
   type JobState,
-  lateSuccess,
   parseJobState,
   transitionJob,
 } from "../src/index.ts";
-import { isLossTimeout } from "../src/internal.ts";
+import { crashIsolationMs, isLossTimeout, lateSuccess } from "../src/internal.ts";
 
 const send = (state: JobState, event: JobEvent) => transitionJob(state, event).state as JobState;
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type Backoff, type JobPolicy, retryDelaySeconds, transitionJob } from "../src/index.ts";
+import { type Backoff, type JobPolicy, transitionJob } from "../src/index.ts";
+import { retryDelaySeconds } from "../src/internal.ts";
 import {
   after,
   assigned,

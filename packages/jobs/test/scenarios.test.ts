@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type Backoff, createJob, type JobPolicy, retryDelaySeconds } from "../src/index.ts";
+import { type Backoff, createJob, type JobPolicy } from "../src/index.ts";
+import { retryDelaySeconds } from "../src/internal.ts";
 import {
   after,
   ask,

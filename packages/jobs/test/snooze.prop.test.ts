@@ -4,13 +4,13 @@ import {
   assignableAt,
   createJob,
   currentTask,
-  decideDependencies,
   type JobPolicy,
   type JobState,
   parseJobState,
   type TransitionEvent,
   transitionJob,
 } from "../src/index.ts";
+import { decideDependencies } from "../src/internal.ts";
 
 /** Sends an event about the current task, and checks that the new state can be stored. */
 function send(state: JobState<JobPolicy>, fields: object): JobState<JobPolicy> {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { decideStart } from "../src/index.ts";
+import { decideStart } from "../src/internal.ts";
 
 // A lease of 30 s was taken at 0.
 it.each([

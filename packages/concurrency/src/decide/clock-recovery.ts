@@ -9,8 +9,6 @@ import { checkDecision, checkRows, checkState } from "../parse/arguments.ts";
  * A row of a ledger, the stored history of a schedule's outcomes: what happened to one occurrence,
  * or to several in a row. An instant or an interval without an `outcome` stands for occurrences
  * that ran or were skipped.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export type DecidedRow =
   | Instant
@@ -18,11 +16,7 @@ export type DecidedRow =
   | Pick<Extract<Outcome, { outcome: "create" }>, "outcome" | "at">
   | (Interval & { readonly outcome: "skip" | "supersede" | "expire" });
 
-/**
- * The result of {@link recoverClock}.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The result of {@link recoverClock}. */
 export interface ClockRecovery {
   readonly schedule: ScheduleState;
   /** Occurrences that need no new decision: pass them to `decideSchedule`. */
@@ -45,8 +39,6 @@ const KEPT_INTERVALS = 64;
  *
  * A clock that is behind, as on a machine that starts with an old date, also moves the checkpoint
  * back. The checkpoint moves forward again as soon as the clock is right.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * const { schedule, decided } = recoverClock(state, { now, decided: rows });
@@ -83,8 +75,6 @@ export function recoverClock(
  * Consecutive occurrences share one interval. Beyond 64 intervals, the two closest ones are merged.
  * The occurrences between those two then count as decided, so a recovery can omit a run, but never
  * repeats one.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function rememberDecided(
   decided: readonly Interval[],

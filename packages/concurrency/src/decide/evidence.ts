@@ -27,34 +27,6 @@ export interface DecideOptions {
   readonly decided?: readonly (Instant | Interval)[] | undefined;
 }
 
-/** The result of {@link dueSet}. `truncated` means that more occurrences are due than listed. */
-export interface DueSet {
-  readonly baseAt: Instant;
-  readonly due: readonly Instant[];
-  readonly truncated: boolean;
-}
-
-/**
- * The occurrences that are due: later than `baseOf(state)` and not later than `now`. The list has
- * the oldest ones, at most `missedScheduleLimit`. The settings `missed` and
- * `startingDeadlineSeconds` are not applied. Nothing is due while the schedule is suspended.
- *
- * @example
- * dueSet(schedule, { now }).due;
- */
-export function dueSet(
-  state: ScheduleState,
-  options: { now: Instant; zones?: ZoneSource | undefined },
-): DueSet {
-  checkState(state);
-  const now = checkInstant(options?.now, "now");
-  const baseAt = baseOf(state);
-  if (state.spec.suspended) return { baseAt, due: [], truncated: false };
-  const window = openWindow(state.spec, options.zones);
-  const due = earliest(window, baseAt, now - spreadOffsetMs(state));
-  return { baseAt, due: due.slice(0, window.limit), truncated: due.length > window.limit };
-}
-
 /**
  * The first occurrence that has not come due by `now`; `undefined` if the schedule is suspended or
  * has ended. With `spreadSeconds` it can be in the past while its run waits for its delayed start.

@@ -19,8 +19,6 @@ const MAX_TOLERANCE_MS = 60 * MINUTE;
  *
  * Suspension and `endAt` are ignored. `undefined` if the run has no successor.
  *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
  * @example
  * overrunAt(schedule, { startedAt: now });
  */

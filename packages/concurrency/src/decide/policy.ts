@@ -72,8 +72,6 @@ export function passedOverIn({ rules, schedule, expired }: Evidence): Interval |
  * `Allow` and `Replace` start all of them. The other policies never start a run while one is
  * active, so they start one at a time.
  *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
  * @example
  * startableRuns("Queue", { active: 0, waiting: 6 }); // 1
  */
@@ -91,8 +89,6 @@ export function startableRuns(
  * The policy to use for regular occurrences while a backfill or rerun is active. `Skip` and
  * `Supersede` become `Queue`, because `Skip` would drop further occurrences and `Supersede` would
  * cancel the backfill. The other policies stay the same.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function policyBesideRequestedRun<P extends ScheduleSpec["concurrencyPolicy"]>(
   policy: P,

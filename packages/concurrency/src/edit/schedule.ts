@@ -136,8 +136,6 @@ export function resumeSchedule(
  * The schedule with its checkpoint moved back to `at`, so that later occurrences come due again.
  * Pass the ones that already ran to `decideSchedule` as `decided`; otherwise they run twice. If
  * `baseOf(state)` is not later than `at`, the schedule is returned unchanged.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function resetCheckpoint(state: ScheduleState, options: { at: Instant }): ScheduleEdit {
   checkState(state);

@@ -157,8 +157,6 @@ export function explainOccurrence(
 /**
  * The instant that a question about `at` refers to: the start of its minute, or with `everySeconds`
  * or a dialect the latest occurrence of that minute up to `at`, else the first one.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function resolveOccurrence(
   spec: ScheduleSpec,

@@ -2,11 +2,7 @@ import { checkList, checkNumber } from "@mesh/input";
 import { checkWorkers, decideWait, type WaitFacts, type WaitReason } from "./queue.ts";
 import { checkFlowFacts, decideStarts, type FlowUsage } from "./starts.ts";
 
-/**
- * The due Jobs of one group, or those without a group.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The due Jobs of one group, or those without a group. */
 export interface DueJobs {
   readonly count: number;
   readonly group?: FlowUsage | undefined;
@@ -16,11 +12,7 @@ export interface DueJobs {
   readonly isStalled?: boolean | undefined;
 }
 
-/**
- * How many of some due Jobs may start now, and why the others wait.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** How many of some due Jobs may start now, and why the others wait. */
 export interface BacklogDecision {
   readonly ready: number;
   /** Why the remaining Jobs wait, or `ready` if all of them may start. */
@@ -31,8 +23,6 @@ export interface BacklogDecision {
  * For each entry of `due`, how many of its Jobs may start now and why the rest wait. All entries
  * belong to one handler. The reason is what `decideWait` returns after the ready Jobs have started,
  * so that one free slot does not make a whole backlog look ready.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * const workers = [{ freeSlots: 9, running: 1 }];

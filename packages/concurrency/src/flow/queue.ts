@@ -9,11 +9,7 @@ import {
 } from "@mesh/input";
 import { decideStarts, type FlowFacts, type StartDecision } from "./starts.ts";
 
-/**
- * A Job's position among those of its handler and group.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** A Job's position among those of its handler and group. */
 export interface QueuePosition {
   readonly priority: number;
   readonly dueAt: Instant;
@@ -21,11 +17,7 @@ export interface QueuePosition {
   readonly seq: number;
 }
 
-/**
- * Sorts due Jobs in the order in which they start, unless their handler is `ordered`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** Sorts due Jobs in the order in which they start, unless their handler is `ordered`. */
 export function compareQueued(a: QueuePosition, b: QueuePosition): number {
   checkPosition(a, "a");
   checkPosition(b, "b");
@@ -47,8 +39,6 @@ export interface Debounce {
 /**
  * When a debounced Job is due, given the times of the first and last request that were merged into
  * it.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function debouncedDueAt(
   debounce: Omit<Debounce, "key">,
@@ -71,11 +61,7 @@ export type WaitReason =
   | "noWorker"
   | "ready";
 
-/**
- * The arguments of `decideWait`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The arguments of `decideWait`. */
 export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly dueAt: Instant;
   /** Why the Job is not due before `dueAt`. It is the reason while `dueAt` is in the future. */
@@ -88,11 +74,7 @@ export interface WaitFacts extends Omit<FlowFacts, "runningInProcess"> {
   readonly workers: readonly { readonly freeSlots: number; readonly running: number }[];
 }
 
-/**
- * The first reason that keeps a waiting Job from starting, and when it ends if that is known.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The first reason that keeps a waiting Job from starting, and when it ends if that is known. */
 export function decideWait(facts: WaitFacts): {
   readonly reason: WaitReason;
   readonly until?: Instant;

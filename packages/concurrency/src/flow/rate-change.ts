@@ -6,11 +6,7 @@ import { checkStarts } from "./starts.ts";
 const LEAD_MS = 50;
 const CLOCK_SKEW_MS = 1_000;
 
-/**
- * Starts that count against a rate limit until `expiresAt`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** Starts that count against a rate limit until `expiresAt`. */
 export interface CountedStarts {
   /** The group of the started Jobs. Empty if the starts count for the handler as a whole. */
   readonly groupKey: string;
@@ -18,11 +14,7 @@ export interface CountedStarts {
   readonly expiresAt: Instant;
 }
 
-/**
- * A handler's rate limit before and after a change; `from` is undefined if it had none.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** A handler's rate limit before and after a change; `from` is undefined if it had none. */
 export interface RateChange {
   readonly from: FlowLimits["rateLimit"];
   readonly to: NonNullable<FlowLimits["rateLimit"]>;
@@ -35,8 +27,6 @@ export interface RateChange {
  *
  * A limit for the whole handler counts the starts of all groups. A start that was recorded without
  * a group counts against no group's limit.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * const change = { from: { starts: 9, perSeconds: 20 }, to: { starts: 9, perSeconds: 5 } };

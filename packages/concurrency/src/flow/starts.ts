@@ -73,28 +73,6 @@ export function decideStarts(facts: FlowFacts): StartDecision {
   return { count: Math.min(inGroup, inAll, rate?.count ?? Infinity, inProcess) };
 }
 
-/**
- * Shares `total` starts among groups round-robin. `allowed` has the most starts that each group may
- * get, and `total` must be finite. Returns the index of the group for each start. To stay fair,
- * begin the next call's `allowed` with the group after the last one returned.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
- * @example
- * dealStarts(4, [9, 0, 1]); // [0, 2, 0, 0]
- */
-export function dealStarts(total: number, allowed: readonly number[]): readonly number[] {
-  checkNumber(total, "total");
-  for (const count of checkList(allowed, "allowed")) checkNumber(count, "allowed[]");
-  const turns: number[] = [];
-  let open = allowed.map((_, index) => index);
-  for (let round = 0; turns.length < total && open.length > 0; round += 1) {
-    open = open.filter((index) => (allowed[index] as number) > round);
-    for (const index of open) if (turns.length < total) turns.push(index);
-  }
-  return turns;
-}
-
 /** Throws a `TypeError` or `RangeError` for a fact that is missing or has a wrong type. */
 export function checkFlowFacts(facts: FlowFacts): void {
   const { limits, handler, group, now } = checkObject(facts, "facts");

@@ -11,8 +11,6 @@ const MAX_ID = 8;
  * The name of the run for an occurrence: `<schedule>-<YYYYMMDDhhmm>`. The time is in UTC, whatever
  * the schedule's zone; seconds are ignored. The same occurrence always gives the same name.
  *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
  * @example
  * occurrenceName("report", 1791882000000); // "report-202610130900"
  */
@@ -24,8 +22,6 @@ export function occurrenceName(scheduleName: string, at: Instant): string {
 /**
  * The suffix that keeps the names of runs in the same minute apart, as with `everySeconds`: `s01`
  * to `s59`, for the second of the occurrence. Empty for an occurrence on a whole minute.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function secondsSuffix(at: Instant): string {
   const seconds = new Date(checkInstant(at, "at")).getUTCSeconds();
@@ -35,8 +31,6 @@ export function secondsSuffix(at: Instant): string {
 /**
  * The name of a run that was triggered manually: `<schedule>-t<id>`. The id has 1 to 8 lower-case
  * letters, digits or inner hyphens; any other id gives a `RangeError`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function triggerName(scheduleName: string, id: string): string {
   checkString(scheduleName, "scheduleName");
@@ -46,8 +40,6 @@ export function triggerName(scheduleName: string, id: string): string {
 /**
  * The name of a backfilled run: `<schedule>-b<id>-<YYYYMMDDhhmm>`, in UTC. The id is as in
  * {@link triggerName}.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function backfillName(scheduleName: string, id: string, at: Instant): string {
   checkString(scheduleName, "scheduleName");
@@ -57,8 +49,6 @@ export function backfillName(scheduleName: string, id: string, at: Instant): str
 /**
  * The name of a run that repeats an occurrence: `<schedule>-r<id>-<YYYYMMDDhhmm>`, in UTC. The id
  * is as in {@link triggerName}.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function rerunName(scheduleName: string, id: string, at: Instant): string {
   checkString(scheduleName, "scheduleName");
@@ -72,8 +62,6 @@ export function rerunName(scheduleName: string, id: string, at: Instant): string
  *
  * For a manual run, a backfill or a rerun, also pass its `origin`, such as `trigger:x1`. A number
  * as `origin` is ignored, so that `names.map(scheduleOfRun)` works.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * scheduleOfRun("report-202610130900"); // "report"

@@ -87,11 +87,7 @@ export const defaultMissed = (recurrence: Recurrence | undefined): MissedRuns =>
 export const hasCycle = (spec: Timing): boolean =>
   (spec.everyWeeks ?? spec.everyDays) !== undefined;
 
-/**
- * Whether occurrences may fall between whole minutes, so that the names of runs need seconds.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** Whether occurrences may fall between whole minutes, so that the names of runs need seconds. */
 export function mayHaveSeconds(spec: Timing): boolean {
   checkObject(spec, "spec");
   return spec.everySeconds !== undefined || spec.dialect !== undefined;

@@ -24,8 +24,6 @@ export interface ScheduleState {
 /**
  * The schedule's base: the instant up to which every occurrence is decided, so that only later ones
  * can be due. It is the checkpoint (`createdAt` at first), or `effectiveFrom` if that is later.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function baseOf(state: ScheduleState): Instant {
   const createdAt = checkTime(state?.createdAt, "state.createdAt");
@@ -36,8 +34,6 @@ export function baseOf(state: ScheduleState): Instant {
 /**
  * How many milliseconds after each occurrence its run is due: whole seconds, less than
  * `spreadSeconds`. It depends only on that field and the `uid`, so every process agrees.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function spreadOffsetMs(state: Pick<ScheduleState, "uid" | "spec">): number {
   const spec = checkObject(state?.spec, "state.spec");

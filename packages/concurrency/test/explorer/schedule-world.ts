@@ -9,9 +9,9 @@ import {
   type ScheduleSpec,
   type ScheduleState,
   suspendSchedule,
-  triggerName,
   updateSchedule,
 } from "../../src/index.ts";
+import { triggerName } from "../../src/internal.ts";
 import { allOccurrences } from "../ledger.ts";
 import { checkCovered, checkLaws, checkWake, demand, TRIGGERED } from "./laws.ts";
 

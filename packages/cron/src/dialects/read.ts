@@ -90,7 +90,6 @@ export function readSchedule(
     hasSeconds,
     ...(years && { years }),
     dst: dialect.isFixedTime ? "Once" : "Literal",
-    skipsGaps: false,
   };
   // Keep only the warnings about steps. The other notes describe a rewrite to strict fields, which
   // a user of the dialect never sees. Remove duplicates, because a field is read once for each

@@ -174,7 +174,6 @@ function strictSchedule(cron: CronExpression): CronSchedule {
     seconds: [0],
     hasSeconds: false,
     dst: "Literal",
-    skipsGaps: false,
   };
 }
 

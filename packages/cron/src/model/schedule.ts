@@ -54,6 +54,4 @@ export interface CronSchedule extends Recurrence {
   readonly canonical: string;
   /** Whether the text has a field for seconds. */
   readonly hasSeconds: boolean;
-  /** @deprecated Always `false`: `dst` alone decides what happens to a time that is skipped. */
-  readonly skipsGaps: boolean;
 }

@@ -61,18 +61,12 @@ const BOUND_WORDS: ReadonlySet<string> = new Set([
  * Everything in a declaration that a host does not allow. An empty list means that the host can
  * apply it, and that the value is a `HostDeclaration`. Nothing in the value is trusted: schedules
  * and hashes are checked again, and unknown keys are errors. The time grows linearly with the size.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function checkBound(declaration: unknown, bound: HostBound): readonly Diagnostic[] {
   return checkCopy(declaration, bound).diagnostics;
 }
 
-/**
- * Like `checkBound`, but returns a copy of the declaration if the host allows it.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** Like `checkBound`, but returns a copy of the declaration if the host allows it. */
 export function safeParseDeclaration(
   value: unknown,
   bound: HostBound,

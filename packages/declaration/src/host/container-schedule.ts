@@ -10,8 +10,6 @@ import { textHash } from "./content-hash.ts";
  * occurrence is not started late. A container's name of more than 40 characters is shortened and
  * ends in a hash of the full name.
  *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
  * @example
  * scheduleFromContainer({ name: "sync", schedule: "0 3 * * *" })?.concurrencyPolicy; // "Skip"
  */

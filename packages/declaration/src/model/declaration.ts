@@ -94,11 +94,7 @@ export interface AppliedState {
   readonly resources: readonly AppliedResource[];
 }
 
-/**
- * The key that identifies a resource in its module, such as `container:web`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The key that identifies a resource in its module, such as `container:web`. */
 export function resourceKey(
   resource:
     | { readonly type: "directory" | "file"; readonly path: string }
@@ -120,11 +116,7 @@ export function parseResourceKey(key: string): { type: HostResource["type"]; nam
   return { type, name: key.slice(colon + 1) };
 }
 
-/**
- * What the owner of a host allows. It comes from the host's own file, never from the server.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** What the owner of a host allows. It comes from the host's own file, never from the server. */
 export interface HostBound {
   /**
    * Root directories for modules, such as `/var/lib/mesh`. In each, a module has its own

@@ -16,8 +16,6 @@ const MIN_KEPT = 3;
  * times. Returns the state with only its newest `keep` tasks (at least 3), and the older tasks for
  * you to store elsewhere. Archiving does not change the effect of later events, except that the id
  * of an archived task is unknown to them.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function archiveTasks<S extends JobPolicy>(
   state: JobState<S>,

@@ -23,9 +23,6 @@ import {
 } from "../model/spec.ts";
 import { deadlineOf } from "./deadlines.ts";
 
-/** The fields of a policy that decide whether and when a counted failure is retried. */
-export type RetryPolicy = Pick<JobPolicy, "backoffLimit" | "backoff" | "activeDeadlineSeconds">;
-
 /** When the next attempt may start, or why there is none. */
 export type NextRetry =
   | { readonly retry: true; readonly at: Instant; readonly delaySeconds: number }

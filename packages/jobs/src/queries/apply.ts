@@ -4,8 +4,6 @@ import { isTerminalJob, type JobStatus } from "../model/job.ts";
 /**
  * What to do when a Job manifest is applied. `active` and `ended` are conflicts: a Job of that name
  * exists with different content, and is still active, or has ended and `replace` is not set.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export type JobApplication = "create" | "unchanged" | "replace" | "active" | "ended";
 
@@ -13,8 +11,6 @@ export type JobApplication = "create" | "unchanged" | "replace" | "active" | "en
  * Compares the desired Job with the existing Job of that name, if there is one. `isSame` says
  * whether both have the same content. An ended Job with different content is replaced only with
  * `replace`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * decideApplication({ status: "succeeded", isSame: false }, { replace: true }); // "replace"

@@ -1,10 +1,6 @@
 import { argumentTypeError, checkObject } from "@mesh/input";
 
-/**
- * What is known of the Jobs that a parent has created in one call.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** What is known of the Jobs that a parent has created in one call. */
 export interface ChildrenFacts {
   /** At least one child is pending or running. */
   readonly hasUnfinished: boolean;
@@ -14,8 +10,6 @@ export interface ChildrenFacts {
 
 /**
  * Whether a parent keeps waiting for its children, fails, or continues with their outcomes.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example decideChildren({ hasUnfinished: true, hasFailed: true }, "Continue"); // "wait"
  */

@@ -1,28 +1,16 @@
 import { checkList, checkString, quote } from "@mesh/input";
 import type { JobStatus } from "../model/job.ts";
 
-/**
- * A Job that must succeed before another starts. `expired` means removed without a success.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** A Job that must succeed before another starts. `expired` means removed without a success. */
 export interface Dependency {
   readonly id: string;
   readonly status: JobStatus | "expired";
 }
 
-/**
- * What a Job does about a dependency that ends without succeeding.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** What a Job does about a dependency that ends without succeeding. */
 export type DependencyFailurePolicy = "Wait" | "Fail" | "Continue";
 
-/**
- * What becomes of a Job that waits for others.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** What becomes of a Job that waits for others. */
 export type DependencyDecision =
   | { readonly action: "start" }
   | { readonly action: "wait"; readonly blockedBy: readonly Dependency[] }
@@ -33,8 +21,6 @@ export type DependencyDecision =
  * dependencies have succeeded, and is cancelled once one of them was cancelled or has expired. A
  * failed dependency keeps the Job waiting, because a manual retry can still succeed.
  *
- * For building an engine, such as a scheduler, a queue or an agent.
- *
  * @example
  * decideDependencies([{ id: "a", status: "failed" }]).action; // "wait"
  */
@@ -43,8 +29,6 @@ export function decideDependencies(dependencies: readonly Dependency[]): Depende
  * Whether a Job that depends on other Jobs starts, waits, is cancelled or fails. With `Wait`, the
  * default, a failed dependency keeps the Job waiting. With `Fail`, any dependency that ends without
  * success fails the Job. With `Continue`, the Job starts once all have ended.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function decideDependencies(
   dependencies: readonly Dependency[],

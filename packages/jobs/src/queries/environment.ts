@@ -1,19 +1,6 @@
-import {
-  argumentRangeError,
-  checkInstant,
-  checkNumber,
-  checkObject,
-  checkString,
-  type Instant,
-} from "@mesh/input";
-import { checkState, type JobState } from "../model/job.ts";
-import type { JobPolicy } from "../model/spec.ts";
+import { checkInstant, checkNumber, checkObject, checkString, type Instant } from "@mesh/input";
 
-/**
- * The metadata that a run can read from its environment. An absent field sets no variable.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** The metadata that a run can read from its environment. An absent field sets no variable. */
 export interface RunFacts {
   /** The name of the Job, or of the module's container. */
   readonly name: string;
@@ -40,8 +27,6 @@ export interface RunFacts {
  * set. The others are set if the value is known: `MESH_RUN_ID`, `MESH_SCHEDULED_AT` (RFC 3339 in
  * UTC), `MESH_MISSED_SINCE` (also RFC 3339), `MESH_MISSED_COUNT`, `MESH_TASK_ID`, `MESH_NAMESPACE`
  * and `MESH_MODULE`. Throws a `RangeError` or `TypeError` for an invalid instant.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * runEnvironment({ name: "report", attempt: 2, runId: "j1" }).MESH_ATTEMPT; // "2"
@@ -71,36 +56,4 @@ export function runEnvironment(facts: RunFacts): Readonly<Record<string, string>
 /** RFC 3339 in UTC, without milliseconds if they are zero, as in every occurrence. */
 function formatInstant(at: Instant, argument: string): string {
   return new Date(checkInstant(at, argument)).toISOString().replace(".000Z", "Z");
-}
-
-/**
- * The variables of {@link runEnvironment} for one attempt of this Job. `MESH_RUN_ID` is the Job's
- * id. Throws a `RangeError` if the Job has no task `taskId`.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
-export function attemptEnvironment(
-  state: JobState<JobPolicy>,
-  attempt: {
-    readonly taskId: string;
-    readonly occurrenceAt?: Instant | undefined;
-    readonly standsFor?: RunFacts["standsFor"];
-  },
-): Readonly<Record<string, string>> {
-  checkState(state);
-  const { job, tasks } = state;
-  const { taskId, occurrenceAt, standsFor } = checkObject(attempt, "attempt");
-  checkString(taskId, "taskId");
-  if (occurrenceAt !== undefined) checkInstant(occurrenceAt, "occurrenceAt");
-  const task = tasks.find(({ id }) => id === taskId);
-  if (task === undefined) throw argumentRangeError(`Job ${job.id} has no task ${taskId}`);
-  return runEnvironment({
-    name: job.spec.name,
-    attempt: task.restartCount + 1,
-    runId: job.id,
-    scheduledAt: occurrenceAt,
-    standsFor,
-    taskId,
-    namespace: job.namespace,
-  });
 }

@@ -17,8 +17,6 @@ import { decideRetry, isLastAttempt } from "../policy/retry.ts";
  * expired, and then succeeded after all. The event ends the current attempt as a success, because
  * the work is done. `undefined` if `taskId` was not lost, the Job has ended, or the current attempt
  * is past its deadline.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function lateSuccess(
   state: JobState<JobPolicy>,
@@ -49,8 +47,6 @@ export function lateSuccess(
  * attempts were lost, or if the last one was lost and another loss would fail the Job. The
  * isolation lasts twice as long as the longer lost attempt. A Job whose lost attempts together
  * outlasted `attemptDeadlineSeconds` is a suspect too, for at least a minute.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  */
 export function crashIsolationMs(state: JobState<JobPolicy>): number {
   checkState(state);

@@ -86,26 +86,10 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
  * missing or misspelled field. Unless the policy has a `backoff`, `name`, `work` or `image`, that
  * includes a delay under another name, such as `delayMs`.
  */
-export function nextRetry<_Spec extends JobPolicy, InStub extends "failurePolicy" = never>(
-  policy: Partial<JobPolicy> & { readonly failurePolicy?: undefined },
-  options: NextRetryOptions & { readonly isPermanent?: undefined },
-):
-  | Extract<NextRetry, { readonly retry: true }>
-  | { readonly retry: false; readonly reason: "backoffLimit" | "deadlineExceeded" | InStub };
-// A stub or wrapper of type `typeof nextRetry` compiles only if both signatures have the same type
-// parameters. `InStub` lets such a function return any `NextRetry`, and is `never` in a call.
-/**
- * Whether to retry work that has just failed, and when, for a call with a `failurePolicy` or
- * `isPermanent`. Only such a call can return the reason `failurePolicy`.
- */
-export function nextRetry<Spec extends JobPolicy, _InStub extends "failurePolicy" = never>(
+export function nextRetry<Spec extends JobPolicy>(
   policy: Spec | Partial<JobPolicy>,
   options: NextRetryOptions,
-): NextRetry;
-export function nextRetry(
-  policy: Partial<JobPolicy>,
-  options: NextRetryOptions,
-): ReturnType<typeof planRetry> {
+): NextRetry {
   checkShape(policy, "policy", policyShape);
   checkShape(options, "options", optionsShape);
   const { backoff, activeDeadlineSeconds = Infinity } = policy;

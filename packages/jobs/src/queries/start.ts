@@ -1,10 +1,6 @@
 import { checkNumber, checkObject, checkTime, type Instant } from "@mesh/input";
 
-/**
- * What a worker knows about a Job that it has claimed, just before it would call the handler.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
- */
+/** What a worker knows about a Job that it has claimed, just before it would call the handler. */
 export interface StartFacts {
   /** The Job's `deadlineOf`. */
   readonly deadlineAt: Instant | undefined;
@@ -19,8 +15,6 @@ export interface StartFacts {
  * Whether a claimed Job may start. `expire` fails a Job whose deadline has come, without an
  * attempt. `release` returns it to the queue, because its first heartbeat, which is due after a
  * third of the lease, is already late.
- *
- * For building an engine, such as a scheduler, a queue or an agent.
  *
  * @example
  * decideStart({ deadlineAt: 5_000, heldUntil: 35_000, leaseMs: 30_000, now: 5_000 }); // "expire"
