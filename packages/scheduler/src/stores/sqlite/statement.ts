@@ -182,7 +182,8 @@ function asValue(database: SqliteDatabase, value: unknown): unknown {
 
 /**
  * Whether binding a string drops its leading byte order mark. `bun:sqlite` binds UTF-16, so SQLite
- * removes the mark and takes it as the byte order of the rest.
+ * removes the mark and takes it as the byte order of the rest. Only strings with a mark are probed;
+ * binding bytes instead would need a conversion around every parameter of every statement.
  */
 const consumesMark = (database: SqliteDatabase): boolean =>
   query(database, "select 1 where length(?) = 0", BYTE_ORDER_MARK).length > 0;
