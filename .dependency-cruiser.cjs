@@ -11,6 +11,7 @@ const arrows = {
   cron: ["input"],
   jobs: ["input"],
   placement: [],
+  text: [],
   zones: ["cron"],
   importers: ["input", "cron", "declaration", "kubernetes"],
   concurrency: ["input", "cron"],
@@ -18,10 +19,10 @@ const arrows = {
   protocol: ["views", "jobs", "concurrency", "declaration"],
   scheduler: ["input", "views", "dashboard", "cron", "jobs", "concurrency"],
   nestjs: ["scheduler"],
-  kubernetes: ["declaration", "cron"],
+  kubernetes: ["input", "declaration", "cron"],
   fleet: [
     ...["input", "cron", "jobs", "concurrency", "declaration", "placement", "protocol"],
-    ...["scheduler", "views", "zones"],
+    ...["scheduler", "text", "views", "zones"],
   ],
   host: ["input", "cron", "jobs", "concurrency", "declaration", "protocol"],
 };
@@ -43,6 +44,7 @@ const libraries = {
   scheduler: ["better-sqlite3", "@photostructure", "pg", "@opentelemetry"],
   nestjs: ["@nestjs"],
   kubernetes: [],
+  text: ["@exodus/bytes"],
   zones: [],
   importers: [],
   fleet: ["@photostructure", "fastify", "pg", "pino", "prom-client", "valibot"],

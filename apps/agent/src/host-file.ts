@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { parseQuantity, safeParseImageReference } from "@mesh/declaration";
 import { type AgentConfig, StartError } from "@mesh/host";
 import { describeIssue } from "@mesh/input";
+import { decodeText } from "@mesh/text";
 import * as v from "valibot";
 import { parseDocument } from "yaml";
 
@@ -204,7 +205,7 @@ function withEnvironment(
 }
 
 function readYaml(file: string): Readonly<Record<string, unknown>> {
-  const document = parseDocument(readFile(file), { uniqueKeys: true });
+  const document = parseDocument(readText(file), { uniqueKeys: true });
   const [error] = document.errors;
   const value: unknown = error === undefined ? document.toJS() : undefined;
   if (typeof value === "object" && value !== null) return value as Record<string, unknown>;
@@ -218,12 +219,17 @@ function readYaml(file: string): Readonly<Record<string, unknown>> {
 }
 
 function readToken(file: string | undefined): string | undefined {
-  return file === undefined ? undefined : readFile(file).trim();
+  return file === undefined ? undefined : readText(file).trim();
 }
 
-function readFile(file: string): string {
+function readText(file: string): string {
+  const refuse = (message: string, help: string) => new StartError("config.invalid", message, help);
+  return decodeText(readBytes(file), file, refuse);
+}
+
+function readBytes(file: string): Uint8Array {
   try {
-    return readFileSync(file, "utf8");
+    return readFileSync(file);
   } catch (error) {
     throw new StartError(
       "config.invalid",

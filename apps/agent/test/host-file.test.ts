@@ -33,6 +33,23 @@ function errorOf(read: () => unknown): string {
 const LEAST = "node: n1\nserver: http://127.0.0.1:7373\n";
 
 describe("the host's own file", () => {
+  it.each(["utf8", "utf16le"] as const)("and a token are read from %s with a mark", (encoding) => {
+    const [path, token] = [join(folder, "host.yaml"), join(folder, "token")];
+    const text = `${LEAST}tokenFile: ${token}\nlabels:\n  room: |\n    Büro\n    2\n`;
+    writeFileSync(path, `\ufeff${text.replaceAll("\n", "\r\n")}`, encoding);
+    writeFileSync(token, "\ufeffhush\r\n", encoding);
+    const config = { node: "n1", token: "hush", labels: { room: "Büro\n2\n" } };
+    expect(readHostConfig(path, {})).toMatchObject(config);
+  });
+
+  it.each(["host.yaml", "token"])("is refused if %s is Latin-1", (name) => {
+    writeFileSync(join(folder, "token"), "hush");
+    const path = file(`${LEAST}tokenFile: ${join(folder, "token")}\n`);
+    writeFileSync(join(folder, name), "# Büro\n", { encoding: "latin1", flag: "a" });
+    const refusal = `config.invalid: ${join(folder, name)} is not text`;
+    expect(errorOf(() => readHostConfig(path, {}))).toContain(refusal);
+  });
+
   it("as shipped matches its comments", () => {
     const delivered = fileURLToPath(new URL("../host.example.yaml", import.meta.url));
     expect(readHostConfig(delivered, {})).toMatchObject({

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
-import { type ServerConfig, StartError, withAlertVariables } from "@mesh/fleet";
+import { isStartError, type ServerConfig, StartError, withAlertVariables } from "@mesh/fleet";
+import { decodeText } from "@mesh/text";
 
 /**
  * Settings from a JSON file, if one is named; the environment overrides the file. An empty variable
@@ -42,11 +43,13 @@ function defined(fields: object): object {
 }
 
 function readJson(file: string): object {
+  const refuse = (message: string, help: string) => new StartError("config.invalid", message, help);
   try {
-    const value: unknown = JSON.parse(readFileSync(file, "utf8"));
+    const value: unknown = JSON.parse(decodeText(readFileSync(file), file, refuse));
     if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
     throw new TypeError("it must contain a JSON object");
   } catch (error) {
+    if (isStartError(error)) throw error;
     const { message } = error as Error;
     // A syntax error quotes the text around it, which may be a token.
     const where = / at position \d+/.exec(message)?.[0] ?? "";

@@ -37,6 +37,23 @@ describe("settings", () => {
     });
   });
 
+  it.each(["utf8", "utf16le"] as const)("are read from %s with a mark and CRLF", (encoding) => {
+    const file = join(folder, "server.json");
+    writeFileSync(file, '\ufeff{\r\n"dataDir": "/srv/Büro"\r\n}\r\n', encoding);
+    expect(readSettings(file, {})).toEqual({ dataDir: "/srv/Büro" });
+  });
+
+  it("are refused in Latin-1, with the file's name and the fix", () => {
+    const file = join(folder, "server.json");
+    writeFileSync(file, '{"dataDir": "/srv/Büro"}', "latin1");
+    const refusal = {
+      code: "config.invalid",
+      message: expect.stringContaining(`${file} is not text`),
+      help: expect.stringContaining("save it as UTF-8"),
+    };
+    expect(() => readSettings(file, {})).toThrow(expect.objectContaining(refusal));
+  });
+
   it("include a receiver from MESH_NOTIFY_URL", () => {
     const url = "https://example.org/hook";
     const notify = [{ url, format: "json" }];

@@ -6,6 +6,7 @@ import {
   type ModuleManifest,
   renderDeclaration,
 } from "@mesh/declaration";
+import { utf8Length } from "@mesh/input";
 import { cronText, warnOfSkip } from "./cron-job.ts";
 import { checkSecrets, secretVariables } from "./job.ts";
 import { FILES_VOLUME, mountsOf, type Storage, warnOfHostPaths } from "./module-storage.ts";
@@ -258,15 +259,6 @@ function configMap(reporter: Reporter, module: string, files: readonly FileResou
     },
     data: Object.fromEntries(files.map(({ content }, index) => [`file-${index}`, content])),
   };
-}
-
-function utf8Length(text: string): number {
-  let bytes = 0;
-  for (const character of text) {
-    const code = character.codePointAt(0) ?? 0;
-    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4;
-  }
-  return bytes;
 }
 
 function warnOfAccount(reporter: Reporter, { user }: ModuleOptions): void {

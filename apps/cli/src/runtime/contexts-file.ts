@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { nearestName } from "@mesh/input";
+import { decodeText } from "@mesh/text";
 import { badInput, cannot } from "../errors/command-error.ts";
 import type { Surroundings } from "./surroundings.ts";
 
@@ -28,15 +29,15 @@ export function contextsFile({ env }: Env): string | undefined {
 
 export function readContexts(surroundings: Env): Contexts {
   const file = contextsFile(surroundings);
-  let text: string;
+  if (file === undefined) return { contexts: {} };
+  let bytes: Uint8Array;
   try {
-    text = file === undefined ? "" : readFileSync(file, "utf8");
+    bytes = readFileSync(file);
   } catch (error) {
-    if ((error as { code?: string }).code !== "ENOENT") {
-      throw cannot("context.file", `${file} cannot be read: ${(error as Error).message}`);
-    }
-    text = "";
+    if ((error as { code?: string }).code === "ENOENT") return { contexts: {} };
+    throw cannot("context.file", `${file} cannot be read: ${(error as Error).message}`);
   }
+  const text = decodeText(bytes, file, (message, help) => cannot("context.file", message, help));
   if (text === "") return { contexts: {} };
   try {
     const { current, contexts } = JSON.parse(text) as Contexts;

@@ -115,6 +115,16 @@ describe("mesh context", () => {
     expect(readFileSync(file, "utf8")).toBe(before);
   });
 
+  it("reads a token file and the contexts file in UTF-16, and refuses Latin-1", async () => {
+    const [token, file] = [join(home.path, "token"), join(home.path, ".config/mesh/contexts.json")];
+    writeFileSync(token, "\ufeffabc\r\n", "utf16le");
+    await run(`context set office --server http://office --token-file ${token}`);
+    writeFileSync(file, `\ufeff${readFileSync(file, "utf8")}`, "utf16le");
+    expect(await asked("get jobs")).toMatchObject({ token: "Bearer abc" });
+    writeFileSync(file, '{"current": "Büro"}', "latin1");
+    expect(await asked("get jobs")).toContain(`${file} is not text`);
+  });
+
   it("a damaged file is named, and left as it is", async () => {
     await run("context set office --server http://office");
     const file = join(home.path, ".config/mesh/contexts.json");

@@ -44,10 +44,33 @@ describe("mesh secret set", () => {
     });
   });
 
-  it("refuses what is piped and no text, which would be stored as something else", async () => {
-    const ran = await server.mesh(["secret", "set", "bytes"], "a\uFFFDb");
+  it.each(["utf8", "utf16le"] as const)("drops the mark and CRs of %s", async (encoding) => {
+    const bytes = Buffer.from("\ufeffhush\r\nBüro \ufffd\r\n", encoding);
+    writeFileSync(join(server.folder, "saved"), bytes);
+    const set = [
+      "secret",
+      "set",
+      encoding,
+      "piped",
+      "--from-file",
+      "saved",
+      "--server",
+      server.url,
+    ];
+    await mesh(set, { workingDirectory: server.folder, readStdin: async () => bytes });
+    const both = ["piped", "saved"].map((key) => ({ name: encoding, key, file: key }));
+    expect(await given(encoding, JSON.stringify(both))).toEqual({
+      piped: "hush\nBüro \ufffd",
+      saved: "hush\nBüro \ufffd\n",
+    });
+  });
+
+  it("refuses piped bytes that are not text, and repeats none of them", async () => {
+    const set = ["secret", "set", "bytes", "--server", server.url];
+    const ran = await mesh(set, { readStdin: async () => Buffer.from("hushé", "latin1") });
     expect(ran).toMatchObject({ exitCode: 2, out: "" });
-    expect(ran.err).toContain("standard input is not valid UTF-8; nothing was stored");
+    expect(ran.err).toMatch(/<stdin> is not text.*base64 FILE/s);
+    expect(ran.err).not.toContain("hush");
     expect(await keysOf("bytes")).toEqual([]);
   });
 
@@ -82,7 +105,7 @@ describe("mesh secret set", () => {
     ["a pair without a key", ["--from-literal", "hush"], "", "--from-literal needs KEY="],
     ["a key that is given twice", ["a=hush", "a=hush"], "", "the key a is given twice"],
     ["a long value", ["a"], "hush".repeat(20_000), "the value of a is longer than 64 KiB"],
-    ["a file that is no text", ["--from-file", "v=binary"], "", "binary is not valid UTF-8"],
+    ["a file that is no text", ["--from-file", "v=binary"], "", "binary is not text"],
   ])("refuses %s, and repeats no value", async (_, words, stdin, message) => {
     writeFileSync(join(server.folder, "binary"), Buffer.from([0xff, 0xfe, 0x00]));
     const ran = await server.mesh(["secret", "set", "refused", ...words], stdin);

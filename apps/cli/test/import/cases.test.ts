@@ -18,37 +18,6 @@ it.each(rows)("$file: $right", async ({ file, args, exit, mustMatch, mustNotMatc
   expect(exitCode).toBe(exit);
 });
 
-describe("encodings", () => {
-  const text = "# tidy\r\n0 3 * * * /opt/tidy /srv/Büro\r\n";
-  const piped = (bytes: Buffer) =>
-    mesh(["import", "crontab", "-"], { readStdin: async () => bytes });
-
-  it.each(["", "\ufeff"])("UTF-8 and UTF-16 give one result, with the mark %j", async (mark) => {
-    const wide = () => Buffer.from(mark + text, "utf16le");
-    for (const bytes of [Buffer.from(mark + text), wide(), wide().swap16()]) {
-      expect((await piped(bytes)).out).toContain("    - /opt/tidy /srv/Büro\n");
-    }
-  });
-
-  it("reads lines that end with a carriage return alone", async () => {
-    expect(await piped(Buffer.from(text.replaceAll("\n", "")))).toEqual(
-      await piped(Buffer.from(text)),
-    );
-  });
-
-  it.each([
-    ["not UTF-8 at line 2: it may be Latin-1", Buffer.from(text, "latin1")],
-    ["is UTF-32LE", Buffer.from("fffe000030000000", "hex")],
-    ["truncated or invalid UTF-16LE", Buffer.from("fffe300020", "hex")],
-  ])("refuses: %s", async (message, bytes) => {
-    expect(await piped(bytes)).toEqual({
-      exitCode: 2,
-      out: "",
-      err: expect.stringContaining(message),
-    });
-  });
-});
-
 describe("characters that look like spaces", () => {
   it.each([
     ["validate", "name:\u00a0a\nimage: b\n", /U\+00A0.*:1:6/s],

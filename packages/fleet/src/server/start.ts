@@ -5,6 +5,7 @@ import { isStoreError, type Store } from "@mesh/scheduler";
 import { createControlPlane } from "@mesh/scheduler/control-plane";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
+import { decodeText } from "@mesh/text";
 import { staleZonesWarning, systemZones } from "@mesh/zones";
 import type { FastifyInstance } from "fastify";
 import { removeCopy } from "../db/backup.ts";
@@ -158,7 +159,7 @@ export function cannotOpen(error: unknown, { dataDir, databaseUrl }: StorageConf
 }
 
 function readTls(files: { readonly certificate: string; readonly key: string }) {
-  const read = (file: string): Buffer => {
+  const readBytes = (file: string): Buffer => {
     try {
       return readFileSync(file);
     } catch (error) {
@@ -166,6 +167,8 @@ function readTls(files: { readonly certificate: string; readonly key: string }) 
       throw new StartError("config.invalid", text, "check the path and its permissions", error);
     }
   };
+  const refuse = (message: string, help: string) => new StartError("config.invalid", message, help);
+  const read = (file: string): Buffer => Buffer.from(decodeText(readBytes(file), file, refuse));
   const tls = { cert: read(files.certificate), key: read(files.key) };
   try {
     createSecureContext(tls);

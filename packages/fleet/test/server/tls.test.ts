@@ -1,4 +1,6 @@
 import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
@@ -35,6 +37,19 @@ it("with a certificate it speaks TLS, to whoever trusts its authority", async ()
   } finally {
     await server.stop();
   }
+});
+
+it("reads a key in UTF-16 with its mark, and refuses one without", async () => {
+  const key = join(temporaryFolder(), "server.key");
+  const pem = readFileSync(tls.key, "utf8").replaceAll("\n", "\r\n");
+  const config = { dataDir: temporaryFolder(), dev: true, port: 0, log: "silent" } as const;
+  const start = () => startServer({ ...config, tls: { ...tls, key } });
+  writeFileSync(key, pem, "utf16le");
+  await expect(start()).rejects.toThrow(`${key} is not text`);
+  writeFileSync(key, `\ufeff${pem}`, "utf16le");
+  const server = await start();
+  await server.stop();
+  expect(server.url).toMatch(/^https:/);
 });
 
 it.each([

@@ -1,11 +1,10 @@
-import { isUtf8 } from "node:buffer";
 import { basename } from "node:path";
 import type { Command } from "commander";
 import { parseName } from "../../client/names.ts";
 import { usersOfSecret } from "../../client/secret-users.ts";
 import { badInput } from "../../errors/command-error.ts";
 import { several } from "../../input/options.ts";
-import { encodingOf, readGivenFile } from "../../input/text-files.ts";
+import { readGivenText } from "../../input/text-files.ts";
 import { examples } from "../../output/help.ts";
 import { tableLines } from "../../output/table.ts";
 import { fromNow } from "../../output/times.ts";
@@ -29,7 +28,11 @@ export function addSecretCommands(program: Command, surroundings: Surroundings):
     .description("Set keys of a secret, keeping its other keys")
     .argument("<name>", "secret name")
     .argument("[keys...]", 'KEY=VALUE, or a key to ask for or to read from a pipe; "value" if none')
-    .option("--from-file <key=file>", "read a key's value from a file, verbatim", several)
+    .option(
+      "--from-file <key=file>",
+      "read a key's value from a text file, with its final line break",
+      several,
+    )
     .option("--from-literal <key=value>", "the same as KEY=VALUE", several)
     .option("--replace", "remove the keys that are not given", false)
     .addHelpText("after", setHelp)
@@ -134,7 +137,7 @@ async function readValues(
   }
   for (const pair of fromFile) {
     const [key, file] = pair.includes("=") ? split(pair) : [basename(pair), pair];
-    add(key, file === "-" ? await readStdin() : await textOf(file, surroundings));
+    add(key, file === "-" ? await readStdin() : await readGivenText(file, surroundings, IF_BINARY));
   }
   const isEmpty = given.length === 0 && values.size === 0;
   for (const word of isEmpty ? ["value"] : given) {
@@ -158,7 +161,7 @@ async function askFor(
   const typed = await (surroundings.ask?.(`${key === "value" ? "" : "value of "}${key}: `, {
     isHidden: true,
   }) ?? readStdin());
-  const value = (typed ?? "").replace(/\r?\n$/, "");
+  const value = (typed ?? "").replace(/\n$/, "");
   if (value !== "") return value;
   const help = "type it when asked, pipe it into mesh, or give --from-file KEY=FILE";
   throw badInput("usage.secret", "the secret has no value; nothing was stored", help);
@@ -173,22 +176,8 @@ function readOnce(surroundings: Surroundings): () => Promise<string> {
       throw badInput("usage.secret", "only one value can come from standard input", help);
     }
     isRead = true;
-    return textOf("-", surroundings);
+    return readGivenText("-", surroundings, IF_BINARY);
   };
 }
 
-/** A secret keeps every byte, so it is never converted from another encoding. */
-async function textOf(file: string, surroundings: Surroundings): Promise<string> {
-  const bytes = await readGivenFile(file, surroundings);
-  const isPiped = file === "-";
-  // A replacement character means that an earlier program in the pipe has lost bytes.
-  if (isUtf8(bytes) && !(isPiped && bytes.includes("\uFFFD"))) return bytes.toString();
-  const encoding = encodingOf(bytes) ?? "UTF-8";
-  const convert = `it looks like ${encoding}: convert it with iconv -f ${encoding} -t UTF-8, or `;
-  const encode = `store it as text: base64 ${isPiped ? "FILE" : file} | mesh secret set NAME KEY`;
-  throw badInput(
-    isPiped ? "usage.secret" : "usage.file",
-    `${isPiped ? "standard input" : file} is not valid UTF-8; nothing was stored`,
-    encoding === "UTF-8" ? encode : convert + encode,
-  );
-}
+const IF_BINARY = "; store binary data as text: base64 FILE | mesh secret set NAME KEY";

@@ -1,0 +1,27 @@
+import { getBOMEncoding, TextDecoder } from "@exodus/bytes/encoding-lite.js";
+
+const HELP = "save it as UTF-8, or convert it, as in: iconv -f WINDOWS-1252 -t UTF-8";
+
+/**
+ * The text of a user's file, without its byte order mark and with LF line endings. For bytes that
+ * are not text, it throws the error that `refuse` makes. That message has `name`, and none of the
+ * content, which may be a secret.
+ */
+export function decodeText(
+  bytes: Uint8Array,
+  name: string,
+  refuse: (message: string, help: string) => Error,
+): string {
+  const notText = (): Error =>
+    refuse(`${name} is not text in UTF-8, or in UTF-16 with a byte order mark`, HELP);
+  let text: string;
+  try {
+    text = new TextDecoder(getBOMEncoding(bytes) ?? "utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    throw notText();
+  }
+  // UTF-32, UTF-16 without a mark and some binary files are valid bytes, but decode to NULs.
+  if (text.includes("\0")) throw notText();
+  // Beside line feeds, a lone carriage return is content, as in a crontab's `tr -d` command.
+  return text.replaceAll(text.includes("\n") ? "\r\n" : "\r", "\n");
+}

@@ -1,0 +1,4 @@
+import { defineConfig } from "vitest/config";
+import { testOptions } from "../config/vitest.ts";
+
+export default defineConfig(testOptions("text"));
