@@ -18,7 +18,7 @@ const REQUIRED: Readonly<Record<string, RegExp>> = {
   "authentication and access": /auth|access|login|token/,
   "the host's policy": /host-policy|host-offers/,
   durability: /durability|replication|\/kill\./,
-  "released programs and data": /released-(store|data|postgres|journal)|\/releases\./,
+  "released programs and data": /released-(store|data|postgres|journal|manual)/,
   "a property of a pure package": PURE_PROPERTY,
 };
 

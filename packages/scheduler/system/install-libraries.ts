@@ -33,9 +33,12 @@ export interface LibraryConsumer extends Consumer {
   compile(from: string, to: string): Promise<void>;
 }
 
-/** A project with everything that `stacks/libraries.ts` needs, and with `others`. */
-export async function installLibraries(others: readonly string[] = []): Promise<LibraryConsumer> {
-  const consumer = await installPacked([...LIBRARIES, ...others]);
+/** A project with everything that `stacks/libraries.ts` needs, `others` and further `workspaces`. */
+export async function installLibraries(
+  others: readonly string[] = [],
+  workspaces: readonly string[] = [],
+): Promise<LibraryConsumer> {
+  const consumer = await installPacked([...LIBRARIES, ...others], workspaces);
   const at = (file: string): string => join(consumer.folder, file);
   const load = createRequire(at("package.json"));
   const compile: LibraryConsumer["compile"] = (from, to) =>
