@@ -44,7 +44,7 @@ const libraries = {
   scheduler: ["better-sqlite3", "@photostructure", "pg", "@opentelemetry"],
   nestjs: ["@nestjs"],
   kubernetes: [],
-  text: ["@exodus/bytes"],
+  text: ["@exodus/bytes", "yaml"],
   zones: [],
   importers: [],
   fleet: ["@photostructure", "fastify", "pg", "pino", "prom-client", "valibot"],

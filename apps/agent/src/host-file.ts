@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { parseQuantity, safeParseImageReference } from "@mesh/declaration";
 import { type AgentConfig, StartError } from "@mesh/host";
 import { describeIssue } from "@mesh/input";
-import { decodeText } from "@mesh/text";
+import { decodeText, findLookalikeSpace } from "@mesh/text";
 import * as v from "valibot";
 import { parseDocument } from "yaml";
 
@@ -205,7 +205,10 @@ function withEnvironment(
 }
 
 function readYaml(file: string): Readonly<Record<string, unknown>> {
-  const document = parseDocument(readText(file), { uniqueKeys: true });
+  const source = readText(file);
+  const document = parseDocument(source, { uniqueKeys: true });
+  const space = findLookalikeSpace(document, source, file);
+  if (space !== undefined) throw new StartError("config.invalid", space.message, space.help);
   const [error] = document.errors;
   const value: unknown = error === undefined ? document.toJS() : undefined;
   if (typeof value === "object" && value !== null) return value as Record<string, unknown>;

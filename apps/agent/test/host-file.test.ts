@@ -50,6 +50,14 @@ describe("the host's own file", () => {
     expect(errorOf(() => readHostConfig(path, {}))).toContain(refusal);
   });
 
+  it.each(["labels:\u00a0{}", "token: \u00a0hush", "labels: {\u00a0room: a}"])(
+    "is refused for the no-break space in %j",
+    (line) => {
+      const refusal = /^config.invalid: .*host.yaml:3: U\+00A0 looks like a space/;
+      expect(errorOf(() => readHostConfig(file(`${LEAST}${line}\n`), {}))).toMatch(refusal);
+    },
+  );
+
   it("as shipped matches its comments", () => {
     const delivered = fileURLToPath(new URL("../host.example.yaml", import.meta.url));
     expect(readHostConfig(delivered, {})).toMatchObject({

@@ -55,7 +55,8 @@ function readJson(file: string): object {
     const where = / at position \d+/.exec(message)?.[0] ?? "";
     const reason = error instanceof SyntaxError ? `invalid JSON${where}` : message;
     const text = `cannot read the settings in ${file}: ${reason}`;
-    throw new StartError("config.invalid", text, "provide a JSON configuration file", error);
+    const help = "provide a file with one JSON object, and no comments or trailing commas";
+    throw new StartError("config.invalid", text, help, error);
   }
 }
 

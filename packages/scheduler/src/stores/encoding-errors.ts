@@ -23,6 +23,6 @@ const describe = (subject: string, error: unknown): string =>
 export const unstorableArgument = (cause: unknown): Error =>
   Object.assign(typeError("invalidArgument", describe("a string", cause)), { cause });
 
-/** The error that fails a Job after an encoding error. A retry would be rejected in the same way. */
+/** The error that fails a Job after an encoding error. A retry would be rejected too. */
 export const unstorableOutcome = (subject: string, cause: unknown): PermanentError =>
   new PermanentError(describe(subject, cause));
