@@ -8,6 +8,7 @@ import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
 import { releasedQueueContract } from "../test/contracts/released-queue.ts";
 import { releasedReplaysContract } from "../test/contracts/released-replays.ts";
 import { releasedSharedQueuesContract } from "../test/contracts/released-shared-queues.ts";
+import { releasedStepsContract } from "../test/contracts/released-steps.ts";
 import {
   BASIC_STORES,
   fixture,
@@ -19,7 +20,7 @@ import {
 import { releasedWaitsContract } from "../test/contracts/released-waits.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
-/** The functions and types of earlier releases stay, for their processes and for a rollback. */
+/** The functions and types of earlier releases stay, so that their processes can end their Jobs. */
 const isCurrent = (name: string): string => `${name} !~ '_v(?!${ROUTINES_VERSION}$)[0-9]+$'`;
 
 const SCHEMA = `
@@ -101,5 +102,12 @@ describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
   "the PostgreSQL dump of 6ccc9d0e, with lost values, rate limits and calls from SQL",
   () => {
     releasedReplaysContract(storeIn("6ccc9d0e"));
+  },
+);
+
+describe.skipIf(!process.env.MESH_TEST_POSTGRES_URL)(
+  "the PostgreSQL dump of 5172e100, with Jobs in steps, children and messages, and calls from SQL",
+  () => {
+    releasedStepsContract(storeIn("5172e100"));
   },
 );

@@ -9,6 +9,7 @@ import { releasedErrorsContract } from "../contracts/released-errors.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
 import { releasedReplaysContract } from "../contracts/released-replays.ts";
 import { releasedSharedQueuesContract } from "../contracts/released-shared-queues.ts";
+import { releasedStepsContract } from "../contracts/released-steps.ts";
 import {
   BASIC_STORES,
   fixture,
@@ -82,4 +83,8 @@ describe("the SQLite file of 531be66c, with stored errors", () => {
 
 describe("the SQLite file of 6ccc9d0e, with lost values and rate limits", () => {
   releasedReplaysContract(storeIn("6ccc9d0e"));
+});
+
+describe("the SQLite file of 5172e100, with Jobs in steps, children and messages", () => {
+  releasedStepsContract(storeIn("5172e100"));
 });
