@@ -1,7 +1,7 @@
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { startServer } from "@mesh/fleet";
-import { createClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
 import { expect, it, onTestFinished } from "vitest";
 import { openInbox } from "../../../packages/fleet/test/support/receiver.ts";
 import { eventually } from "../src/index.ts";
@@ -53,6 +53,7 @@ inChromium("the link in a notification", () => {
       capacity: { cpuMillicores: 4_000, memoryBytes: 8 * 1024 ** 3 },
       engine: { kind: "simulated", version: "1" },
       agentVersion: "0.0.0",
+      protocol: AGENT_PROTOCOL,
       zoneData: "2026f",
     });
     await operator.createNamespace("shop");

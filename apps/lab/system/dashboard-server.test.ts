@@ -1,5 +1,5 @@
 import { startServer } from "@mesh/fleet";
-import { createClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { eventually } from "../src/index.ts";
@@ -53,6 +53,7 @@ async function joinAttic({ agent }: ControlPlane): Promise<void> {
     capacity: { cpuMillicores: 4_000, memoryBytes: 8 * 1024 ** 3 },
     engine: { kind: "simulated", version: markup("engine") },
     agentVersion: "0.0.0",
+    protocol: AGENT_PROTOCOL,
     zoneData: "2026f",
   });
   const problem = { module: "media", code: "volume", message: markup("problem") };

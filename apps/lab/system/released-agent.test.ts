@@ -1,6 +1,14 @@
-// Agents of earlier releases with the current server, and their replacement by the current agent.
+// Released agents with the current server, and their replacement by the current agent.
 import { execFileSync } from "node:child_process";
-import { chmodSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -39,12 +47,12 @@ async function buildAgent(release: string, folder: string): Promise<string> {
   return outfile;
 }
 
-onEngine("an agent of 2726143", () => {
+onEngine("an agent of 0.5.0", () => {
   it.each(["docker", "raw-exec"])("works on %s, and hands over its Jobs", async (kind) => {
     const folder = await temporaryFolder("released-agent");
     onTestFinished(() => removeFolder(folder));
     chmodSync(folder, 0o755);
-    const released = await buildAgent("2726143", folder);
+    const released = await buildAgent("5172e100", folder);
     const world = await startWorld(services);
     onTestFinished(world.stop);
     const { client, image } = world;
@@ -89,43 +97,37 @@ onEngine("an agent of 2726143", () => {
   });
 });
 
-onEngine("an agent of 531be66c", () => {
-  it("applies its other modules, and a step with secrets after its upgrade", async () => {
+onEngine("an agent of 0.4.0", () => {
+  it("logs its refusal, and its node's Job succeeds after its upgrade", async () => {
     const folder = await temporaryFolder("released-agent");
     onTestFinished(() => removeFolder(folder));
-    const released = await buildAgent("531be66c", folder);
+    const released = await buildAgent("6ccc9d0e", folder);
+    const chosen = `${released}.chosen.js`;
     const world = await startWorld(services);
     onTestFinished(world.stop);
     const { client, image } = world;
-    const { agent } = await world.addNode("ams", {}, ["sh", "-c", choose, released]);
-    expect(readFileSync(`/proc/${agent.pid()}/cmdline`, "utf8")).toContain(released);
-    await client.setSecret("default", "tracker", { value: "t0ken" });
-    const secrets = [{ name: "tracker", env: "TOKEN" }];
-    const command = ["sh", "-c", 'echo "length $(printf %s "$TOKEN" | wc -c)"'];
-    const seed = { type: "container", name: "seed", image, command, "run-once": true } as const;
-    const poll = { ...seed, name: "poll", "run-once": false, schedule: "* * * * *", secrets };
-    const modules = { gated: [{ ...seed, secrets }], mixed: [poll, seed] };
-    for (const [module, resources] of Object.entries(modules)) {
-      await client.applyModule({ kind: "Module", module, version: 1, resources });
-      await client.assignModule(module, "ams");
-    }
-    const outputOf = (module: string) =>
-      eventually(`the step of ${module}`, async () => {
-        const [step] = await client.moduleSteps(module);
-        return step?.record?.output;
-      });
-
-    expect(await outputOf("mixed")).toBe("length 0\n");
-    const status = await eventually("the applied declaration", async () => {
-      const node = await client.node("ams");
-      return node.status?.generation === node.generation ? node.status : undefined;
-    });
-    expect(status.problems.map(({ code }) => code)).toEqual(["agent.outdated", "agent.outdated"]);
-    expect(await client.moduleSteps("gated")).toEqual([]);
+    const { agent } = await world.addNode("ams", {}, ["sh", "-c", choose, chosen]);
+    const statusOf = async () => (await client.job("default", "j")).state.job.status;
 
     await agent.kill();
-    rmSync(released);
+    renameSync(released, chosen);
     await agent.start();
-    expect(await outputOf("gated")).toBe("length 5\n");
+    await client.createJob("default", { kind: "Job", name: "j", image, command: ["true"] });
+    const refusal = "this server does not support; upgrade the agent";
+    await eventually(
+      "the refusal in the log",
+      async () => agent.log().includes(refusal) || undefined,
+    );
+    expect((await world.mesh("status")).stdout).toContain("upgrade the agent");
+    expect(await statusOf()).toBe("pending");
+
+    await agent.kill();
+    rmSync(chosen);
+    await agent.start();
+    await eventually(
+      "the Job's success",
+      async () => (await statusOf()) === "succeeded" || undefined,
+    );
+    expect(await client.tasks("default", { job: "j" })).toHaveLength(1);
   });
 });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { createClient, type MeshClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient, type MeshClient } from "@mesh/protocol";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { afterEach, describe, expect, it } from "vitest";
 
@@ -94,7 +94,7 @@ describe("a killed server (S1)", () => {
     const capacity = { cpuMillicores: 4000, memoryBytes: 8e9 };
     const engine = { kind: "simulated", version: "1" } as const;
     const about = { labels: {}, capacity, engine, agentVersion: "0", zoneData: "2026f" };
-    await mesh.register({ node: "a", ...about });
+    await mesh.register({ node: "a", protocol: AGENT_PROTOCOL, ...about });
     const yearly = {
       kind: "CronJob",
       schedule: "0 0 1 1 *",

@@ -68,7 +68,7 @@ async function runNode(server, node, onEnd, isOver) {
   const capacity = { cpuMillicores: 20_000, memoryBytes: 2 ** 40 };
   const engine = { kind: "simulated", version: "1" };
   const about = { labels: {}, capacity, engine, agentVersion: "bench", zoneData: "bench" };
-  await post(server, "/v1/agent/register", { node, ...about });
+  await post(server, "/v1/agent/register", { node, protocol: 7, ...about });
   const status = { generation: 1, applied: true, current: true, problems: [] };
   const beat = setInterval(() => {
     post(server, "/v1/agent/heartbeat", { node, status }).catch(() => {});

@@ -10,7 +10,6 @@ import {
   reportsAnswerSchema,
   reportsRequestSchema,
 } from "@mesh/protocol";
-import { legacyPollRequest } from "../src/dispatch/poll.ts";
 import {
   applyCronJobQuery,
   applyJobQuery,
@@ -287,10 +286,6 @@ const SERVER: Operations = {
 };
 
 const lease = requestSchema(leaseSchema);
-const fullResponse = requestSchema(pollAnswerSchema);
-const { isWhole: _, ...legacyResponse } = fullResponse.properties as Readonly<
-  Record<string, Schema>
->;
 const AGENTS: Operations = {
   "POST /v1/agent/join": {
     does: "Exchanges a join token for a node token",
@@ -311,16 +306,7 @@ const AGENTS: Operations = {
   "POST /v1/agent/work": {
     does: "Long-polls up to 25 seconds for changes to the node's assignments",
     body: requestSchema(pollRequestSchema),
-    response: fullResponse,
-  },
-  "POST /v1/agent/poll": {
-    does: "Long-polls for the node's full desired state (agents of the first release)",
-    body: requestSchema(legacyPollRequest),
-    response: {
-      type: "object",
-      properties: { revision: text, ...legacyResponse },
-      required: ["revision", "tasks"],
-    },
+    response: requestSchema(pollAnswerSchema),
   },
   "POST /v1/agent/reports": {
     does: "Accepts status reports from a node",

@@ -16,7 +16,7 @@ import { count, exitCode, instant, list, name, stringMap, text } from "./fields.
  */
 export const AGENT_PROTOCOL = 7;
 
-/** Since version 5, an agent sends a heartbeat at least this often, however long its lease is. */
+/** An agent sends a heartbeat at least this often, however long its lease is. */
 export const HEARTBEAT_MS = 7_500;
 
 const limit = v.union([count, v.literal("none")]);
@@ -35,14 +35,13 @@ export const ENGINE_LABEL = "mesh/engine";
 const offersSchema = v.strictObject({
   folders: list(v.strictObject({ name, writable: v.boolean() }), 1000),
   networks: list(name, 1000),
-  /** Version 4. */
   users: v.optional(list(name, 1000)),
 });
 
 /** Who sends a request. */
 const sender = {
   node: name,
-  /** The same after a restart of the agent, but not after a reboot or on a clone. Version 5. */
+  /** The same after a restart of the agent, but not after a reboot or on a clone. */
   agentId: v.optional(name),
 };
 
@@ -57,13 +56,12 @@ export const registerRequestSchema = v.strictObject({
   engine: engineSchema,
   agentVersion: text,
   zoneData: text,
-  /** 1 if absent. */
+  /** 1 if absent. The server refuses a version below 7. */
   protocol: v.optional(v.pipe(count, v.minValue(1), v.maxValue(1000))),
-  /** Version 3. */
   offers: v.optional(offersSchema),
-  /** The folder that holds the node's volume claims. Version 3. */
+  /** The folder that holds the node's volume claims. */
   volumesFolder: v.optional(text),
-  /** The tasks that the agent's journal records as started or ended. Version 5. */
+  /** The tasks that the agent's journal records as started or ended. */
   startedTasks: v.optional(list(name, 10_000)),
 });
 
@@ -76,7 +74,7 @@ export const nodeStatusSchema = v.strictObject({
     v.strictObject({ module: name, key: v.optional(text), code: text, message: text }),
     200,
   ),
-  /** Why the node cannot run work now, such as a stopped engine or a full disk. Version 3. */
+  /** Why the node cannot run work now, such as a stopped engine or a full disk. */
   unhealthy: v.optional(text),
 });
 
@@ -84,11 +82,11 @@ export const nodeStatusSchema = v.strictObject({
 export const heartbeatRequestSchema = v.strictObject({
   ...sender,
   status: nodeStatusSchema,
-  /** The results of the lease's `deleteClaims`. Version 3. */
+  /** The results of the lease's `deleteClaims`. */
   deletedClaims: v.optional(list(v.strictObject({ id: name, error: v.optional(text) }), 100)),
-  /** When it was sent, on the server's clock. It may arrive much later. Version 7. */
+  /** When it was sent, on the server's clock. It may arrive much later. */
   serverTime: v.optional(instant),
-  /** Tasks that may have ended by then, and whose end the server may not know yet. Version 7. */
+  /** Tasks that may have ended by then, and whose end the server may not know yet. */
   endingTasks: v.optional(list(name, 10_000)),
 });
 
@@ -116,7 +114,7 @@ export const pollRequestSchema = v.strictObject({
   isCurrent: v.optional(v.boolean()),
   /** Tasks that the node is already stopping: it need not be asked again. */
   stopping: v.optional(list(name, 1000)),
-  /** The `revision` of the `stepSecrets` that the node got last. Version 6. */
+  /** The `revision` of the `stepSecrets` that the node got last. */
   secretsRevision: v.optional(name),
 });
 
@@ -174,7 +172,7 @@ export const runRecordSchema = v.variant("outcome", [
     message: v.optional(text),
     output: v.optional(text),
   }),
-  /** An operator has ended the run, which is no failure. Version 6. */
+  /** An operator has ended the run, which is no failure. */
   v.strictObject({
     outcome: v.literal("cancelled"),
     runId: name,
@@ -221,7 +219,7 @@ export const reportSchema = v.variant("kind", [
     taskId: name,
     report: taskReport,
     output: v.optional(text),
-    /** When the task started or ended, on the server's clock. Version 7. */
+    /** When the task started or ended, on the server's clock. */
     serverTime: v.optional(instant),
   }),
   v.strictObject({
@@ -248,7 +246,7 @@ const pieceNumber = v.pipe(count, v.maxValue(2 ** 31 - 1));
 export const reportsRequestSchema = v.strictObject({
   ...sender,
   reports: list(reportSchema, 500),
-  /** The last piece of each run whose end is reported ahead of its output. Version 4. */
+  /** The last piece of each run whose end is reported ahead of its output. */
   pendingOutput: v.optional(list(v.strictObject({ of: name, number: pieceNumber }), 500)),
 });
 
@@ -295,18 +293,17 @@ export const taskAssignmentSchema = v.strictObject({
   namespace: name,
   attempt: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   scheduledAt: v.optional(instant),
-  /** The missed occurrences that this run replaces. Version 2. */
+  /** The missed occurrences that this run replaces. */
   standsFor: v.optional(v.strictObject({ firstAt: instant, count })),
-  /** The Job's own tolerance, which replaces that of the lease. Version 2. */
+  /** The Job's own tolerance, which replaces that of the lease. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
-  /** Its deadline or starting deadline has passed, so an agent must not begin it. Version 4. */
+  /** Its deadline or starting deadline has passed, so an agent must not begin it. */
   isLate: v.optional(v.boolean()),
-  /** A deadline may pass before the next heartbeat is due, so one is wanted now. Version 7. */
+  /** A deadline may pass before the next heartbeat is due, so one is wanted now. */
   isDeadlineNear: v.optional(v.boolean()),
   desiredStatus: v.picklist(["running", "removed"]),
   work: v.strictObject({
     image: name,
-    /** Version 2, like `entrypoint` and `limits`. */
     imagePullPolicy: v.optional(v.picklist(["Always", "IfNotPresent", "Never"])),
     entrypoint: v.optional(v.array(v.string())),
     command: v.optional(v.array(v.string())),
@@ -316,21 +313,18 @@ export const taskAssignmentSchema = v.strictObject({
     /** If absent, the limits equal the requests above. */
     limits: v.optional(v.strictObject({ cpuMillicores: limit, memoryBytes: limit })),
     secrets: v.optional(v.array(v.strictObject({ name, value: v.string() }))),
-    /** The variables whose values are secrets. Version 5. */
+    /** The variables whose values are secrets. */
     secretEnvironment: v.optional(stringMap(Number.POSITIVE_INFINITY)),
     volumeClaims: v.optional(
       v.array(v.strictObject({ claim: name, target: text, readOnly: v.optional(v.boolean()) })),
     ),
-    /** The volume claims that a task has run with, whose folders must exist. Version 3. */
+    /** The volume claims that a task has run with, whose folders must exist. */
     existingClaims: v.optional(v.array(name)),
-    /** Version 3, like `networks`. */
     hostFolders: v.optional(
       v.array(v.strictObject({ name, target: text, readOnly: v.optional(v.boolean()) })),
     ),
     networks: v.optional(v.array(name)),
-    /** Version 4. */
     user: v.optional(name),
-    /** Version 5. */
     waitForBackground: v.optional(v.boolean()),
   }),
 });
@@ -338,14 +332,14 @@ export const taskAssignmentSchema = v.strictObject({
 /** The response to register and heartbeat. The lease begins when the request was sent. */
 export const leaseSchema = v.strictObject({
   leaseSeconds: v.number(),
-  /** For how long tasks keep running without a heartbeat; the lease if absent. Version 2. */
+  /** For how long tasks keep running without a heartbeat; the lease if absent. */
   disconnectToleranceSeconds: v.optional(toleranceSeconds),
-  /** Volume claims whose data the node must remove. Only for a heartbeat. Version 3. */
+  /** Volume claims whose data the node must remove. Only for a heartbeat. */
   deleteClaims: v.optional(v.array(v.strictObject({ id: name, namespace: name, claim: name }))),
   serverVersion: text,
   /**
    * Runs of the node's scheduled containers whose end the server lacks, as after a restore. The
-   * agent reports the end of those that are no longer active. Version 3.
+   * agent reports the end of those that are no longer active.
    */
   openRuns: v.optional(
     v.array(
@@ -358,11 +352,11 @@ export const leaseSchema = v.strictObject({
       }),
     ),
   ),
-  /** The ids of open runs that the agent must stop, until it has reported their end. Version 6. */
+  /** The ids of open runs that the agent must stop, until it has reported their end. */
   cancelRuns: v.optional(v.array(name)),
-  /** The server's clock. The agent continues it with its elapsed time. Version 7. */
+  /** The server's clock. The agent continues it with its elapsed time. */
   serverTime: v.optional(instant),
-  /** When a heartbeat is wanted, because a task's deadline may pass then. Version 7. */
+  /** When a heartbeat is wanted, because a task's deadline may pass then. */
   nextDeadlineAt: v.optional(instant),
 });
 
@@ -377,7 +371,7 @@ export const pollAnswerSchema = v.strictObject({
   declaration: v.optional(v.unknown()),
   /**
    * The secrets that the node's declaration names; one without a `value` does not exist. Absent if
-   * it names none, or if the node has this revision. Version 6.
+   * it names none, or if the node has this revision.
    */
   stepSecrets: v.optional(
     v.strictObject({

@@ -150,7 +150,7 @@ export interface NodeView {
   readonly generation: number;
   /** It has newer modules than the server, as after a restore, and gets no declaration. */
   readonly ahead?: boolean;
-  /** With `ahead`, the differences that remain to be resolved. An older agent reports none. */
+  /** With `ahead`, the differences that remain to be resolved. Absent until they are known. */
   readonly differingModules?: readonly ModuleDifference[];
   readonly status?: NodeStatus;
   /** Absent if its policy offers no folder, network or user. */
@@ -210,7 +210,7 @@ export interface ClaimView {
   readonly namespace: string;
   readonly name: string;
   readonly node: string;
-  /** Its folder on the node. Absent if the node's agent is too old to report it. */
+  /** Its folder on the node. Absent until the node's agent has reported it. */
   readonly path?: string;
   readonly status: "unused" | "inUse" | "deleting";
   /** With `inUse`, the name of one unfinished Job that uses it. */

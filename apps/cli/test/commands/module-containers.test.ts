@@ -1,6 +1,5 @@
-import { AGENT_PROTOCOL, type RunOnceRecord, type RunRecord } from "@mesh/protocol";
+import type { RunOnceRecord, RunRecord } from "@mesh/protocol";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { nodeRequest } from "../../../../packages/fleet/test/support/harness.ts";
 import { noon } from "../support/mesh.ts";
 import { registerNode, startTestServer } from "../support/server.ts";
 
@@ -197,10 +196,8 @@ describe("operating a scheduled step", () => {
   const run = { runId, occurrenceAt: noon, startedAt: noon };
 
   it("cancel takes its name or its run's id, and says if no run is active", async () => {
-    const { cli, client, report } = await shop();
+    const { cli, report } = await shop();
     await report("poll", [{ outcome: "started", ...run }]);
-    expect((await cli("cancel shop/poll")).err).toContain("upgrade the agent");
-    await client.register({ ...nodeRequest("n1"), protocol: AGENT_PROTOCOL });
     for (const name of ["shop/poll", "shop/poll --node n1", runId]) {
       const out = expect.stringContaining(`shop/poll cancelled: node n1 stops ${runId}`);
       expect(await cli(`cancel ${name}`)).toMatchObject({ exitCode: 0, out });

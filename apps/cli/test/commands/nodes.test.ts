@@ -1,4 +1,4 @@
-import { createClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { mesh } from "../support/mesh.ts";
 import { registerNode, runNextTask, startTestServer, type TestServer } from "../support/server.ts";
@@ -51,6 +51,7 @@ describe("mesh describe node", () => {
       node: "plain",
       labels: {},
       agentVersion: "test",
+      protocol: AGENT_PROTOCOL,
       zoneData: "test",
       capacity: { cpuMillicores: 1000, memoryBytes: 2 ** 30 },
       engine: { kind: "raw-exec", version: "1" },

@@ -1,6 +1,4 @@
-import { AGENT_PROTOCOL } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
-import { nodeRequest } from "../../../../packages/fleet/test/support/harness.ts";
 import {
   createDump,
   IMAGE,
@@ -65,7 +63,6 @@ const scanMisses = (scene: Scene) =>
     reason: "it was missed",
   });
 async function scanHangs(scene: Scene) {
-  await scene.mesh.register({ ...nodeRequest("a"), protocol: AGENT_PROTOCOL });
   const skip = {
     outcome: "skipped",
     occurrenceAt: NOON + 2 * MINUTE,
@@ -268,7 +265,6 @@ it.each([false, true])(
 
 it("notifies and lists a failure without the secret that it printed", async () => {
   const scene = await startScene();
-  await scene.mesh.register({ ...nodeRequest("a"), protocol: 5 });
   await scene.mesh.setSecret("shop", "db", { value: "hunter2" });
   await startDump(
     scene,

@@ -1,5 +1,5 @@
 import { type ServerConfig, startServer } from "@mesh/fleet";
-import { createClient, type MeshClient } from "@mesh/protocol";
+import { AGENT_PROTOCOL, createClient, type MeshClient } from "@mesh/protocol";
 import type { Ran } from "./mesh.ts";
 import { mesh, temporaryFolder } from "./mesh.ts";
 
@@ -72,6 +72,7 @@ export async function registerNode(client: MeshClient, node: string): Promise<vo
     capacity: { cpuMillicores: 4000, memoryBytes: 2 ** 32 },
     engine: { kind: "simulated", version: "1" },
     agentVersion: "test",
+    protocol: AGENT_PROTOCOL,
     zoneData: "test",
   });
   const status = { generation: 0, applied: true, current: true, problems: [] };

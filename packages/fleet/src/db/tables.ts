@@ -123,7 +123,7 @@ export interface NodeRecord {
   /** The lease and the disconnect tolerance that its last heartbeat was granted. */
   readonly leaseMs?: number | undefined;
   readonly toleranceMs?: number | undefined;
-  /** The version of the messages that its agent understands. */
+  /** The version of the messages that its agent speaks. A stored one can be outdated. */
   readonly protocol: number;
   /** It gets no new tasks. */
   readonly isCordoned: boolean;

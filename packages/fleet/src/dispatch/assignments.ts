@@ -2,13 +2,12 @@ import { deadlineOf, type JobSpec } from "@mesh/jobs";
 import { isPastStartDeadline } from "@mesh/jobs/internal";
 import { HEARTBEAT_MS, type TaskAssignment } from "@mesh/protocol";
 import { factsOf, type StoredJob, type WorkState } from "@mesh/scheduler/control-plane";
-import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { limitsOf, SERVER_TIME_SINCE, unsupportedFields } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { demandOf, nameOf, specOfRecord } from "../model/job-spec.ts";
 import { originOf } from "../model/job-views.ts";
+import { limitsOf } from "../model/quantities.ts";
 import { earliestDeadline } from "../nodes/deadlines.ts";
 import { useClaims } from "../resources/claims.ts";
 import { readSecrets } from "../resources/secrets.ts";
@@ -16,7 +15,7 @@ import { readSecrets } from "../resources/secrets.ts";
 /** Builds the assignments for these Jobs. A Job whose secret is missing fails to start. */
 export async function assignmentsOf(
   fleet: Fleet,
-  { name: node, protocol, engine }: NodeRecord,
+  { name: node }: NodeRecord,
   jobs: readonly StoredJob[],
 ): Promise<readonly TaskAssignment[]> {
   const read = await fleet.scheduler.assignments.readStates(jobs);
@@ -31,13 +30,6 @@ export async function assignmentsOf(
   for (const { record, state, spec } of wanted) {
     // A task that runs needs nothing more, and its agent would stop it if it were not listed.
     const hasStarted = state.tasks.at(-1)?.startedAt !== undefined;
-    // Placement avoids older agents, but an agent can be downgraded while it has a task.
-    const unsupported = unsupportedFields(spec, protocol, readStored(engine, { kind: "" }).kind);
-    if (unsupported.length > 0 && !hasStarted) {
-      const message = `the node's agent does not support ${unsupported.join(", ")}; upgrade it`;
-      await failStart(fleet, record, state, message);
-      continue;
-    }
     const found = secretsOf(record.namespace, spec.secrets ?? []);
     if ("missing" in found && !hasStarted) {
       await failStart(fleet, record, state, `${found.missing}; set it with ${found.help}`);
@@ -53,16 +45,16 @@ export async function assignmentsOf(
       continue;
     }
     const { files: secrets, variables } = "missing" in found ? { files: [], variables: {} } : found;
-    const assignment = assignmentOf(record, state, { spec, secrets });
-    const second = protocol >= 2 ? withVersion2(assignment, record, spec) : assignment;
-    const third = protocol >= 3 ? withVersion3(second, spec, existing) : second;
     const now = fleet.scheduler.now();
     const isLate = isPastStartDeadline(state, now) || now >= (deadlineOf(state.job) ?? Infinity);
-    const fourth = protocol >= 4 ? withVersion4(third, spec, isLate) : third;
-    const fifth = protocol >= 5 ? withVersion5(fourth, spec, variables) : fourth;
-    const isDeadlineNear =
-      protocol >= SERVER_TIME_SINCE && earliestDeadline(state, now) < now + 2 * HEARTBEAT_MS;
-    assignments.push(isDeadlineNear ? { ...fifth, isDeadlineNear } : fifth);
+    const isDeadlineNear = earliestDeadline(state, now) < now + 2 * HEARTBEAT_MS;
+    assignments.push({
+      ...identityOf(record, state),
+      disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
+      ...(isLate && { isLate }),
+      ...(isDeadlineNear && { isDeadlineNear }),
+      work: containerOf(record, spec, { secrets, variables, existingClaims: existing }),
+    });
   }
   return assignments;
 }
@@ -79,88 +71,51 @@ async function failStart(
   await scheduler.jobs.transition([{ record, state, event }]);
 }
 
-function assignmentOf(
-  record: StoredJob,
-  { job, tasks }: WorkState,
-  given: {
-    readonly spec: JobSpec;
-    readonly secrets: readonly { readonly name: string; readonly value: string }[];
-  },
-): TaskAssignment {
-  const { image, command, environment, volumeClaims } = given.spec;
-  const scheduledAt = originOf(record)?.occurrenceAt;
+/** Which attempt of which Job the task is, and whether it is to run. */
+function identityOf(record: StoredJob, { job, tasks }: WorkState): Omit<TaskAssignment, "work"> {
   const jobId = jobIdOf(record);
   const task = tasks.at(-1) as (typeof tasks)[number];
-  const work = {
-    image,
-    ...(command === undefined ? {} : { command: [...command] }),
-    ...(environment === undefined ? {} : { environment: { ...environment } }),
-    ...demandOf(record.work).request,
-    ...(given.secrets.length === 0 ? {} : { secrets: given.secrets.map((one) => ({ ...one })) }),
-    ...(volumeClaims === undefined
-      ? {}
-      : { volumeClaims: volumeClaims.map((one) => ({ ...one })) }),
-  };
+  const { standsFor } = factsOf(record);
   return {
     taskId: taskIdOf(record, jobId, task.id),
     jobId,
     jobName: nameOf(record),
     namespace: record.namespace,
     attempt: job.taskIds.length,
-    ...(scheduledAt === undefined ? {} : { scheduledAt }),
+    scheduledAt: originOf(record)?.occurrenceAt,
+    standsFor: standsFor && { firstAt: standsFor.firstAt, count: standsFor.count },
     desiredStatus: task.desiredStatus,
-    work,
   };
 }
 
-/** Adds the fields of protocol version 2, which older agents would refuse. */
-function withVersion2(
-  assignment: TaskAssignment,
+/** What the server adds to a Job's spec: the values of its secrets, and its claims with data. */
+interface Resolved {
+  readonly secrets: readonly { readonly name: string; readonly value: string }[];
+  readonly variables: Readonly<Record<string, string>>;
+  readonly existingClaims: readonly string[];
+}
+
+/** The container that the node starts. The response's JSON omits the undefined fields. */
+function containerOf(
   record: StoredJob,
   spec: JobSpec,
-): TaskAssignment {
-  const { standsFor } = factsOf(record);
+  { secrets, variables, existingClaims }: Resolved,
+): TaskAssignment["work"] {
   return {
-    ...assignment,
-    standsFor: standsFor && { firstAt: standsFor.firstAt, count: standsFor.count },
-    disconnectToleranceSeconds: spec.disconnectToleranceSeconds,
-    work: {
-      ...assignment.work,
-      imagePullPolicy: spec.imagePullPolicy,
-      entrypoint: spec.entrypoint?.slice(),
-      limits: limitsOf(spec.resources),
-    },
+    image: spec.image,
+    imagePullPolicy: spec.imagePullPolicy,
+    entrypoint: spec.entrypoint?.slice(),
+    command: spec.command?.slice(),
+    environment: spec.environment,
+    ...demandOf(record.work).request,
+    limits: limitsOf(spec.resources),
+    secrets: secrets.length === 0 ? undefined : [...secrets],
+    secretEnvironment: Object.keys(variables).length === 0 ? undefined : variables,
+    volumeClaims: spec.volumeClaims?.slice(),
+    existingClaims: existingClaims.length === 0 ? undefined : [...existingClaims],
+    hostFolders: spec.hostFolders?.slice(),
+    networks: spec.networks?.slice(),
+    user: spec.user,
+    waitForBackground: spec.waitForBackground || undefined,
   };
-}
-
-function withVersion3(
-  assignment: TaskAssignment,
-  spec: JobSpec,
-  claimsWithData: readonly string[],
-): TaskAssignment {
-  const [hostFolders, networks] = [spec.hostFolders?.slice(), spec.networks?.slice()];
-  const existingClaims = claimsWithData.length === 0 ? undefined : [...claimsWithData];
-  return { ...assignment, work: { ...assignment.work, hostFolders, networks, existingClaims } };
-}
-
-function withVersion4(
-  assignment: TaskAssignment,
-  { user }: JobSpec,
-  isLate: boolean,
-): TaskAssignment {
-  return {
-    ...assignment,
-    ...(isLate && { isLate }),
-    work: { ...assignment.work, ...(user && { user }) },
-  };
-}
-
-function withVersion5(
-  assignment: TaskAssignment,
-  { waitForBackground }: JobSpec,
-  secretEnvironment: Readonly<Record<string, string>>,
-): TaskAssignment {
-  const work = { ...assignment.work, ...(waitForBackground && { waitForBackground }) };
-  if (Object.keys(secretEnvironment).length === 0) return { ...assignment, work };
-  return { ...assignment, work: { ...work, secretEnvironment } };
 }

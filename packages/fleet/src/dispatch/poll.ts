@@ -1,6 +1,4 @@
-import { createHash } from "node:crypto";
 import type { PollAnswer, PollRequest } from "@mesh/protocol";
-import * as v from "valibot";
 import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -11,7 +9,7 @@ import { stepSecretsOf } from "../nodes/step-secrets.ts";
 import { assignmentsOf } from "./assignments.ts";
 
 /** The timeout of a long poll. */
-export const POLL_SECONDS = 25;
+const POLL_SECONDS = 25;
 
 /** Far above any real generation, and low enough that later increments stay exact. */
 const HIGHEST_GENERATION = 2 ** 52;
@@ -38,7 +36,7 @@ export async function handlePoll(
 }
 
 /** Returns the node, after holding it if its agent is ahead of the server. */
-export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<NodeRecord> {
+async function checkedNode(fleet: Fleet, request: PollRequest): Promise<NodeRecord> {
   const { node: name, generation = 0 } = request;
   const node = await requireOwnAgent(fleet, request);
   if (generation <= node.generation && node.hold === undefined) return node;
@@ -55,7 +53,7 @@ export async function checkedNode(fleet: Fleet, request: PollRequest): Promise<N
 const needsDeclaration = (node: NodeRecord, generation: number | undefined): boolean =>
   node.hold === undefined && generation !== node.generation;
 
-export async function fullResponse(
+async function fullResponse(
   fleet: Fleet,
   node: NodeRecord,
   { generation }: PollRequest,
@@ -131,37 +129,4 @@ async function waitForChanges(
   }
   await fleet.scheduler.assignments.release(jobs);
   return none;
-}
-
-// Agents of the first release receive their node's full state whenever it changes.
-
-/** `revision` identifies the response that the node received last. */
-export const legacyPollRequest = v.strictObject({
-  node: v.pipe(v.string(), v.maxLength(253)),
-  revision: v.optional(v.pipe(v.string(), v.maxLength(100))),
-  generation: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
-});
-
-/** Checks for changes once a second, which is enough until such an agent is upgraded. */
-export async function handleLegacyPoll(
-  fleet: Fleet,
-  request: v.InferOutput<typeof legacyPollRequest>,
-  { gone, isStillKnown = async () => true }: Poller,
-) {
-  for (let left = POLL_SECONDS; ; left -= 1) {
-    // A response without tasks would make the agent stop those that it has.
-    if (!(await isStillKnown())) {
-      throw refusal(401, "auth.token", "the node's token is no longer valid", "join again");
-    }
-    const node = await checkedNode(fleet, request);
-    await fleet.polls.assignNow(node);
-    const { isWhole: _, ...response } = await fullResponse(fleet, node, request);
-    const tasks = response.tasks.map(({ taskId, desiredStatus }) => `${taskId} ${desiredStatus}`);
-    const content = [node.generation, ...tasks].join("\n");
-    const revision = createHash("sha256").update(content).digest("hex");
-    if (revision !== request.revision || left <= 0 || gone.aborted)
-      return { revision, ...response };
-    const nothing = async (): Promise<undefined> => undefined;
-    await fleet.waits.until({ topic: "output", seconds: 1, read: nothing, signal: gone });
-  }
 }

@@ -18,7 +18,6 @@ import { insertRows, unqualified } from "../db/rows.ts";
 import { CONTAINER_RUN } from "../db/tables.ts";
 import { storeReportedOutput } from "../jobs/logs.ts";
 import { jobsOfTasks } from "../jobs/lookup.ts";
-import { SERVER_TIME_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, parseTaskId } from "../model/job-ids.ts";
 import { demandOf } from "../model/job-spec.ts";
@@ -37,10 +36,8 @@ type ContainerReport = Exclude<Report, TaskReport>;
  */
 export async function acceptReports(fleet: Fleet, request: ReportsRequest): Promise<ReportsAnswer> {
   const { node, reports } = request;
-  const { protocol } = await requireOwnAgent(fleet, request);
-  // After an upgrade of the server, a new agent may report before it knows the server's time.
-  const arrival = protocol >= SERVER_TIME_SINCE && { serverTime: fleet.scheduler.now() };
-  const tasks = reports.flatMap((one) => (one.kind === "task" ? { ...arrival, ...one } : []));
+  await requireOwnAgent(fleet, request);
+  const tasks = reports.filter((report) => report.kind === "task");
   const containers = reports.filter((report) => report.kind !== "task");
   // A reader that sees a run's end must already see whether more output follows.
   await storeReportedOutput(fleet, request);
@@ -109,8 +106,8 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
   const taskIds = reports.map(({ taskId }) => taskId);
   const jobs = await jobsOfTasks(fleet, node, taskIds);
   return reports.flatMap((report): readonly ReportedTransition[] => {
-    const { taskId, report: taskReport, serverTime } = report;
-    const at = Math.min(serverTime ?? now, now);
+    const { taskId, report: taskReport, serverTime = now } = report;
+    const at = Math.min(serverTime, now);
     const { job, index } = parseTaskId(taskId);
     const record = jobs.get(keyText(job));
     if (record === undefined) return [];
@@ -130,8 +127,7 @@ async function transitionsOf(fleet: Fleet, node: string, reports: readonly TaskR
       const reported = { type: "taskReported", taskId: task.id, at, ...taskReport, ...cause };
       const event = parseJobEvent(reported);
       const endsAttempt = isTerminalTask(taskReport.status) && !isTerminalTask(task.actualStatus);
-      const isTimed = endsAttempt && serverTime !== undefined;
-      const deadlines = isTimed ? deadlinesUntil({ record, state }, at) : [];
+      const deadlines = endsAttempt ? deadlinesUntil({ record, state }, at) : [];
       return [{ report, deadlines, transition: { record, state, event } }];
     } catch {
       // Acknowledge it anyway, or the agent would resend it forever and block later reports.

@@ -3,8 +3,8 @@ import { createJob, type JobSpec } from "@mesh/jobs";
 import type { Capacity, PlacementConstraint } from "@mesh/placement";
 import type { JobTemplate } from "@mesh/scheduler";
 import { newStoredJob, type StoredJob, type WorkSpec } from "@mesh/scheduler/control-plane";
-import { CURRENT_AGENT, requestOf, unsupportedFields } from "./agent-features.ts";
 import { needsOf, withImpliedNeeds } from "./needs.ts";
+import { requestOf } from "./quantities.ts";
 
 /** What a task needs from its node. Tasks with equal demands are one kind of work. */
 export interface Demand {
@@ -13,7 +13,7 @@ export interface Demand {
   readonly placement: readonly PlacementConstraint[];
   /** Names of volume claims, in order. */
   readonly claims: readonly string[];
-  /** The host folders, networks, user and features that the node must offer. */
+  /** The host folders, networks and user that the node must offer. */
   readonly needs: readonly string[];
 }
 
@@ -88,11 +88,12 @@ type EncodedDemand = readonly [
   claims?: readonly string[],
 ];
 
-/**
- * A need is encoded as a constraint on this label, which no node has. An older server then leaves
- * the Job waiting, instead of running it without its folder.
- */
+/** A need is encoded as a constraint on this label. Manifests cannot use it, as it has a colon. */
 const NEED_KEY = "mesh:need";
+
+/** Stored kinds can have constraints on the agent's version, which every admitted agent meets. */
+const isAboutAgentVersion = (key: string, value: string): boolean =>
+  key === "mesh:agent" || (key === NEED_KEY && value.endsWith("(upgrade the agent)"));
 
 /** The longest kind that the scheduler's index accepts. */
 const LONGEST_KIND = 500;
@@ -104,10 +105,8 @@ const LONGEST_KIND = 500;
 function kindOf(namespace: string, work: ContainerWork): string {
   const { resources, placement = [], volumeClaims = [] } = work;
   const { cpuMillicores, memoryBytes } = requestOf(resources);
-  const { hostFolders: _, networks: __, user: ___, secrets: ____, ...others } = work;
-  const agent = unsupportedFields(others, 1).length > 0 ? [CURRENT_AGENT] : [];
   const needs = needsOf(work).map((value) => ({ key: NEED_KEY, operator: "equals", value }));
-  const constraints = [...placement, ...agent, ...needs].map(
+  const constraints = [...placement, ...needs].map(
     ({ key, operator, value }) => [key, operator === "equals" ? "=" : "!=", value] as const,
   );
   const claims = [...new Set(volumeClaims.map(({ claim }) => claim))].sort();
@@ -132,9 +131,10 @@ const KNOWN_DEMANDS = 10_000;
 export function demandOf(kind: string): Demand {
   const known = demands.get(kind);
   if (known !== undefined) return known;
-  const [namespace, cpuMillicores, memoryBytes, placement = [], claims = []] = JSON.parse(
+  const [namespace, cpuMillicores, memoryBytes, stored = [], claims = []] = JSON.parse(
     kind,
   ) as EncodedDemand;
+  const placement = stored.filter(([key, , value]) => !isAboutAgentVersion(key, value));
   const demand: Demand = {
     namespace,
     request: { cpuMillicores, memoryBytes },

@@ -1,14 +1,11 @@
 import type { JobSpec } from "@mesh/jobs";
 import type { NodeView } from "@mesh/protocol";
-import { canWait, hasSecretVariables, SECRET_VARIABLES_SINCE } from "./agent-features.ts";
 
 // Matches what a Job asks for, such as folders and networks, with what a node offers.
 
-type Asked = Pick<JobSpec, "hostFolders" | "networks" | "user" | "secrets" | "waitForBackground">;
+type Asked = Pick<JobSpec, "hostFolders" | "networks" | "user">;
 
 const WRITE_ACCESS = "write access to ";
-const SECRET_VARIABLES = "secrets as variables (upgrade the agent)";
-const WAITING = "waitForBackground (upgrade the agent)";
 
 const folderOffer = (name: string, isWritable: boolean): string =>
   `${isWritable ? WRITE_ACCESS : ""}folder ${name}`;
@@ -20,8 +17,6 @@ export function needsOf(asked: Asked): string[] {
     ...hostFolders.map(({ name, readOnly }) => folderOffer(name, !readOnly)),
     ...networks.map((name) => `network ${name}`),
     ...(user === undefined ? [] : [`user ${user}`]),
-    ...(hasSecretVariables(asked) ? [SECRET_VARIABLES] : []),
-    ...(asked.waitForBackground ? [WAITING] : []),
   ];
   return [...new Set(needs)].sort();
 }
@@ -31,20 +26,11 @@ export function withImpliedNeeds(needs: readonly string[]): readonly string[] {
   return [...new Set([...needs.map((need) => need.replace(WRITE_ACCESS, "")), ...needs])];
 }
 
-/** The needs that a node with these offers, protocol version and engine meets. */
-export function needsMetBy(
-  offers: NodeView["offers"],
-  protocol: number,
-  engine: string,
-): readonly string[] {
+/** The needs that a node with these offers meets. */
+export function needsMetBy(offers: NodeView["offers"]): readonly string[] {
   const { folders = [], networks = [], users = [] } = offers ?? {};
   const hostFolders = folders.flatMap(({ name, writable }) =>
     [true, !writable].map((readOnly) => ({ name, target: "", readOnly })),
   );
-  return [
-    ...needsOf({ hostFolders, networks }),
-    ...users.flatMap((user) => needsOf({ user })),
-    ...(protocol >= SECRET_VARIABLES_SINCE ? [SECRET_VARIABLES] : []),
-    ...(canWait(protocol, engine) ? [WAITING] : []),
-  ];
+  return [...needsOf({ hostFolders, networks }), ...users.flatMap((user) => needsOf({ user }))];
 }

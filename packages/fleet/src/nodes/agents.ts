@@ -4,6 +4,7 @@ import type { NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
+import { isOutdated, outdatedAgent } from "./outdated-agents.ts";
 import { nodeEvent, requireNode, updateNode } from "./registry.ts";
 
 // A node belongs to one agent at a time. An agent keeps its id when it restarts, and gets another
@@ -21,19 +22,14 @@ export interface SecondAgent {
 /** A refused agent tries again every two seconds, so after this it has been stopped. */
 const STOPPED_AFTER_MS = 15_000;
 
-/** Whether the node belongs to this agent. Agents before protocol 5 have no id. */
-function belongsTo(node: NodeRecord, agentId: string | undefined): boolean {
-  // An older server registers an older agent without clearing the id.
-  return agentId === (node.protocol >= 5 ? node.agentId : undefined);
-}
-
 /** Returns the node if it belongs to the sender. Like an unknown node, another must register. */
 export async function requireOwnAgent(
   fleet: Fleet,
   request: { readonly node: string; readonly agentId?: string | undefined },
 ): Promise<NodeRecord> {
   const node = await requireNode(fleet, request.node);
-  if (belongsTo(node, request.agentId)) return node;
+  if (isOutdated(node.protocol)) throw outdatedAgent(404);
+  if (node.agentId === request.agentId) return node;
   const message = `this agent is not registered as node ${node.name}`;
   throw refusal(404, "node.other-agent", message, "run only one agent with this node's name");
 }
@@ -45,7 +41,7 @@ export async function admitAgent(
   request: RegisterRequest,
   address: string | undefined,
 ): Promise<void> {
-  if (belongsTo(node, request.agentId)) return;
+  if (node.agentId === request.agentId) return;
   if ((await canTakeOver(fleet, node, request)) && (await takeOver(fleet, node, request))) return;
   await recordRefusal(fleet, node, { id: request.agentId, address });
   const help =
@@ -81,8 +77,9 @@ async function canTakeOver(
   if (refused !== undefined && ranAtOnce(node, refused)) {
     return node.isLost && (await scheduler.assignments.list(node.name)).length === 0;
   }
-  // An upgrade must not interrupt a node, although it cannot be told from an upgraded clone.
-  const isUpgrade = belongsTo(node, undefined);
+  // A node whose outdated agent had no id is not interrupted by the upgrade, although that cannot
+  // be told from an upgraded clone.
+  const isUpgrade = node.agentId === undefined;
   if (!isUpgrade && !isSilent(node, refused, scheduler.now())) return false;
   if (startedTasks === undefined) return true;
   const known = new Set(startedTasks);
@@ -110,13 +107,13 @@ async function startedTaskIds({ scheduler }: Fleet, node: NodeRecord): Promise<r
 async function takeOver(
   { database, scheduler }: Fleet,
   node: NodeRecord,
-  { agentId, protocol = 1 }: RegisterRequest,
+  { agentId }: RegisterRequest,
 ): Promise<boolean> {
   const changed = await database.run(
     `update ${database.table("nodes")}
-      set agent_id = $4, protocol = $5, seen_at = $6, second_agent = null
+      set agent_id = $4, seen_at = $5, second_agent = null
       where name = $1 and seen_at = $2 and coalesce(agent_id, '') = $3 returning name`,
-    [node.name, node.seenAt, node.agentId ?? "", agentId ?? null, protocol, scheduler.now()],
+    [node.name, node.seenAt, node.agentId ?? "", agentId ?? null, scheduler.now()],
   );
   if (changed.length === 0) return false;
   // A poll of the previous agent may still be waiting.

@@ -1,9 +1,7 @@
 import { containerKind } from "@mesh/declaration";
 import type { ContainerRunView, RunRecord } from "@mesh/protocol";
 import { readStored } from "../db/json.ts";
-import type { NodeRecord } from "../db/tables.ts";
 import { type Refusal, refusal } from "../errors/api-error.ts";
-import { STEP_OPERATIONS_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { readModule } from "./modules.ts";
 import { requireNode } from "./registry.ts";
@@ -39,11 +37,6 @@ export async function cancelRun(
     const message = `${selector.container ? path : module} has ${runs.length} active runs: ${ids}`;
     throw refusal(409, "run.ambiguous", message, "choose one by its id, or with --node");
   }
-  if ((await requireNode(fleet, node)).protocol < STEP_OPERATIONS_SINCE) {
-    const message = `the agent of node ${node} is too old to cancel the run of a step`;
-    const help = "upgrade the agent, which leaves the run active, and cancel it again";
-    throw refusal(409, "agent.outdated", message, help);
-  }
   const marked = await database.run(
     `update ${database.table("container_runs")} set cancel_requested_at = $5
       where node = $1 and module = $2 and container = $3 and key = $4
@@ -64,12 +57,11 @@ export async function cancelRun(
 /** The ids of the runs that the node's agent must stop, or `undefined` if there are none. */
 export async function cancelledRuns(
   { database }: Fleet,
-  { name, protocol }: NodeRecord,
+  node: string,
 ): Promise<string[] | undefined> {
-  if (protocol < STEP_OPERATIONS_SINCE) return undefined;
   const text = `select key from ${database.table("container_runs")}
     where node = $1 and not is_ended and cancel_requested_at is not null`;
-  const ids = (await database.run(text, [name])).map(({ key }) => String(key).replace("run:", ""));
+  const ids = (await database.run(text, [node])).map(({ key }) => String(key).replace("run:", ""));
   return ids.length === 0 ? undefined : ids;
 }
 

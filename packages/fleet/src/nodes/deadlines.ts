@@ -7,22 +7,17 @@ import { currentTask, deadlineOf, isTerminalJob } from "@mesh/jobs";
 import { attemptLimits } from "@mesh/jobs/internal";
 import type { HeartbeatRequest } from "@mesh/protocol";
 import type { JobTransition, WorkState } from "@mesh/scheduler/control-plane";
-import type { NodeRecord } from "../db/tables.ts";
-import { SERVER_TIME_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf, taskIdOf } from "../model/job-ids.ts";
 import { specOfRecord } from "../model/job-spec.ts";
 
 type AssignedJob = Omit<JobTransition, "event">;
 
-/** Applies retention, and the deadlines of Jobs that wait or are on an older agent. */
-export function maintainJobs({ scheduler, database }: Fleet): Promise<Instant | undefined> {
-  return scheduler.jobs.maintain(async (overdue) => {
-    if (overdue.every(({ worker }) => worker === undefined)) return [];
-    const text = `select name from ${database.table("nodes")} where protocol >= $1`;
-    const nodes = new Set((await database.run(text, [SERVER_TIME_SINCE])).map(({ name }) => name));
-    return overdue.filter(({ worker }) => nodes.has(worker));
-  });
+/** Applies retention, and the deadlines of Jobs that wait for a node. */
+export function maintainJobs({ scheduler }: Fleet): Promise<Instant | undefined> {
+  return scheduler.jobs.maintain(async (overdue) =>
+    overdue.filter(({ worker }) => worker !== undefined),
+  );
 }
 
 /** The event that applies the deadlines up to `at`, if the Job has any. */
@@ -43,12 +38,10 @@ export function earliestDeadline(state: WorkState, now: Instant): Instant {
 /** Applies the deadlines that a heartbeat shows to be missed. Returns the node's next deadline. */
 export async function applyDeadlines(
   { scheduler }: Fleet,
-  node: NodeRecord,
-  { serverTime = Infinity, endingTasks }: HeartbeatRequest,
+  { node, serverTime = Infinity, endingTasks }: HeartbeatRequest,
 ): Promise<Instant | undefined> {
-  if (node.protocol < SERVER_TIME_SINCE) return undefined;
   const at = Math.min(serverTime, scheduler.now());
-  const limited = (await scheduler.assignments.list(node.name)).filter((record) => {
+  const limited = (await scheduler.assignments.list(node)).filter((record) => {
     const spec = specOfRecord(record);
     return (spec.activeDeadlineSeconds ?? spec.attemptDeadlineSeconds) !== undefined;
   });

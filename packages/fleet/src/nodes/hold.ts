@@ -24,7 +24,7 @@ export interface Hold {
 
 interface AgentState {
   readonly generation: number;
-  /** Absent for an agent that does not report its modules. */
+  /** Absent until the agent has reported its modules. */
   readonly modules?: PollRequest["modules"];
   readonly since: number;
 }

@@ -4,7 +4,6 @@ import { readStored } from "../db/json.ts";
 import { insertRows } from "../db/rows.ts";
 import { NODE, type NodeRecord } from "../db/tables.ts";
 import { refusal } from "../errors/api-error.ts";
-import { SERVER_TIME_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import type { FleetSettings } from "../model/settings.ts";
 import { serverVersion } from "../model/version.ts";
@@ -12,9 +11,9 @@ import { exchangeDeletions } from "../resources/claims.ts";
 import { admitAgent, requireOwnAgent } from "./agents.ts";
 import { cancelledRuns } from "./cancel-run.ts";
 import { applyDeadlines } from "./deadlines.ts";
-import { declarationFor, refreshForAgent } from "./modules.ts";
-import { abandonOrphanedRuns, reconcileOpenRuns } from "./open-runs.ts";
-import { supportedPart, withWithheldSteps } from "./outdated-agents.ts";
+import { addWithheldSteps, declarationFor } from "./modules.ts";
+import { abandonOrphanedRuns, openRunsOf } from "./open-runs.ts";
+import { isOutdated, OUTDATED_REASON, outdatedAgent } from "./outdated-agents.ts";
 import { findNode, nodeEvent, updateNode } from "./registry.ts";
 import { revoking } from "./tokens.ts";
 
@@ -28,6 +27,11 @@ export async function registerNode(
 ): Promise<Lease> {
   const { database, scheduler, feed, leases } = fleet;
   const { node: name, labels, capacity, engine, agentVersion, zoneData, protocol = 1 } = request;
+  const known = await findNode(fleet, name);
+  if (isOutdated(protocol)) {
+    if (known !== undefined) await noteOutdatedAgent(fleet, known, request.agentId, protocol);
+    throw outdatedAgent(409);
+  }
   const seenAt = scheduler.now();
   const described = {
     labels: JSON.stringify(labels),
@@ -41,11 +45,8 @@ export async function registerNode(
     volumesFolder: request.volumesFolder,
     ...renewal(fleet.settings, seenAt),
   };
-  const known = await findNode(fleet, name);
   if (known === undefined) {
-    const declaration = JSON.stringify(
-      supportedPart(await declarationFor(fleet, name, 1), protocol),
-    );
+    const declaration = JSON.stringify(await declarationFor(fleet, name, 1));
     const node = { ...described, name, isCordoned: false, generation: 1, declaration };
     const text = `${insertRows(database, database.table("nodes"), NODE)}
       on conflict do nothing returning name`;
@@ -54,8 +55,8 @@ export async function registerNode(
     if (added.length === 0) return registerNode(fleet, request, address);
   } else {
     await admitAgent(fleet, known, request, address);
+    if (isOutdated(known.protocol)) await addWithheldSteps(fleet, name);
     await updateNode(fleet, name, described);
-    if (protocol !== known.protocol) await refreshForAgent(fleet, name);
   }
   // A poll of the node's previous agent must not get Jobs for what is no longer offered.
   if (known !== undefined && known.offers !== described.offers) await database.notify("changes");
@@ -64,14 +65,47 @@ export async function registerNode(
     const how = known === undefined ? "joins" : "is back";
     feed.emit(nodeEvent(name, "node.joined", `${how}, with ${engine.kind} ${engine.version}`));
   }
-  return leaseFor(fleet, protocol);
+  return leaseOf(fleet);
+}
+
+/**
+ * Counts a refused registration as a heartbeat of an unhealthy node. Operators then see the cause,
+ * and the node's tasks wait for the results in its journal instead of counting as lost.
+ */
+async function noteOutdatedAgent(
+  fleet: Fleet,
+  node: NodeRecord,
+  agentId: string | undefined,
+  protocol: number,
+): Promise<void> {
+  // An outdated clone must not disturb the node of a current agent.
+  if (!isOutdated(node.protocol) && node.agentId !== agentId) return;
+  if (node.protocol !== protocol) await updateNode(fleet, node.name, { protocol });
+  const none = { generation: 0, applied: false, current: false, problems: [] };
+  const status = readStored<NodeStatus>(node.status, none);
+  await renewLease(fleet, node, { ...status, unhealthy: OUTDATED_REASON });
 }
 
 /** Renews the lease, stores what the node reports, and names the claims that it must delete. */
 export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): Promise<Lease> {
-  const { node: name } = request;
-  const known = await requireOwnAgent(fleet, request);
-  const status = await withWithheldSteps(fleet, known, request.status);
+  const node = await requireOwnAgent(fleet, request);
+  await renewLease(fleet, node, request.status);
+  const deletions = await exchangeDeletions(fleet, request);
+  const openRuns = await openRunsOf(fleet, node.name);
+  const cancelRuns = openRuns && (await cancelledRuns(fleet, node.name));
+  const nextDeadlineAt = await applyDeadlines(fleet, request);
+  return {
+    ...leaseOf(fleet),
+    ...(nextDeadlineAt && { nextDeadlineAt }),
+    ...deletions,
+    ...(openRuns && { openRuns }),
+    ...(cancelRuns && { cancelRuns }),
+  };
+}
+
+/** Stores a heartbeat with the node's status, and emits the events for what has changed. */
+async function renewLease(fleet: Fleet, known: NodeRecord, status: NodeStatus): Promise<void> {
+  const { name } = known;
   const seenAt = fleet.scheduler.now();
   const { unhealthy } = status;
   await updateNode(fleet, name, {
@@ -85,17 +119,6 @@ export async function acceptHeartbeat(fleet: Fleet, request: HeartbeatRequest): 
   if (!known.isReady) fleet.feed.emit(nodeEvent(name, "node.joined", "is back"));
   if (unhealthy !== known.unhealthy) fleet.feed.emit(healthEvent(name, unhealthy));
   for (const event of statusEvents(name, known.status, status)) fleet.feed.emit(event);
-  const deletions = await exchangeDeletions(fleet, request, known.protocol);
-  const openRuns = await reconcileOpenRuns(fleet, known, status);
-  const cancelRuns = openRuns && (await cancelledRuns(fleet, known));
-  const nextDeadlineAt = await applyDeadlines(fleet, known, request);
-  return {
-    ...leaseFor(fleet, known.protocol),
-    ...(nextDeadlineAt && { nextDeadlineAt }),
-    ...deletions,
-    ...(openRuns && { openRuns }),
-    ...(cancelRuns && { cancelRuns }),
-  };
 }
 
 /** The fields of a node that a heartbeat sets. */
@@ -106,11 +129,9 @@ function renewal(settings: FleetSettings, seenAt: number): Partial<NodeRecord> {
   return { seenAt, isReady: true, isLost: false, silentMs: 0, leaseMs, toleranceMs };
 }
 
-function leaseFor({ settings, scheduler }: Fleet, protocol: number): Lease {
+function leaseOf({ settings, scheduler }: Fleet): Lease {
   const { leaseSeconds, disconnectToleranceSeconds } = settings;
-  if (protocol < 2) return { leaseSeconds, serverVersion };
-  const lease = { leaseSeconds, disconnectToleranceSeconds, serverVersion };
-  return protocol < SERVER_TIME_SINCE ? lease : { ...lease, serverTime: scheduler.now() };
+  return { leaseSeconds, disconnectToleranceSeconds, serverVersion, serverTime: scheduler.now() };
 }
 
 function healthEvent(node: string, unhealthy: string | undefined) {

@@ -6,6 +6,7 @@ import {
 } from "@mesh/declaration";
 import type { ApplyAnswer, ModuleView, PollRequest } from "@mesh/protocol";
 import type { Run } from "@mesh/scheduler/control-plane";
+import { declaredContainers } from "../admission/declared-containers.ts";
 import type { Admitted } from "../admission/manifests.ts";
 import { notFound } from "../admission/not-found.ts";
 import { isSameJson } from "../db/json.ts";
@@ -21,7 +22,6 @@ import {
   recordChoice,
   saveHold,
 } from "./hold.ts";
-import { stepsWithSecrets, supportedPart } from "./outdated-agents.ts";
 import { nodeEvent, requireNode } from "./registry.ts";
 import { missingStepSecrets } from "./step-secrets.ts";
 
@@ -55,7 +55,7 @@ function statements({ database }: Fleet) {
     unassign: `delete from ${assignments} where module = $1 and node = $2 returning node`,
     // The update locks the row, because a poll and a command on two servers may both change it.
     declaration: `update ${nodes} set hold = hold where name = $1
-      returning declaration, generation, hold, protocol`,
+      returning declaration, generation, hold`,
     declare: `update ${nodes} set declaration = $2, generation = $3 where name = $1`,
   };
 }
@@ -80,7 +80,6 @@ async function readDeclared(fleet: Fleet, node: string, run: Run) {
     row && {
       declaration: JSON.parse(row.declaration as string) as HostDeclaration,
       generation: row.generation as number,
-      protocol: row.protocol as number,
       hold: holdOf({ hold: (row.hold as string | null) ?? undefined }),
     }
   );
@@ -98,9 +97,8 @@ async function refreshDeclaration(
 ): Promise<boolean> {
   const stored = await readDeclared(fleet, node, run);
   if (stored === undefined) return false;
-  const { declaration, generation, hold, protocol } = stored;
-  const whole = await declarationFor(fleet, node, generation, run);
-  const fresh = supportedPart(whole, protocol, declaration);
+  const { declaration, generation, hold } = stored;
+  const fresh = await declarationFor(fleet, node, generation, run);
   const endsHold = hold !== undefined && (overridesHold || differences(hold, fresh)?.length === 0);
   if (endsHold) await saveHold(fleet, node, undefined, run);
   else if (isSameJson({ ...declaration, generation }, fresh)) return false;
@@ -153,9 +151,10 @@ export async function syncNode(fleet: Fleet, node: string): Promise<void> {
   feed.emit(nodeEvent(node, "node.synced", "gets the server's modules"));
 }
 
-/** Renders the declaration for an agent of another version, if that changes what the node gets. */
-export async function refreshForAgent(fleet: Fleet, node: string): Promise<void> {
-  if ((await stepsWithSecrets(fleet, node)).length === 0) return;
+/** Completes a declaration that was stored for an outdated agent, without its steps with secrets. */
+export async function addWithheldSteps(fleet: Fleet, node: string): Promise<void> {
+  const containers = await declaredContainers(fleet, node);
+  if (!containers.some(({ resource }) => resource.secrets?.length)) return;
   await change(fleet, async () => ({ result: undefined, nodes: [node] }));
 }
 

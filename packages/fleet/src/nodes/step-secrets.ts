@@ -4,7 +4,6 @@ import type { PollAnswer } from "@mesh/protocol";
 import type { Columns } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { STEP_OPERATIONS_SINCE } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { missingSecrets } from "../resources/secrets.ts";
 
@@ -20,9 +19,9 @@ type Secret = NonNullable<PollAnswer["stepSecrets"]>["secrets"][number];
 /** The secrets that the node's declaration names, if any. A held node keeps the values it has. */
 export async function stepSecretsOf(
   fleet: Fleet,
-  { declaration, protocol, hold }: NodeRecord,
+  { declaration, hold }: NodeRecord,
 ): Promise<PollAnswer["stepSecrets"]> {
-  if (protocol < STEP_OPERATIONS_SINCE || hold !== undefined) return undefined;
+  if (hold !== undefined) return undefined;
   const { modules = [] } = readStored<Partial<HostDeclaration>>(declaration, {});
   const named = modules
     .flatMap(({ resources = [] }) => resources)

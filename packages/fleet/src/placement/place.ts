@@ -1,8 +1,8 @@
 import { type NodeState, placeTasks } from "@mesh/placement";
+import { ENGINE_LABEL } from "@mesh/protocol";
 import { keyText, type Row, type StoredJob } from "@mesh/scheduler/control-plane";
 import { readStored } from "../db/json.ts";
 import type { NodeRecord } from "../db/tables.ts";
-import { builtInLabels } from "../model/agent-features.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobIdOf } from "../model/job-ids.ts";
 import { type Demand, demandOf } from "../model/job-spec.ts";
@@ -89,8 +89,8 @@ export async function nodeStates(
     return {
       nodeId: name,
       isReady: takesTasks(node),
-      offers: needsMetBy(offersOf(node), node.protocol, engine),
-      labels: { ...readStored(labels, {}), ...builtInLabels(node.protocol, engine) },
+      offers: needsMetBy(offersOf(node)),
+      labels: { ...readStored(labels, {}), [ENGINE_LABEL]: engine },
       capacity: { cpuMillicores, memoryBytes },
       used: used.get(name) ?? { cpuMillicores: 0, memoryBytes: 0 },
     };

@@ -13,8 +13,7 @@ export function nodeAhead(record: NodeRecord): readonly Problem[] {
   const steps = differences(hold, declarationOf(record))?.map((one) => adviceFor(one, node));
   const advice =
     steps === undefined
-      ? "Its agent is too old to report them: apply and assign the current modules, " +
-        `then upgrade the agent or run ${sync}.`
+      ? `Its agent has not reported them. To go back to the server's, run ${sync}.`
       : `${steps.join(" ")} To go back to the server's, which can rerun old steps, run ${sync}.`;
   const message = `It keeps its modules unchanged, and still runs Jobs. ${advice}`;
   const subject = { kind: "node", namespace: "", work: node, node } as const;

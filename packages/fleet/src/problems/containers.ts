@@ -66,7 +66,7 @@ export const schedules = (node: NodeRecord, { module, container }: Step): boolea
   mayHaveNewer(node, module) ||
   containersOf(node, module).some((one) => one.name === container && "schedule" in one);
 
-/** An older agent does not report its modules. */
+/** A stored hold can lack the modules, which an outdated agent did not report. */
 function mayHaveNewer(node: NodeRecord, module: string): boolean {
   const agent = holdOf(node)?.agent;
   return agent !== undefined && (agent.modules?.some((one) => one.module === module) ?? true);

@@ -36,9 +36,6 @@ const CLAIM: Columns = [
 
 const BY_KEY = "c.namespace = $1 and c.claim = $2";
 const CLAIMS = pager("claims", v.strictTuple([keyString, keyString]));
-/** The first protocol version whose agents delete claims. */
-const DELETES_SINCE = 3;
-const OUTDATED = "is too old to delete a volume claim";
 const DELETIONS_PER_HEARTBEAT = 100;
 
 /** Lists the claims of a namespace or of a node, by namespace and name. */
@@ -88,7 +85,7 @@ export async function deleteClaim(fleet: Fleet, key: ClaimKey): Promise<ClaimVie
 
 async function requireDeletable(
   fleet: Fleet,
-  { namespace, name, node }: ClaimView,
+  { namespace, name }: ClaimKey,
   run: Run,
 ): Promise<void> {
   const job = (await usersOf(fleet, namespace, run)).get(name);
@@ -97,11 +94,6 @@ async function requireDeletable(
     const help = `wait until it has stopped, or cancel it: mesh cancel ${job} -n ${namespace}`;
     throw refusal(409, "claim.in-use", message, help);
   }
-  const text = `select protocol from ${fleet.database.table("nodes")} where name = $1`;
-  const [found] = await run(text, [node]);
-  if (Number(found?.protocol ?? DELETES_SINCE) >= DELETES_SINCE) return;
-  const message = `the agent of node ${node} ${OUTDATED}`;
-  throw refusal(409, "claim.agent-outdated", message, "upgrade that agent, and delete it again");
 }
 
 /** The namespace of some claims, and the node that a task uses them on. */
@@ -145,9 +137,7 @@ export async function noteClaimData(
 export async function exchangeDeletions(
   { database, feed }: Fleet,
   { node, deletedClaims = [] }: HeartbeatRequest,
-  protocol: number,
 ): Promise<Pick<Lease, "deleteClaims">> {
-  if (protocol < DELETES_SINCE) return {};
   const table = database.table("claims");
   const where = "where node = $1 and deletion_id = $2";
   const returning = "returning namespace, claim as name";
@@ -190,7 +180,7 @@ async function readViews(
 ): Promise<readonly ClaimView[]> {
   const { database } = fleet;
   const rows = await database.run(
-    `select ${selectList(CLAIM, "c")}, n.volumes_folder, n.protocol, n.is_ready
+    `select ${selectList(CLAIM, "c")}, n.volumes_folder, n.is_ready
       from ${database.table("claims")} c left join ${database.table("nodes")} n on n.name = c.node
       where ${condition}`,
     values,
@@ -208,9 +198,7 @@ async function readViews(
       const usedBy = users.get(namespace)?.get(name);
       return { ...view, ...(usedBy ? { status: "inUse", usedBy } : { status: "unused" }) };
     }
-    const isOutdated = Number(row.protocol) < DELETES_SINCE;
-    const failure = isOutdated ? `the agent of node ${node} ${OUTDATED}` : deletionError;
-    const problem = row.is_ready ? failure : `node ${node} is unreachable`;
+    const problem = row.is_ready ? deletionError : `node ${node} is unreachable`;
     return { ...view, status: "deleting", ...(problem === undefined ? {} : { problem }) };
   });
 }

@@ -5,9 +5,8 @@ import {
   registerRequestSchema,
   reportsRequestSchema,
 } from "@mesh/protocol";
-import type { FastifyReply, FastifyRequest } from "fastify";
 import { checkLabelName } from "../admission/manifests.ts";
-import { handleLegacyPoll, handlePoll, legacyPollRequest, type Poller } from "../dispatch/poll.ts";
+import { handlePoll } from "../dispatch/poll.ts";
 import { acceptReports } from "../dispatch/reports.ts";
 import { requireOwnNode } from "../http/auth.ts";
 import { type Routes, signalOf } from "../http/context.ts";
@@ -15,6 +14,7 @@ import { noQuery, parseInput } from "../http/schemas.ts";
 import { storeOutput } from "../jobs/logs.ts";
 import { requireOwnAgent } from "../nodes/agents.ts";
 import { acceptHeartbeat, registerNode } from "../nodes/lifecycle.ts";
+import { outdatedAgent } from "../nodes/outdated-agents.ts";
 
 /** Agents send less than this at a time. */
 const REPORTS_BYTES = 8 * 1024 * 1024;
@@ -35,21 +35,17 @@ export const agentRoutes: Routes = (app, { fleet }) => {
     return acceptHeartbeat(fleet, body);
   });
 
-  const pollerOf = ({ caller }: FastifyRequest, reply: FastifyReply): Poller => ({
-    gone: signalOf(reply),
-    isStillKnown: caller.kind === "node" ? caller.isStillKnown : undefined,
-  });
-
   app.post("/v1/agent/work", async (request, reply) => {
     const body = parseInput(pollRequestSchema, request.body);
     requireOwnNode(request, body.node);
-    return handlePoll(fleet, body, pollerOf(request, reply));
+    const { caller } = request;
+    const isStillKnown = caller.kind === "node" ? caller.isStillKnown : undefined;
+    return handlePoll(fleet, body, { gone: signalOf(reply), isStillKnown });
   });
 
-  app.post("/v1/agent/poll", async (request, reply) => {
-    const body = parseInput(legacyPollRequest, request.body);
-    requireOwnNode(request, body.node);
-    return handleLegacyPoll(fleet, body, pollerOf(request, reply));
+  // Only an outdated agent polls at this path.
+  app.post("/v1/agent/poll", async () => {
+    throw outdatedAgent(404);
   });
 
   app.post("/v1/agent/reports", { bodyLimit: REPORTS_BYTES }, async (request) => {

@@ -67,7 +67,6 @@ describe("nothing is accepted with a part left out (R4, S5)", () => {
       ["DELETE", "/v1/namespaces/default/secrets/s"],
       ["POST", "/v1/agent/register", nodeRequest("a")],
       ["POST", "/v1/agent/work", node],
-      ["POST", "/v1/agent/poll", node],
       ["POST", "/v1/agent/reports", { ...node, reports: [] }],
     ] as const) {
       const headers = { host: "127.0.0.1" };

@@ -6,7 +6,6 @@ import {
   hostOf,
   MINUTE,
   NOON,
-  nodeRequest,
   onlyTask,
   SECOND,
   startBench,
@@ -151,19 +150,15 @@ describe("a run that no node has taken", () => {
     expect(await statuses(bench)).toEqual(["succeeded"]);
   });
 
-  it.each([
-    [4, true],
-    [3, undefined],
-  ])("that an agent of protocol %i fetches again is marked as late: %s", async (protocol, mark) => {
+  it("that an agent fetches again is marked as late", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
-    await mesh.register({ ...nodeRequest(host.node), protocol });
     await mesh.createCronJob("default", once);
     await advanceWith(bench, host, MINUTE);
     const marks = async () => (await host.tasks()).map(({ isLate }) => isLate);
     expect(await marks()).toEqual([undefined]);
     await advanceWith(bench, host, MINUTE);
-    expect(await marks()).toEqual([mark]);
+    expect(await marks()).toEqual([true]);
   });
 
   it("is also dropped after a node was unable to start it", async () => {

@@ -1,8 +1,8 @@
-import { AGENT_PROTOCOL, createClient } from "@mesh/protocol";
+import { createClient } from "@mesh/protocol";
 import { describe, expect, it, vi } from "vitest";
 import { createLog } from "../../src/observability/log.ts";
 import { checkConfig } from "../../src/server/config.ts";
-import { currentAgent, leaveClaim } from "../support/claims.ts";
+import { leaveClaim, nodeWithVolumes } from "../support/claims.ts";
 import {
   advanceWith,
   HOUR,
@@ -53,7 +53,7 @@ async function startWorld({ isOnDisk = false } = {}) {
   await mesh.join({ node: "spare", joinToken });
   const { token: nodeToken } = await mesh.join({ node: "a", joinToken });
   const host = hostOf({ ...bench, mesh: clientOf(nodeToken) });
-  await clientOf(nodeToken).register({ ...currentAgent("a"), protocol: AGENT_PROTOCOL });
+  await clientOf(nodeToken).register(nodeWithVolumes("a"));
   await leaveClaim({ mesh }, host, "data");
   await mesh.setSecret("default", "key", { value: SECRET });
   await mesh.createJob("default", { ...job("once"), secrets: [{ name: "key" }] });

@@ -26,7 +26,7 @@ const cronJob = {
 const module = { kind: "Module", module: "m", version: 1, resources: [] };
 
 /** Every route of docs/reference/openapi.json: who may use it, and a body that it takes. */
-const routes: readonly [string, string, "operator" | "node" | "join token", object?][] = [
+const routes: readonly [string, string, "operator" | "node" | "join token" | "none", object?][] = [
   ["GET", "/api/schedules", "operator"],
   ["POST", "/api/resume-all", "operator"],
   ["GET", "/metrics", "operator"],
@@ -90,7 +90,7 @@ const routes: readonly [string, string, "operator" | "node" | "join token", obje
   ["POST", "/v1/agent/register", "node", nodeRequest("a")],
   ["POST", "/v1/agent/heartbeat", "node", { node: "a", status }],
   ["POST", "/v1/agent/work", "node", { node: "a" }],
-  ["POST", "/v1/agent/poll", "node", { node: "a" }],
+  ["POST", "/v1/agent/poll", "none", { node: "a" }],
   ["POST", "/v1/agent/reports", "node", { node: "a", reports: [] }],
   ["POST", "/v1/agent/output", "node", { node: "a", pieces: [] }],
   ["POST", "/v1/agent/join", "join token", { node: "c", joinToken: "wrong-token-0123456789" }],
@@ -178,6 +178,8 @@ describe("every route and every kind of caller (S5)", async () => {
       expect([own, foreign]).toEqual([403, 403]);
     } else if (kind === "node") {
       expect([operator, own, foreign]).toEqual([403, 200, 403]);
+    } else if (kind === "none") {
+      expect([operator, own, foreign]).toEqual([404, 404, 404]);
     } else {
       expect([operator, own, foreign]).toEqual([401, 401, 401]);
     }

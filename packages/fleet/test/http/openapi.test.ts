@@ -46,7 +46,8 @@ describe("the OpenAPI document", () => {
     );
     const served = await routesOf(bench);
     expect(served.length).toBeGreaterThan(60);
-    expect(documented.sort()).toEqual(served.sort());
+    // This route only tells an outdated agent to upgrade.
+    expect([...documented, "POST /v1/agent/poll"].sort()).toEqual(served.sort());
   });
 
   it("describes the server's actual responses", async () => {

@@ -15,10 +15,10 @@ import {
 
 const status = { generation: 1, applied: true, current: true, problems: [] };
 
-/** An agent of node `a`. Without an id it is one of an earlier release. */
+/** An agent of node `a`. Without an id, it leaves a node as an outdated agent did. */
 function agentOf({ mesh, clock }: Bench, agentId?: string) {
   const sender = { node: "a", agentId };
-  const version = agentId === undefined ? { protocol: 4 } : { protocol: 5, startedTasks: [] };
+  const version = agentId === undefined ? {} : { startedTasks: [] };
   const register = (more: Partial<RegisterRequest> = {}) =>
     mesh.register({ ...nodeRequest("a"), ...sender, ...version, ...more });
   return {
@@ -175,13 +175,10 @@ describe("the same agent", () => {
     expect(await copy.isAccepted({ startedTasks: [taskId] })).toBe(false);
   });
 
-  it.each([
-    ["a reboot", "rebooted"],
-    ["a downgrade", undefined],
-  ])("reports its runs 15 s after %s, without a problem", async (_, id) => {
+  it("reports its runs 15 s after a reboot, without a problem", async () => {
     const { bench, taskId, conditions, job } = await withRun("first", { leaseSeconds: 600 });
-    const agent = agentOf(bench, id);
-    const history = id === undefined ? {} : { startedTasks: [taskId] };
+    const agent = agentOf(bench, "rebooted");
+    const history = { startedTasks: [taskId] };
     for (const seconds of [2, 12]) {
       await bench.advance(seconds * SECOND);
       expect(await agent.isAccepted(history)).toBe(false);

@@ -2,7 +2,7 @@ import type { HeartbeatRequest } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { assignmentsOf } from "../../src/dispatch/assignments.ts";
 import { requireNode } from "../../src/nodes/registry.ts";
-import { currentAgent, jobWithClaim, leaveClaim, VOLUMES } from "../support/claims.ts";
+import { jobWithClaim, leaveClaim, nodeWithVolumes, VOLUMES } from "../support/claims.ts";
 import {
   eventTypes,
   hostOf,
@@ -19,7 +19,7 @@ async function withClaim() {
   const bench = await startBench();
   const { mesh } = bench;
   const [a, b] = [hostOf(bench, "a"), hostOf(bench, "b")];
-  for (const node of ["a", "b"]) await mesh.register(currentAgent(node));
+  for (const node of ["a", "b"]) await mesh.register(nodeWithVolumes(node));
   await leaveClaim(bench, a, "data");
   const beat = async (more: Partial<HeartbeatRequest> = {}, unhealthy?: string) => {
     const status = { generation: 1, applied: true, current: true, problems: [], unhealthy };
@@ -146,18 +146,6 @@ describe("deleting a claim", () => {
     expect(placed).toHaveLength(1);
     expect(await assignmentsOf(fleet, await requireNode(fleet, "a"), placed)).toEqual([]);
     expect(await assignments.list("a")).toEqual([]);
-  });
-
-  it("is refused for an older agent, which is sent no new field", async () => {
-    const { mesh, a, beat, remove, claim } = await withClaim();
-    await a.join();
-    expect((await refusalOf(remove())).error.code).toBe("claim.agent-outdated");
-    expect(await claim()).not.toHaveProperty("path");
-    await mesh.register(currentAgent("a"));
-    await remove();
-    await a.join();
-    expect(await beat()).toEqual([]);
-    expect((await claim()).problem).toMatch(/too old/);
   });
 
   it("is given up when the node is removed", async () => {

@@ -31,11 +31,11 @@ async function report({ mesh }: Bench, ...records: readonly RunRecord[]): Promis
   });
 }
 
-async function beat({ mesh }: Bench, applied = true) {
+async function beat({ mesh }: Bench) {
   const { generation } = await mesh.node("a");
   return mesh.heartbeat({
     node: "a",
-    status: { generation, applied, current: applied, problems: [] },
+    status: { generation, applied: true, current: true, problems: [] },
   });
 }
 
@@ -45,9 +45,9 @@ async function outcomes({ mesh }: Bench): Promise<readonly string[]> {
 }
 
 /** A node whose run of two hours ago has started. */
-async function withOpenRun(protocol: number): Promise<Bench> {
+async function withOpenRun(): Promise<Bench> {
   const bench = await startBench();
-  await bench.mesh.register({ ...nodeRequest("a"), protocol });
+  await bench.mesh.register(nodeRequest("a"));
   await bench.mesh.applyModule({ kind: "Module", module: "shop", version: 1, resources: [sweep] });
   await bench.mesh.assignModule("shop", "a");
   await report(bench, started(NOON - 2 * HOUR));
@@ -55,37 +55,16 @@ async function withOpenRun(protocol: number): Promise<Bench> {
 }
 
 describe("a run whose end has not been reported", () => {
-  it("is named to a current agent until it reports the end", async () => {
-    const bench = await withOpenRun(3);
+  it("is named to the agent until it reports the end", async () => {
+    const bench = await withOpenRun();
     const run = { module: "shop", container: "sweep", ...runAt(NOON - 2 * HOUR) };
     expect((await beat(bench)).openRuns).toEqual([run]);
     await report(bench, succeeded(NOON - 2 * HOUR));
     expect(await beat(bench)).not.toHaveProperty("openRuns");
   });
 
-  it("of an older agent fails once a later run has started, until its end arrives", async () => {
-    const bench = await withOpenRun(2);
-    await report(bench, started(NOON));
-    expect(await beat(bench)).not.toHaveProperty("openRuns");
-    expect(await outcomes(bench)).toEqual(["started", "started"]);
-    bench.clock.pass(MINUTE);
-    await beat(bench);
-    expect(await outcomes(bench)).toEqual(["started", "failed"]);
-    await report(bench, succeeded(NOON - 2 * HOUR));
-    expect(await outcomes(bench)).toEqual(["started", "succeeded"]);
-  });
-
-  it("of an older agent fails once the node has dropped the module", async () => {
-    const bench = await withOpenRun(2);
-    await bench.mesh.unassignModule("shop", "a");
-    await beat(bench, false);
-    expect(await outcomes(bench)).toEqual(["started"]);
-    await beat(bench);
-    expect(await outcomes(bench)).toEqual(["failed"]);
-  });
-
   it("outlasts the loss of its node, but not its removal", async () => {
-    const bench = await withOpenRun(3);
+    const bench = await withOpenRun();
     await bench.advance(2 * MINUTE);
     expect(await outcomes(bench)).toEqual(["started"]);
     await bench.mesh.removeNode("a");
@@ -97,7 +76,7 @@ describe("a run whose end has not been reported", () => {
 
 describe("scheduled containers", () => {
   it("have a timeline that merges the runs of one step, and keeps failures apart", async () => {
-    const bench = await withOpenRun(3);
+    const bench = await withOpenRun();
     const failed = {
       outcome: "failed",
       ...runAt(NOON + 3),
@@ -125,7 +104,7 @@ describe("scheduled containers", () => {
   });
 
   it("have their runs filtered by container and node, within a module", async () => {
-    const { mesh } = await withOpenRun(3);
+    const { mesh } = await withOpenRun();
     expect(await mesh.runs({ module: "shop", container: "sweep", node: "a" })).toHaveLength(1);
     expect(await mesh.runs({ module: "shop", container: "other" })).toEqual([]);
     expect(await mesh.runs({ module: "shop", node: "b" })).toEqual([]);

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { AGENT_PROTOCOL, type TaskReport } from "@mesh/protocol";
+import type { TaskReport } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import {
   type Bench,
@@ -57,9 +57,9 @@ function agentOf({ mesh, settle }: Bench, taskId: string) {
 }
 
 describe.each(["activeDeadlineSeconds", "attemptDeadlineSeconds"])("with %s: 15,", (field) => {
-  async function assigned({ protocol = AGENT_PROTOCOL, file = ":memory:", seconds = 15 } = {}) {
+  async function assigned({ file = ":memory:", seconds = 15 } = {}) {
     const bench = await startBench({ file, settings: { disconnectToleranceSeconds: 60 } });
-    await bench.mesh.register({ ...nodeRequest("a"), protocol });
+    await bench.mesh.register(nodeRequest("a"));
     const job = {
       kind: "Job",
       name: "j",
@@ -147,14 +147,5 @@ describe.each(["activeDeadlineSeconds", "attemptDeadlineSeconds"])("with %s: 15,
     await bench.advance(2 * SECOND);
     await bench.report([STARTED, 0], [DONE, 100]);
     expect(await bench.outcome()).toBe("succeeded at 2");
-  });
-
-  it("an agent of protocol 6 gets no new field, and its run is stopped at the deadline", async () => {
-    const bench = await assigned({ protocol: 6, seconds: 5 });
-    await bench.report([STARTED]);
-    const lease = await bench.mesh.heartbeat({ node: "a", status });
-    expect(JSON.stringify([lease, bench.task])).not.toMatch(/serverTime|Deadline/);
-    await bench.advance(5 * SECOND);
-    expect(await bench.outcome()).toBe("late");
   });
 });

@@ -24,7 +24,7 @@ function manifest(text: string): ModuleManifest {
 const render = (texts: readonly string[]) =>
   renderDeclaration(texts.map(manifest), { node: "a", generation: 0 }).modules;
 
-/** The poll of an agent with these modules. An old agent does not report them. */
+/** The poll of an agent with these modules, or one that does not report them. */
 function pollOf(generation: number, texts?: readonly string[]) {
   const modules = render(texts ?? []).map(({ module, resources }) => {
     const hashes = resources.map(({ hash }) => hash).join();
@@ -105,7 +105,7 @@ it("a held node lists the modules that differ, until each is resolved", async ()
   expect(await differing()).toBeUndefined();
 });
 
-it("an old agent is held across a restart, runs Jobs, and is released by a sync", async () => {
+it("a node with unknown modules is held across a restart, runs Jobs, and is released by a sync", async () => {
   const file = join(temporaryFolder(), "mesh.db");
   const first = await restored({ file });
   await operate(first, ["apply shop@2", "apply shop@3", "assign shop", "assign blog"]);

@@ -131,13 +131,9 @@ it("a running task stays assigned when its secret is deleted", async () => {
   expect(await host.tasks()).toMatchObject([{ desiredStatus: "running" }]);
 });
 
-it("only an agent that knows the tolerance is sent it", async () => {
+it("an agent is sent the lease and the tolerance", async () => {
   const { mesh } = await startBench({ settings });
-  expect(await mesh.register({ ...nodeRequest("a"), protocol: 2 })).toMatchObject(settings);
-  expect(Object.keys(await mesh.register(nodeRequest("a")))).toEqual([
-    "leaseSeconds",
-    "serverVersion",
-  ]);
+  expect(await mesh.register(nodeRequest("a"))).toMatchObject(settings);
 });
 
 const configOf = (given: object) => checkConfig({ dataDir: "x", dev: true, ...given });

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { ModuleResource } from "@mesh/declaration";
-import { AGENT_PROTOCOL, type RunRecord } from "@mesh/protocol";
+import type { RunRecord } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import {
   type Bench,
@@ -14,8 +14,6 @@ import {
   untilWaiting,
 } from "../support/harness.ts";
 
-/** The protocol of release 531be66c. */
-const RELEASED = 5;
 const web = { type: "container", name: "web", image: IMAGE } as const;
 const sweep = { ...web, name: "sweep", schedule: "0 * * * *" };
 const seed = { ...web, name: "seed", "run-once": true };
@@ -32,9 +30,9 @@ async function deploy({ mesh }: Bench, module: string, ...resources: ModuleResou
   return answer;
 }
 
-async function withNode(protocol = AGENT_PROTOCOL, file?: string): Promise<Bench> {
+async function withNode(file?: string): Promise<Bench> {
   const bench = await startBench(file === undefined ? {} : { file });
-  await bench.mesh.register({ ...nodeRequest("a"), protocol });
+  await bench.mesh.register(nodeRequest("a"));
   return bench;
 }
 
@@ -49,8 +47,8 @@ async function beat({ mesh }: Bench, node = "a") {
   return mesh.heartbeat({ node, status });
 }
 
-async function withRun(protocol?: number, file?: string): Promise<Bench> {
-  const bench = await withNode(protocol, file);
+async function withRun(file?: string): Promise<Bench> {
+  const bench = await withNode(file);
   await deploy(bench, "shop", seed, web, sweep);
   await report(bench, { outcome: "started", ...runAt(NOON) });
   return bench;
@@ -59,7 +57,7 @@ async function withRun(protocol?: number, file?: string): Promise<Bench> {
 describe("cancelling a step's run", () => {
   it("outlasts a restart, ends with that run, and is no failure", async () => {
     const file = join(temporaryFolder(), "mesh.db");
-    const first = await withRun(AGENT_PROTOCOL, file);
+    const first = await withRun(file);
     expect((await beat(first)).cancelRuns).toBeUndefined();
     await first.mesh.cancelModuleRun("shop", { container: "sweep" });
     await first.stop();
@@ -77,7 +75,7 @@ describe("cancelling a step's run", () => {
 
   it("needs the node if the step is active on several", async () => {
     const bench = await withRun();
-    await bench.mesh.register({ ...nodeRequest("b"), protocol: AGENT_PROTOCOL });
+    await bench.mesh.register(nodeRequest("b"));
     await report(bench, { outcome: "started", ...runAt(NOON, "b") }, "b");
     const { error } = await refusalOf(bench.mesh.cancelModuleRun("shop", { container: "sweep" }));
     expect(error.code).toBe("run.ambiguous");
@@ -103,7 +101,7 @@ describe("a step's secret", () => {
   it("goes only to its node, beside the declaration, and a new value at once", async () => {
     const bench = await withNode();
     const { mesh, fleet } = bench;
-    await mesh.register({ ...nodeRequest("b"), protocol: AGENT_PROTOCOL });
+    await mesh.register(nodeRequest("b"));
     await mesh.setSecret("default", "tracker", { value: "t0ken-one", other: "t0ken-unused" });
     expect((await deploy(bench, "shop", { ...sweep, secrets })).warnings).toEqual([]);
     expect((await mesh.poll({ node: "b" })).stepSecrets).toBeUndefined();
@@ -131,51 +129,5 @@ describe("a step's secret", () => {
     expect(warnings).toMatchObject([{ code: "secret.missing", pointer: "/resources/1/secrets/0" }]);
     const { stepSecrets } = await bench.mesh.poll({ node: "a" });
     expect(stepSecrets?.secrets).toEqual([{ name: "tracker", key: "value" }]);
-  });
-});
-
-describe("an agent of 531be66c", () => {
-  async function containers({ mesh }: Bench) {
-    const { declaration, ...rest } = await mesh.poll({ node: "a" });
-    const names = declaration?.modules.flatMap(({ module, resources }) =>
-      resources.map((one) => `${module}/${"name" in one && one.name}`),
-    );
-    return { names, fields: Object.keys(rest) };
-  }
-
-  it("cannot cancel a run, and the error says to upgrade it", async () => {
-    const bench = await withRun(RELEASED);
-    const { error } = await refusalOf(bench.mesh.cancelModuleRun("shop", { container: "sweep" }));
-    expect(error.help).toContain("upgrade the agent");
-    expect(await beat(bench)).not.toHaveProperty("cancelRuns");
-  });
-
-  it("gets everything but the steps with secrets, until it is upgraded", async () => {
-    const bench = await withNode(RELEASED);
-    await deploy(bench, "blog", web, sweep);
-    await deploy(
-      bench,
-      "blog",
-      { ...seed, secrets },
-      { ...web, name: "new" },
-      { ...sweep, secrets },
-    );
-    await deploy(bench, "mail", { ...seed, secrets }, web);
-    await deploy(bench, "shop", web, { ...sweep, secrets });
-    await deploy(bench, "wiki", sweep);
-    expect(await containers(bench)).toEqual({
-      names: ["blog/web", "shop/web", "wiki/sweep"],
-      fields: ["isWhole", "tasks"],
-    });
-    await beat(bench);
-    const problems = (await bench.mesh.attention()).map(({ message }) => message);
-    expect(problems).toContain(
-      "Module shop: step sweep has secrets, so it does not run until you upgrade the node's agent",
-    );
-
-    await bench.mesh.register({ ...nodeRequest("a"), protocol: AGENT_PROTOCOL });
-    expect((await containers(bench)).names).toHaveLength(8);
-    await beat(bench);
-    expect(await bench.mesh.attention()).toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
 import { explainReason } from "@mesh/concurrency";
-import { AGENT_PROTOCOL, type RunRecord } from "@mesh/protocol";
+import type { RunRecord } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { healthWithAlerts } from "../../src/observability/heartbeat.ts";
 import {
@@ -23,7 +23,7 @@ async function startWatched(chatOptions = {}) {
     { url: chat.url, headers: {}, format: "slack" as const, ...chatOptions },
   ];
   const bench = await withHost({ notify, settings: { leaseSeconds: 30 * DAY } });
-  await bench.mesh.register({ ...nodeRequest("a"), protocol: AGENT_PROTOCOL });
+  await bench.mesh.register(nodeRequest("a"));
   await bench.mesh.setSecret("default", "api", { value: "first-code" });
   return {
     ...bench,

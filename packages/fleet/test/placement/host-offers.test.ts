@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { whyWaiting } from "../../src/placement/unschedulable.ts";
-import { hostOf, IMAGE, nodeRequest, onlyTask, refusalOf, startBench } from "../support/harness.ts";
+import { hostOf, IMAGE, nodeRequest, refusalOf, startBench } from "../support/harness.ts";
 
 const offers = {
   folders: [
@@ -16,8 +16,8 @@ const folder = (name: string, readOnly?: boolean) => ({ name, target: `/${name}`
 async function fleetWithOffers() {
   const bench = await startBench();
   const { mesh, fleet } = bench;
-  await mesh.register({ ...nodeRequest("a"), protocol: 2 });
-  await mesh.register({ ...nodeRequest("b"), protocol: 4, offers });
+  await mesh.register(nodeRequest("a"));
+  await mesh.register({ ...nodeRequest("b"), offers });
   return {
     mesh,
     a: hostOf(bench, "a"),
@@ -34,6 +34,7 @@ async function fleetWithOffers() {
 it.each([
   { hostFolders: [folder("photos", true), folder("backups", false)] },
   { hostFolders: [folder("backups", true)], networks: ["database"] },
+  { user: "backup" },
 ])("a Job with %j goes to the node that offers that", async (spec) => {
   const { a, b, create, mesh } = await fleetWithOffers();
   await create(spec);
@@ -61,29 +62,9 @@ it.each([
 
 it("an agent that restarts without an offer withdraws it", async () => {
   const { b, create, mesh } = await fleetWithOffers();
-  await mesh.register({ ...nodeRequest("b"), protocol: 3 });
+  await mesh.register(nodeRequest("b"));
   await create({ networks: ["database"] });
   expect(await b.tasks()).toEqual([]);
-});
-
-it("a Job with a user goes to the node that offers it, and never to an older agent", async () => {
-  const { b, create, mesh } = await fleetWithOffers();
-  await create({ user: "backup" });
-  expect(await b.tasks()).toMatchObject([{ work: { user: "backup" } }]);
-  await mesh.register({ ...nodeRequest("b"), protocol: 3 });
-  expect(await b.tasks()).toEqual([]);
-  const { tasks } = (await mesh.job("default", "j")).state;
-  expect(tasks[0]?.message).toContain("does not support user");
-});
-
-it("a downgraded agent does not run a Job without its folder", async () => {
-  const { b, create, mesh } = await fleetWithOffers();
-  await create({ hostFolders: [folder("backups")] });
-  await onlyTask(b);
-  await mesh.register({ ...nodeRequest("b"), protocol: 2 });
-  expect(await b.tasks()).toEqual([]);
-  const { tasks } = (await mesh.job("default", "j")).state;
-  expect(tasks[0]?.message).toContain("does not support hostFolders");
 });
 
 it.each([

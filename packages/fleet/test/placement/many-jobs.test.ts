@@ -5,7 +5,7 @@ it("places more distinct Jobs than SQLite allows terms in a statement", async ()
   const bench = await startBench();
   const { mesh, advance } = bench;
   const capacity = { cpuMillicores: 1_000_000, memoryBytes: 1024 ** 4 };
-  await mesh.register({ ...nodeRequest("a"), capacity, protocol: 2 });
+  await mesh.register({ ...nodeRequest("a"), capacity });
   const host = hostOf(bench);
   for (let i = 1; i <= 620; i += 1) {
     const volumeClaims = i % 10 === 0 ? [{ claim: `c${i}`, target: "/data" }] : [];

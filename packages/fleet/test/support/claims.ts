@@ -5,10 +5,9 @@ export const VOLUMES = "/data/volumes";
 export const jobWithClaim = (name: string, claim: string) =>
   ({ kind: "Job", name, image: IMAGE, volumeClaims: [{ claim, target: "/data" }] }) as const;
 
-/** The registration of an agent that can delete claims. */
-export const currentAgent = (node: string) => ({
+/** The registration of an agent that names the folder of its claims. */
+export const nodeWithVolumes = (node: string) => ({
   ...nodeRequest(node),
-  protocol: 3,
   volumesFolder: VOLUMES,
 });
 

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { engineZones } from "@mesh/cron";
 import {
+  AGENT_PROTOCOL,
   type ApiError,
   createClient,
   type Fetch,
@@ -222,6 +223,7 @@ export const IMAGE = `docker.io/library/busybox@${DIGEST}`;
 export function nodeRequest(node: string, labels: Record<string, string> = {}): RegisterRequest {
   return {
     node,
+    protocol: AGENT_PROTOCOL,
     labels,
     capacity: { cpuMillicores: 4_000, memoryBytes: 8 * 1024 ** 3 },
     engine: { kind: "simulated", version: "1" },

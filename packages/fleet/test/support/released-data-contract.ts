@@ -1,19 +1,22 @@
 import type { Store } from "@mesh/scheduler";
 import { expect, it } from "vitest";
 import { readAll } from "../fixtures/read.ts";
-import { POLL_AHEAD } from "../fixtures/scenario.ts";
+import { MARKED_CRON_JOB, MARKED_JOB, POLL_AHEAD } from "../fixtures/scenario.ts";
 import type { Recording } from "../fixtures/unpack.ts";
 import {
+  type Bench,
   createVirtualClock,
   DAY,
   hostOf,
   IMAGE,
   MINUTE,
+  nodeRequest,
   refusalOf,
   startBench,
 } from "./harness.ts";
 
 const SUCCESS = { status: "stopped", exitCode: 0 } as const;
+const PAGES = ["/metrics", "/api/attention", "/api/runs", "/api/schedules", "/api/jobs"];
 const sortBy = <T>(items: readonly T[], key: (item: T) => string) =>
   [...items].sort((a, b) => key(a).localeCompare(key(b)));
 
@@ -44,18 +47,28 @@ export function releasedDataContract(
   openStore: (now: () => number) => Promise<Store>,
 ) {
   const { views, assignments } = recording;
-  const open = async () => {
+  const openAsStored = async () => {
     const clock = createVirtualClock(recording.now);
     const store = await openStore(clock.now);
     const bench = await startBench({ clock, watch: () => store, settings: { leaseSeconds: 3600 } });
     const jobOf = async (name: string) => (await bench.mesh.job("default", name)).state.job;
     return { ...bench, host: hostOf(bench, "manual"), jobOf };
   };
+  /** Registers a current agent for a stored node. */
+  const upgrade = ({ mesh }: Bench, node: string) => {
+    const { labels, capacity } = views.nodes.find((one) => one.node === node) ?? expect.fail(node);
+    return mesh.register({ ...nodeRequest(node), labels, capacity });
+  };
+  const open = async () => {
+    const bench = await openAsStored();
+    await upgrade(bench, "manual");
+    return bench;
+  };
   const assigned = (name: string) =>
     assignments.find(({ jobName }) => jobName === name) ?? expect.fail(name);
 
   it("reads as in the release", async () => {
-    const read = await readAll((await open()).mesh);
+    const read = await readAll((await openAsStored()).mesh);
     read.events = read.events.slice(0, views.events.length);
     expect(comparable(read)).toMatchObject(comparable(views));
   });
@@ -73,17 +86,96 @@ export function releasedDataContract(
     expect((await refusalOf(mesh.job("team", newest.id))).status).toBe(404);
   });
 
-  it("sends the same tasks to old and new agents", async () => {
-    const { app, host } = await open();
-    const old = await app.inject({
-      method: "POST",
-      url: "/v1/agent/poll",
-      body: { node: "manual" },
-    });
+  const hasConstraints = views.jobs.some(({ state }) => state.job.spec.waitForBackground);
+  const isOf050 = views.jobs.some(({ state }) => state.job.spec.name === MARKED_JOB.name);
+
+  it("sends the same tasks, but only to an agent of 0.5.0 or later", async () => {
+    const bench = await openAsStored();
+    if (!isOf050) {
+      expect((await refusalOf(bench.host.tasks())).error.code).toBe("agent.outdated");
+      await upgrade(bench, "manual");
+    }
     const sorted = (tasks: typeof assignments) => sortBy(tasks, ({ taskId }) => taskId);
-    expect(sorted(old.json().tasks)).toEqual(sorted(assignments));
-    expect(sorted(await host.tasks())).toEqual(sorted(assignments));
+    expect(sorted(await bench.host.tasks())).toEqual(sorted(assignments));
   });
+
+  it("finishes every waiting Job, and a new run of every schedule, on current nodes", async () => {
+    const bench = await open();
+    const { mesh, clock } = bench;
+    const hosts = ["later", "nowhere", "marked"].map((role) => hostOf(bench, role, { role }));
+    for (const host of hosts) await host.join();
+    const finishAll = async () => {
+      for (const host of [bench.host, ...hosts]) {
+        await host.beat();
+        for (const { taskId } of await host.tasks()) await host.report(taskId, SUCCESS);
+      }
+    };
+    await finishAll();
+    await mesh.resumeCronJob("default", "suspended");
+    const schedules = views.cronJobs.map(({ namespace, schedule }) => ({ namespace, ...schedule }));
+    for (const { namespace, spec } of schedules.filter(({ spec }) => spec.name === "owned")) {
+      await mesh.triggerCronJob(namespace, spec.name);
+    }
+    clock.pass(MINUTE);
+    // Under Forbid, the new run is created when the one before it has ended.
+    for (let round = 0; round < 2; round += 1) await finishAll();
+    for (const { namespace, spec } of schedules) {
+      const [run] = await mesh.runs({ namespace, schedule: spec.name });
+      expect(run, spec.name).toMatchObject({ jobStatus: "succeeded" });
+      expect(run?.kind === "cronjob" && run.firstAt).toBeGreaterThanOrEqual(recording.now);
+    }
+    // The retry of "delayed" is due only now.
+    clock.pass(9 * MINUTE);
+    await finishAll();
+    const waiting = views.jobs
+      .map(({ state }) => state.job)
+      .filter(({ status }) => status === "pending");
+    expect(waiting.length).toBeGreaterThan(2);
+    for (const { namespace, id } of waiting) {
+      expect((await mesh.job(namespace, id)).state.job.status, id).toBe("succeeded");
+    }
+  });
+
+  if (hasConstraints) {
+    it("shows no stored constraint on the agent's version", async () => {
+      const bench = await open();
+      const roles = ["nowhere", "marked"];
+      for (const role of roles) {
+        const capacity = { cpuMillicores: 1, memoryBytes: 1 };
+        await bench.mesh.register({ ...nodeRequest(role, { role }), capacity });
+      }
+      // A wait is reported as an event and as a problem only after a while.
+      bench.clock.pass(9 * MINUTE);
+      for (const role of roles) await hostOf(bench, role).beat();
+      const views = await readAll(bench.mesh);
+      const jobPages = views.tasks.map(({ jobName }) => `/api/jobs/${jobName}`);
+      const shown = new Map([["views", JSON.stringify(views)]]);
+      for (const url of [...PAGES, "/api/queue/jobs", ...jobPages]) {
+        // A schedule's template has its kind of work as an opaque key, which nothing displays.
+        const { body } = await bench.app.inject(url);
+        shown.set(url, body.replaceAll(/("jobTemplate":.*?)"work":"(\\.|[^"])*"/g, "$1"));
+      }
+      const places = [...shown].filter(([, text]) => /mesh:agent|upgrade the agent/.test(text));
+      expect(places.map(([place]) => place)).toEqual([]);
+    });
+  }
+
+  if (isOf050) {
+    it("takes the manifests of a Job and a CronJob with such constraints as unchanged", async () => {
+      const { mesh, settle } = await open();
+      const read = async () => [await mesh.jobs("default"), await mesh.runs()];
+      const before = await read();
+      const answers = [
+        await mesh.applyCronJob("default", MARKED_CRON_JOB, { preview: true }),
+        await mesh.applyCronJob("default", MARKED_CRON_JOB),
+        await mesh.applyJob("default", MARKED_JOB),
+        await mesh.applyJob("default", MARKED_JOB, { replace: true }),
+      ];
+      expect(answers).toEqual(Array(4).fill({ outcome: "unchanged", warnings: [] }));
+      await settle();
+      expect(await read()).toEqual(before);
+    });
+  }
 
   it("retries a running task, and takes a repeated report once", async () => {
     const { host, mesh, jobOf } = await open();
@@ -116,7 +208,9 @@ export function releasedDataContract(
 
   if (views.nodes.some(({ ahead }) => ahead)) {
     it("sends no declaration to a node that is ahead, until it is synced", async () => {
-      const { mesh } = await open();
+      const bench = await open();
+      const { mesh } = bench;
+      await upgrade(bench, "ahead");
       // Once the server's generation has passed the agent's, only the stored hold protects it.
       for (const module of ["shop", "greeter"]) await mesh.assignModule(module, "ahead");
       expect((await mesh.node("ahead")).generation).toBeGreaterThan(POLL_AHEAD.generation);
@@ -126,7 +220,9 @@ export function releasedDataContract(
     });
 
     it("still asks a node to stop a step's run, and sends a step's secret", async () => {
-      const { mesh } = await open();
+      const bench = await open();
+      const { mesh } = bench;
+      await upgrade(bench, "sweeping");
       const status = { generation: 1, applied: true, current: true, problems: [] };
       expect((await mesh.heartbeat({ node: "sweeping", status })).cancelRuns).toEqual(["sweep-1"]);
       expect((await mesh.poll({ node: "sweeping" })).stepSecrets?.secrets).toMatchObject([
@@ -207,7 +303,7 @@ export function releasedDataContract(
 
   it("serves the dashboard and metrics", async () => {
     const { app } = await open();
-    for (const url of ["/metrics", "/api/attention", "/api/runs", "/api/schedules", "/api/jobs"]) {
+    for (const url of PAGES) {
       expect((await app.inject(url)).statusCode, url).toBe(200);
     }
   });
