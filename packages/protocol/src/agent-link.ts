@@ -354,7 +354,7 @@ export const leaseSchema = v.strictObject({
   ),
   /** The ids of open runs that the agent must stop, until it has reported their end. */
   cancelRuns: v.optional(v.array(name)),
-  /** The server's clock. The agent continues it with its elapsed time. */
+  /** The server's clock. The agent continues it, and refuses a server that sends none. */
   serverTime: v.optional(instant),
   /** When a heartbeat is wanted, because a task's deadline may pass then. */
   nextDeadlineAt: v.optional(instant),

@@ -1,4 +1,3 @@
-import { type ActiveRunsView, isApiError } from "@mesh/protocol";
 import { cannot } from "../errors/command-error.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { type Named, parseNameOrContainer } from "./names.ts";
@@ -12,7 +11,7 @@ export async function withActiveRuns(
     const named = await parseNameOrContainer(outer, word, ["jobs", "cronjobs"]);
     if (named.resource !== "cronjobs") return [named];
     const { context, name } = named;
-    const { active, isDeleted } = await activeRunsOf(context, name);
+    const { active, isDeleted } = await context.client.activeRuns(context.namespace, name);
     if (active.length > 0) return active.map(({ id }) => ({ context, name: id }));
     const help = isDeleted
       ? "it is deleted, so it creates no more runs"
@@ -20,12 +19,4 @@ export async function withActiveRuns(
     throw cannot("not-found", `cronjob/${name} has no active run`, help);
   });
   return (await Promise.all(found)).flat();
-}
-
-/** An older server lacks the route, and names only the runs of a CronJob that exists. */
-function activeRunsOf({ client, namespace }: Context, name: string): Promise<ActiveRunsView> {
-  return client.activeRuns(namespace, name).catch(async (error: unknown) => {
-    if (!isApiError(error) || error.error.code !== "route.unknown") throw error;
-    return { active: (await client.cronJob(namespace, name)).active, isDeleted: false };
-  });
 }

@@ -1,5 +1,4 @@
 import type { ClaimView, EventView } from "@mesh/protocol";
-import { isNotFound } from "../errors/report.ts";
 import { type Column, fieldLines } from "../output/table.ts";
 import { bothTexts, fromNow } from "../output/times.ts";
 import type { Context } from "../runtime/command-context.ts";
@@ -46,17 +45,9 @@ export const claimColumns = (now: number): readonly Column<ClaimView>[] => [
   { title: "PATH", text: pathText },
 ];
 
-/** An older agent does not report its data directory. */
+/** A claim has no path until its node's agent has reported its data directory. */
 export const pathText = ({ path, namespace, name }: ClaimView): string =>
   path ?? `<dataDir>/volumes/${namespace}/${name}`;
-
-/** A node's claims in all namespaces; none if the server is too old to list them. */
-export function claimsOnNode({ client }: Context, node: string): Promise<readonly ClaimView[]> {
-  return client.nodeClaims(node).catch((error: unknown) => {
-    if (isNotFound(error)) return [];
-    throw error;
-  });
-}
 
 function statusText({ status, usedBy, problem }: ClaimView): string {
   if (status === "inUse") return `used by ${usedBy}`;

@@ -65,7 +65,7 @@ function differenceLines({ paint, lineFor }: Context, view: NodeView): readonly 
   if (!view.ahead) return [];
   const lines = view.differingModules
     ? tableLines(view.differingModules, differenceColumns, paint)
-    : ["unknown: the agent or the server is too old to report them"];
+    : ["unknown: its agent has not reported them"];
   return [...lines, `for the commands that resolve this: ${lineFor("status")}`];
 }
 

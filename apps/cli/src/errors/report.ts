@@ -121,6 +121,9 @@ function findingLine({ pointer, message, help }: Diagnostic): string {
 const helpHere: Readonly<Record<string, string>> = {
   "job.differs": "add --replace to replace it, or use another name",
   "auth.token": "pass an operator token with --token or MESH_TOKEN",
+  "route.unknown": "upgrade the server if it is older than this CLI, or else check its URL",
+  // Manifests are validated before they are sent, so this CLI knows the field.
+  "shape.unknown-key": "upgrade the server, which is older than this CLI",
 };
 
 function helpFor(status: number): string | undefined {

@@ -1,7 +1,7 @@
 import type { ModuleView, StepView } from "@mesh/protocol";
 import { containersOf, type ModuleContainer } from "../client/module-containers.ts";
 import { type CommandError, cannot } from "../errors/command-error.ts";
-import { failureOf, isNotFound } from "../errors/report.ts";
+import { isNotFound } from "../errors/report.ts";
 import { printable } from "../output/paint.ts";
 import type { Context } from "../runtime/command-context.ts";
 import { type Following, printOutput } from "./output.ts";
@@ -22,7 +22,7 @@ interface ModuleRun extends Pick<StepView, "runId" | "container" | "node" | "at"
   readonly isActive: boolean;
   /** A step that the rest of its module waits for. */
   readonly isBlocking: boolean;
-  /** Agents of earlier releases send what was printed only with the report of the end. */
+  /** What was printed, from the report of its end. A stored run can have no other output. */
   readonly output: string | undefined;
   /** Why it never started. */
   readonly failedStart: string | undefined;
@@ -96,10 +96,10 @@ function endOf(
   return { output: record?.output, failedStart: hasNotStarted ? record.message : undefined };
 }
 
-/** A module's run-once steps; none if it is unknown, or if the server is too old to list them. */
+/** A module's run-once steps; none if it is unknown. */
 export function stepsOf({ client }: Context, module: string): Promise<readonly StepView[]> {
   return client.moduleSteps(module).catch((error: unknown) => {
-    if (isNotFound(error) || failureOf(error)?.code === "route.unknown") return [];
+    if (isNotFound(error)) return [];
     throw error;
   });
 }

@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
 import { DAY } from "../../../../packages/fleet/test/support/harness.ts";
-import { mesh as runCli } from "../support/mesh.ts";
 import { IMAGE, MINUTE, type Scene, startScene } from "../support/problem-scenarios.ts";
 
 const DUMP = {
@@ -74,13 +73,4 @@ it("mesh cancel offers the nearest name for a CronJob that never existed", async
   const { cli } = await startWaiting();
   const { exitCode, err } = await cli("cancel cronjob/dunp");
   expect([exitCode, err]).toEqual([1, expect.stringContaining("dump")]);
-});
-
-it("mesh cancel ends a CronJob's runs on a server without the route for them", async () => {
-  const scene = await startWaiting();
-  const older: typeof fetch = (url, init) =>
-    fetch(String(url).replace("/active-runs", "/unknown"), init);
-  const env = { MESH_SERVER: scene.app.listeningOrigin };
-  await runCli(["cancel", "cronjob/shop/dump"], { env, fetch: older });
-  expect(await statuses(scene)).toEqual(["cancelled", "cancelled"]);
 });

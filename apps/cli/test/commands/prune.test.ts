@@ -99,6 +99,13 @@ it("a server without owners is sent no manifest", async () => {
   const old: typeof fetch = (url, init) => fetch(String(url).replace(/owners$/, "absent"), init);
   const argv = ["apply", "-n", namespace, "-f", "-", ...prune().split(" ")];
   const ran = await mesh(argv, { env: { MESH_SERVER: server.url }, fetch: old, stdin: cron("a") });
-  expect(ran).toMatchObject({ exitCode: 1, err: expect.stringContaining("server is too old") });
+  expect(ran).toMatchObject({ exitCode: 1, err: expect.stringContaining("upgrade the server") });
   expect(await names()).toEqual([]);
+});
+
+it("a diff fails if the server cannot preview an apply", async () => {
+  const old: typeof fetch = (url, init) => fetch(String(url).replace("preview=", "absent="), init);
+  const argv = ["diff", "-n", namespace, "-f", "-"];
+  const ran = await mesh(argv, { env: { MESH_SERVER: server.url }, fetch: old, stdin: cron("a") });
+  expect(ran).toMatchObject({ exitCode: 2, err: expect.stringContaining("upgrade the server") });
 });

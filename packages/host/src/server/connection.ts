@@ -100,7 +100,7 @@ async function register(context: LinkContext, session: Session): Promise<void> {
   const startedTasks = started.slice(0, MOST_TASKS).map(({ taskId }) => taskId);
   const response = await client.register({ ...registration, startedTasks });
   const grant = grantOf(response, sentAt);
-  context.serverClock.set(response.serverTime, sentAt);
+  context.serverClock.set(serverTimeOf(response), sentAt);
   session.registered = true;
   log.info({ leaseSeconds: grant.leaseSeconds }, "registered");
   onLease(grant);
@@ -115,14 +115,12 @@ async function beat(context: LinkContext, session: Session, wake: WakeSignal): P
   const request = heartbeatOf(context, mayHaveFrozen);
   const sentAt = clock.elapsed();
   const response = await client.heartbeat(request).catch((error: unknown) => {
-    // A server that does not know the node or this agent any more needs a new registration. So does
-    // one that was rolled back and refuses `serverTime`.
-    const status = isApiError(error) ? error.status : undefined;
-    if (status === 404 || (status === 400 && request.serverTime)) session.registered = false;
+    // A server that does not know the node or this agent any more needs a new registration.
+    if (isApiError(error) && error.status === 404) session.registered = false;
     throw error;
   });
   const grant = grantOf(response, sentAt);
-  serverClock.set(response.serverTime, sentAt);
+  serverClock.set(serverTimeOf(response), sentAt);
   onLease(grant);
   context.deletions.take(response.deleteClaims ?? []);
   context.onOpenRuns(response.openRuns ?? []);
@@ -182,6 +180,12 @@ function grantOf({ leaseSeconds, disconnectToleranceSeconds }: Lease, sentAt: nu
     return { sentAt, leaseSeconds, disconnectToleranceSeconds };
   }
   throw new RangeError(`the server's lease of ${leaseSeconds} seconds is invalid`);
+}
+
+/** Throws for a server that sends no time, because it cannot read this agent's requests. */
+function serverTimeOf({ serverTime, serverVersion }: Lease): number {
+  if (serverTime !== undefined) return serverTime;
+  throw new Error(`the server's version ${serverVersion} is too old for this agent; upgrade it`);
 }
 
 /** The message and help for a failed call. */

@@ -2,11 +2,9 @@ import type { Clock } from "../runtime/clock.ts";
 
 /** The server's clock, continued with this host's elapsed time instead of its wall clock. */
 export interface ServerClock {
-  /**
-   * Takes the `serverTime` of a lease that was requested at the elapsed time `sentAt`. A server
-   * before protocol 7 sends none, and accepts none.
-   */
-  set(serverTime: number | undefined, sentAt: number): void;
+  /** Takes the `serverTime` of a lease that was requested at the elapsed time `sentAt`. */
+  set(serverTime: number, sentAt: number): void;
+  /** `undefined` until the first lease. */
   now(): number | undefined;
 }
 
@@ -16,13 +14,10 @@ export function createServerClock(clock: Clock): ServerClock {
     set(serverTime, sentAt) {
       // The server read its clock between the request and now. A slow response allows many offsets,
       // so the known one changes no more than it must.
-      offsetMs =
-        serverTime === undefined
-          ? undefined
-          : Math.max(
-              serverTime - clock.elapsed(),
-              Math.min(offsetMs ?? -Infinity, serverTime - sentAt),
-            );
+      offsetMs = Math.max(
+        serverTime - clock.elapsed(),
+        Math.min(offsetMs ?? -Infinity, serverTime - sentAt),
+      );
     },
     now: () => (offsetMs === undefined ? undefined : Math.floor(clock.elapsed() + offsetMs)),
   };

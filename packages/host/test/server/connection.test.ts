@@ -24,7 +24,7 @@ const REGISTRATION: RegisterRequest = {
   agentVersion: "test",
   zoneData: "test",
 };
-const LEASE = { leaseSeconds: 30, serverVersion: "test" };
+const LEASE = { leaseSeconds: 30, serverVersion: "test", serverTime: 1 };
 
 interface Call {
   readonly what: "register" | "heartbeat" | "poll" | "report" | "sendOutput";
@@ -109,6 +109,17 @@ describe("the agent's side of the link", () => {
     await world.clock.advance(60_000);
     expect(world.times("register")).toEqual([0, 1000, 3000, 5000, 7000]);
     expect(world.times("poll")).toEqual([7000]);
+    world.stop();
+  });
+
+  it("takes no lease and no work from a server that is too old, and logs why", async () => {
+    const warnings: unknown[] = [];
+    const log = { ...silentLog, warn: (_: unknown, message?: string) => warnings.push(message) };
+    const register = async () => ({ leaseSeconds: 30, serverVersion: "0.4.0" });
+    const world = linked({ register }, log);
+    await world.clock.advance(60_000);
+    expect(warnings).toEqual(["the server's version 0.4.0 is too old for this agent; upgrade it"]);
+    expect([world.leases, world.times("poll"), world.times("report")]).toEqual([[], [], []]);
     world.stop();
   });
 

@@ -42,7 +42,7 @@ export interface FakeServer {
   readonly statuses: readonly { readonly at: number; readonly status: NodeStatus }[];
   readonly heartbeats: readonly number[];
   readonly heartbeatRequests: readonly HeartbeatRequest[];
-  /** Makes leases have a `serverTime`, which is this plus the elapsed time, and that deadline. */
+  /** Sets the `serverTime` of leases to this plus the elapsed time, and their next deadline. */
   tellTime(startAt: number, nextDeadlineAt?: number): void;
   lastStatus(): NodeStatus | undefined;
 }
@@ -76,7 +76,7 @@ export function fakeServer(options: {
     statuses: [],
     heartbeats: [],
     heartbeatRequests: [],
-    times: () => ({}),
+    times: () => ({ serverTime: options.clock.now() }),
     waiting: [],
   };
   return {

@@ -1,4 +1,3 @@
-import { ApiError } from "@mesh/protocol";
 import { describe, expect, it } from "vitest";
 import { createServerClock } from "../../src/server/server-clock.ts";
 import { assignment } from "../support/assignments.ts";
@@ -95,33 +94,6 @@ it("a heartbeat is sent at a deadline, and when a task with a near one arrives",
   await clock.advance(100);
   const times = server.heartbeatRequests.map(({ serverTime }) => serverTime);
   expect([...new Set(times)]).toEqual([START, START + 2500, START + 3000]);
-});
-
-it("an older server is sent no field that it would refuse", async () => {
-  const world = createWorld();
-  await world.start();
-  world.server.setTasks([assignment()]);
-  await world.clock.advance(10_000);
-  const sent = [...world.server.reports(), ...world.server.heartbeatRequests];
-  expect(reported(world)).toHaveLength(2);
-  expect(sent.flatMap(Object.keys)).not.toContain("serverTime");
-});
-
-it("an agent keeps its lease when its server is rolled back", async () => {
-  const world = createWorld({ behave: () => ({ afterMs: 200_000, exitCode: 0 }) });
-  const { client } = world.server;
-  const { register, heartbeat } = client;
-  world.server.tellTime(START);
-  await world.start();
-  world.server.setTasks([assignment()]);
-  await world.clock.advance(1000);
-  client.register = async (request) => ({ ...(await register(request)), serverTime: undefined });
-  client.heartbeat = async (request) => {
-    if (request.serverTime) throw new ApiError(400, { code: "invalid", message: "unknown field" });
-    return { ...(await heartbeat(request)), serverTime: undefined };
-  };
-  await world.clock.advance(210_000);
-  expect(reported(world).at(-1)).toEqual(["stopped", undefined]);
 });
 
 it("a slow response does not move the server's clock back", async () => {

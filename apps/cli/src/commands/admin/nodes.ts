@@ -2,8 +2,9 @@ import type { TaskView } from "@mesh/protocol";
 import { formatDuration } from "@mesh/views";
 import type { Command } from "commander";
 import { nameOf } from "../../client/names.ts";
-import { claimsOnNode, pathText } from "../../describe/claim.ts";
+import { pathText } from "../../describe/claim.ts";
 import { cannot } from "../../errors/command-error.ts";
+import { isNotFound } from "../../errors/report.ts";
 import { parseSeconds } from "../../input/instants.ts";
 import { examples } from "../../output/help.ts";
 import { namesText } from "../../output/table.ts";
@@ -65,7 +66,11 @@ function addMembership(program: Command, surroundings: Surroundings): void {
     .action(async (word: string, _: unknown, command: Command) => {
       const context = contextOf(command, surroundings);
       const name = nameOf(context, word, "nodes");
-      const claims = await claimsOnNode(context, name);
+      // A node that has joined and never registered has only a token to remove.
+      const claims = await context.client.nodeClaims(name).catch((error: unknown) => {
+        if (isNotFound(error)) return [];
+        throw error;
+      });
       await context.client.removeNode(name);
       show(context, { node: name, ...(claims.length > 0 && { claims }) }, () => [
         `node/${name} removed`,

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { findByName } from "../../client/find-by-name.ts";
 import { parseName } from "../../client/names.ts";
-import { claimLines, claimsOnNode } from "../../describe/claim.ts";
+import { claimLines } from "../../describe/claim.ts";
 import { cronJobLines } from "../../describe/cron-job.ts";
 import { jobLines } from "../../describe/job.ts";
 import { moduleLines } from "../../describe/module.ts";
@@ -99,7 +99,7 @@ async function describe(
         client,
         ({ subject }) => subject.kind === "node" && subject.name === name,
       );
-      const claims = await claimsOnNode(context, name);
+      const claims = await context.client.nodeClaims(name);
       return show(context, { ...node, claims, events }, () =>
         nodeLines(context, node, { claims, events }),
       );

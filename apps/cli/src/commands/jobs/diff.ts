@@ -123,10 +123,9 @@ async function compare(
     const answer = await client.applyCronJob(namespace, manifest, { preview: true, owner });
     return { ...compared, answer, notes: effectLines(context, manifest, answer) };
   } catch (error) {
-    if (!isApiError(error)) return comparisonFailed(error);
-    const [{ message, pointer } = { ...error.error, pointer: "" }] = error.error.diagnostics ?? [];
-    if (error.error.code === "auth.read-only" || pointer === "/preview")
-      return { ...compared, notes: ["the server is too old to preview its effects"] };
+    if (!isApiError(error) || error.error.code === "shape.unknown-key")
+      return comparisonFailed(error);
+    const [{ message } = error.error] = error.error.diagnostics ?? [];
     if (![400, 404, 409, 413, 422].includes(error.status)) return comparisonFailed(error);
     return { ...compared, isRefused: true, notes: [printable(`apply refuses it: ${message}`)] };
   }

@@ -1,5 +1,5 @@
 import { quote } from "@mesh/input";
-import { type CronJobView, isApiError } from "@mesh/protocol";
+import type { CronJobView } from "@mesh/protocol";
 import { badInput, cannot } from "../../errors/command-error.ts";
 import { type GivenManifest, type Looking, unreadFolders } from "../../input/manifest-files.ts";
 import { printable } from "../../output/paint.ts";
@@ -63,11 +63,7 @@ export async function previewPrune(
 ): Promise<readonly CronJobView[]> {
   if (owner === undefined) return [];
   const { client, namespace, surroundings } = context;
-  const { cronJobs } = await client.owners().catch((error: unknown) => {
-    if (!isApiError(error) || error.error.code !== "route.unknown") throw error;
-    const message = "the server is too old for --owner and --prune; nothing was changed";
-    throw cannot("prune.unsupported", message, "upgrade the server");
-  });
+  const { cronJobs } = await client.owners();
   const keep = new Set(cronJobNames(given));
   const here = cronJobs.filter((one) => one.namespace === namespace);
   const taken = here.find((one) => keep.has(one.name) && one.owner !== owner);
