@@ -21,12 +21,12 @@ describe.each([
     "it never runs",
   ],
 ])("a schedule that %s", (_, fields, codes, line) => {
-  it("gets the same warnings from validate, apply and the server, and passes --strict", async () => {
+  it("gets the same warnings from validate, apply and the server, which fail --strict", async () => {
     const { cli } = await startScene();
     const text = manifest(fields);
-    const validated = await cli("validate --strict -", text);
+    const validated = await cli("validate -", text);
     expect([validated.exitCode, codesIn(validated.err)]).toEqual([0, codes]);
-    expect((await cli("validate --strict-all -", text)).exitCode > 0).toBe(codes.length > 0);
+    expect((await cli("validate --strict -", text)).exitCode > 0).toBe(codes.length > 0);
     const json = await cli("apply -f - --owner infra --dry-run -o json", text);
     const [{ warnings = [] }] = JSON.parse(json.out);
     const ofServer = warnings.map(({ code }: { code: string }) => code);

@@ -47,15 +47,15 @@ describe("mesh validate", () => {
       { name: "poll", everySeconds: 15, concurrencyPolicy: "Queue", ...template },
     ],
     ["run.before-file", { module: "site", version: 1, resources: [directory, step, script] }],
-  ])("prints %s, which fails --strict-all but not --strict", async (code, manifest) => {
+  ])("prints %s, which fails --strict", async (code, manifest) => {
     const path = file("later.json", JSON.stringify(manifest));
-    const [strict, all] = [await validate("--strict", path), await validate("--strict-all", path)];
-    expect([strict.exitCode, all.exitCode]).toEqual([0, 2]);
-    expect(strict.err).toContain(`warning[${code}]`);
-    expect(all.err).toContain("error: 1 error");
+    const [plain, strict] = [await validate(path), await validate("--strict", path)];
+    expect([plain.exitCode, strict.exitCode]).toEqual([0, 2]);
+    expect(plain.err).toContain(`warning[${code}]`);
+    expect(strict.err).toContain("error: 1 error");
   });
 
-  it("counts the warnings of --strict under --strict-all too", async () => {
+  it("takes --strict-all for --strict", async () => {
     const ran = await validate("--strict-all", join(cases, "cronjob-with-warnings.yaml"));
     expect(ran.exitCode).toBe(2);
     expect(ran.err).toContain("error: 2 errors");

@@ -17,7 +17,7 @@ describe("docs/examples", () => {
   it.each(readdirSync(folder).filter((name) => name.endsWith(".yaml")))(
     "%s has no fault and no warning",
     async (name) => {
-      const ran = await mesh(["validate", "--strict-all", join(folder, name)]);
+      const ran = await mesh(["validate", "--strict", join(folder, name)]);
       expect(ran).toMatchObject({ exitCode: 0, err: "" });
     },
   );

@@ -18,18 +18,7 @@ import type { Surroundings } from "../../runtime/surroundings.ts";
 
 interface ValidateOptions extends GivenFiles {
   readonly strict: boolean;
-  readonly strictAll: boolean;
 }
-
-/** The warnings that are newer than `--strict`, under which a manifest must keep passing. */
-const NEWER_WARNINGS = [
-  "run.before-file",
-  "schedule.queue-drops-runs",
-  "timing.cycle-start",
-  "timing.never",
-  "schedule.clock-change",
-  "schedule.dialect-clock-change",
-];
 
 /** `mesh validate FILE…`: reports what `apply` would reject, without a server. */
 export function addValidateCommand(program: Command, surroundings: Surroundings): void {
@@ -39,11 +28,10 @@ export function addValidateCommand(program: Command, surroundings: Surroundings)
     .argument("[file...]", "manifest files, or folders of them; - reads standard input")
     .option(...fileOption)
     .option(...recursiveOption)
-    .option("--strict", "count warnings as errors, except those added after 0.3.0", false)
-    .option("--strict-all", "count all warnings as errors, also those of later versions", false)
+    .option("--strict-all, --strict", "count warnings as errors", false)
     .addHelpText(
       "after",
-      examples("mesh validate nightly.yaml", "mesh validate -R -f schedules --strict-all"),
+      examples("mesh validate nightly.yaml", "mesh validate -R -f schedules --strict"),
     )
     .action(async (more: string[], options: ValidateOptions, command: Command) => {
       const context = contextOf(command, surroundings);
@@ -68,9 +56,7 @@ export function addValidateCommand(program: Command, surroundings: Surroundings)
         ),
       );
       const diagnostics = read.flatMap((file) => file.diagnostics);
-      const newer = diagnostics.filter(({ code }) => NEWER_WARNINGS.includes(code));
-      const strictCount = options.strict ? warnings.length - newer.length : 0;
-      const failed = errors.length + (options.strictAll ? warnings.length : strictCount);
+      const failed = errors.length + (options.strict ? warnings.length : 0);
       if (failed === 0) {
         const lines = frameLines(warnings, context.paint);
         if (!context.json) for (const line of lines) surroundings.terminal.err(line);
