@@ -16,9 +16,6 @@ export const KINDS = [
   "node-recovered",
 ] as const;
 
-/** A program without `on` may not expect a kind that a release adds, so it must ask for these. */
-export const OPT_IN_KINDS: ReadonlySet<Notice["type"]> = new Set(["node-recovered"]);
-
 /** The kinds that say whether a node takes tasks. Each outdates the earlier ones of that node. */
 export const NODE_STATE_KINDS: ReadonlySet<Notice["type"]> = new Set([
   "node-unreachable",

@@ -172,7 +172,7 @@ async function takeNotices(fleet: Fleet) {
     const own = new Set((await run(gone, [ids])).map(({ id }) => String(id)));
     const mine = notices.filter(({ row }) => own.has(row));
     const items = found.flatMap((row) => messagesFor(row, mine, scheduler.now()));
-    // A recovery ends the pause, also for a receiver that does not want recoveries.
+    // A recovery ends the pause between repeated failures.
     const recovered = mine.filter(({ notice }) => notice.type === "recovered");
     const reset = `update ${table}
       set sent_cause = null,
@@ -199,12 +199,10 @@ async function takeNotices(fleet: Fleet) {
 function messagesFor(row: Row, notices: readonly QueuedNotice[], nextAt: number) {
   const wanted = JSON.parse(row.wants as string) as Wants;
   const messages = new Map<string, { count: number; notice: string; cause: string | undefined }>();
-  // A node's states share one subject, so that a delayed "is back" never follows the next outage.
-  const followsNodes = wanted.on?.includes("node-recovered") ?? true;
-  for (const { scheduleUid, notice } of notices) {
-    if (!wants(wanted, notice)) continue;
-    const isState = followsNodes && NODE_STATE_KINDS.has(notice.type);
-    const subject = isState ? `node:${notice.node}` : scheduleUid;
+  for (const { scheduleUid, notice, ends } of notices) {
+    if (!wants(wanted, notice, ends)) continue;
+    // A node's states share one subject, so that a delayed "is back" never follows the next outage.
+    const subject = NODE_STATE_KINDS.has(notice.type) ? `node:${notice.node}` : scheduleUid;
     const count = (messages.get(subject)?.count ?? 0) + 1;
     messages.set(subject, { count, notice: JSON.stringify(notice), cause: causeOf(notice) });
   }

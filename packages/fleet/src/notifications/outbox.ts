@@ -10,7 +10,7 @@ import { runFailureReason } from "../jobs/failure-reasons.ts";
 import { outputTails } from "../jobs/logs.ts";
 import type { Fleet } from "../model/fleet.ts";
 import { jobView, originOf } from "../model/job-views.ts";
-import type { Notice } from "../model/notice.ts";
+import { NODE_STATE_KINDS, type Notice } from "../model/notice.ts";
 import { type Alert, alertOf, becauseOf, type Step, stepOf } from "../problems/alert-rule.ts";
 import { findStepRun, isLost, stepFailure } from "../problems/containers.ts";
 import { jobValues, redact } from "../problems/redact.ts";
@@ -67,7 +67,12 @@ export async function readHappenings(fleet: Fleet) {
     if (alert === undefined) continue;
     const link = linkTo(fleet.settings.publicUrl, alert);
     const notice = { id: randomUUID(), ...link, ...alert };
-    notices.push({ row: String(one.id), scheduleUid: one.scheduleUid, notice });
+    notices.push({
+      row: String(one.id),
+      scheduleUid: one.scheduleUid,
+      notice,
+      ends: endedBy(one, alert),
+    });
   }
   return {
     isMore: rows.length === PAGE,
@@ -81,6 +86,17 @@ export interface QueuedNotice {
   readonly row: string;
   readonly scheduleUid: string;
   readonly notice: Notice;
+  /** For a recovery, the kinds of failure that it can end. Their receivers get it too. */
+  readonly ends: readonly Notice["type"][];
+}
+
+function endedBy({ kind }: Happening, { type, container }: Alert): readonly Notice["type"][] {
+  if (type === "node-recovered") return [...NODE_STATE_KINDS];
+  if (type !== "recovered") return [];
+  const isStep = container !== undefined;
+  const blockages = ["overdue", isStep ? "container-blocked" : "missed"] as const;
+  // A blocking run that fails has no recovery of its own, so the next success ends both.
+  return kind === "succeeded" ? [isStep ? "container-failed" : "failed", ...blockages] : blockages;
 }
 
 /** The alerts about finished Jobs. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import * as v from "valibot";
 import { stringMap } from "../admission/string-map.ts";
 import { isSameJson } from "../db/json.ts";
-import { KINDS, type Notice, OPT_IN_KINDS } from "../model/notice.ts";
+import { KINDS, type Notice } from "../model/notice.ts";
 import { FORMATS, type Format } from "./formats.ts";
 import { isSigningSecret } from "./signature.ts";
 
@@ -21,15 +21,19 @@ export const filters = {
 /** The notices that a receiver subscribes to. */
 export type Wants = v.InferOutput<v.ObjectSchema<typeof filters, undefined>>;
 
-/** Whether a notice passes a receiver's filters. */
-export function wants({ on, namespaces, schedules }: Wants, notice: Notice): boolean {
+/** Whether a notice passes a receiver's filters. A recovery also counts as the kinds it `ends`. */
+export function wants(
+  { on, namespaces, schedules }: Wants,
+  notice: Notice,
+  ends: readonly Notice["type"][],
+): boolean {
   const isAmong = (patterns: readonly string[] | undefined, name: string): boolean =>
     patterns?.some((pattern) => {
       const parts = pattern.split("*").map((part) => part.replace(/[\\^$.|?+()[\]{}]/g, "\\$&"));
       return new RegExp(`^${parts.join(".*")}$`).test(name);
     }) ?? true;
   return (
-    (on?.some((kind) => kind === notice.type) ?? true) &&
+    (on?.some((kind) => kind === notice.type || ends.includes(kind)) ?? true) &&
     isAmong(namespaces, notice.namespace) &&
     isAmong(schedules, notice.schedule)
   );
@@ -95,9 +99,6 @@ export interface Endpoint {
   readonly isChat: boolean;
 }
 
-/** What a program gets without `on`. It is stored as a list, which older servers obey too. */
-const PROGRAM_KINDS = KINDS.filter((kind) => !OPT_IN_KINDS.has(kind));
-
 /** One endpoint for each distinct receiver, with unique names and labels. */
 export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[] {
   const endpoints: Endpoint[] = [];
@@ -114,7 +115,7 @@ export function endpointsOf(receivers: readonly Receiver[]): readonly Endpoint[]
     const isChat = (receiver.format ?? formatOf(url)) !== "json";
     endpoints.push({
       receiver,
-      wants: isChat ? wants : { ...wants, on: wants.on ?? PROGRAM_KINDS },
+      wants,
       name: twins === 0 ? hash : `${hash}-${twins}`,
       isChat,
       label: usesHost ? host : `notify.${index}`,

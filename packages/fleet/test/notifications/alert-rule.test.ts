@@ -260,10 +260,24 @@ describe.each([
     expect([ofFirstDay, chat.got.length - ofFirstDay]).toEqual([5, 2]);
   }, 60_000);
 
-  it("a failure after a success is sent at once, also to a chat that wants no recoveries", async () => {
+  it("a receiver of failures hears of the recovery, and of the next failure at once", async () => {
     const { run, chat } = await start(MINUTE, { on: [failed] });
     for (const exitCode of [1, 0, 1]) await run(exitCode);
-    expect(chat.got).toHaveLength(2);
+    const heard = chat.got.map(({ text }) => /has (failed|recovered)/.exec(text)?.[1]);
+    expect(heard).toEqual(["failed", "recovered", "failed"]);
+  });
+
+  it.each([
+    [hung, 2],
+    [failed, 0],
+  ])("a receiver of %s gets %i messages about a run that hangs and ends", async (kind, count) => {
+    const bench = await start(DAY, { on: [kind] });
+    await bench.next();
+    await bench.next();
+    await bench.wait(5 * MINUTE);
+    await bench.cancel();
+    await skipWith(bench, bench.host, MINUTE);
+    expect(bench.chat.got).toHaveLength(count);
   });
 
   it("a secret and a password are masked, and plain settings are not", async () => {

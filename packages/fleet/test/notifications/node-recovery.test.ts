@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { KINDS } from "../../src/model/notice.ts";
 import type { Receiver } from "../../src/webhooks/receivers.ts";
 import {
   advanceWith,
@@ -50,6 +51,7 @@ async function start(options: Options = CHAT) {
       common.clock.pass(downMs);
       bench = await open(receiver);
     },
+    database: () => bench.fleet.database,
     heard: () => inbox.got.map(({ text }) => /Node a is (\w+)/.exec(text)?.[1]),
   };
 }
@@ -67,10 +69,10 @@ it.each([
 });
 
 it.each<[Options, string[]]>([
-  [{}, ["node-unreachable"]],
-  [{ format: "json" }, ["node-unreachable"]],
-  [{ on: ["node-unreachable", "recovered"] }, ["node-unreachable"]],
-  [{ on: ["node-unreachable", "node-recovered"] }, ["node-unreachable", "node-recovered"]],
+  [{}, ["node-unreachable", "node-recovered"]],
+  [{ on: ["node-unreachable"] }, ["node-unreachable", "node-recovered"]],
+  [{ on: ["node-recovered"] }, ["node-recovered"]],
+  [{ on: ["failed", "recovered"] }, []],
 ])("a program with %j gets %j", async (options, expected) => {
   const { silence, work, inbox } = await start(options);
   await silence(2 * MINUTE);
@@ -80,13 +82,22 @@ it.each<[Options, string[]]>([
 
 it.each<[Options, Options, string[]]>([
   [{}, CHAT, ["unreachable", "back"]],
-  [CHAT, {}, ["unreachable"]],
+  [CHAT, {}, ["unreachable", "back"]],
 ])("a receiver that changes from %j to %j hears %j", async (before, after, expected) => {
   const { silence, work, restart, heard } = await start(before);
   await silence(2 * MINUTE);
   await restart(0, after);
   await work(2 * MINUTE);
   expect(heard()).toEqual(expected);
+});
+
+it("a receiver that 0.5.0 stored without node-recovered hears of the return", async () => {
+  const { silence, work, database, heard } = await start({});
+  const wants = JSON.stringify({ on: KINDS.filter((kind) => kind !== "node-recovered") });
+  await database().run(`update ${database().table("receivers")} set wants = $1`, [wants]);
+  await silence(2 * MINUTE);
+  await work(2 * MINUTE);
+  expect(heard()).toEqual(["unreachable", "back"]);
 });
 
 it("a return is notified once, across restarts and a week later", async () => {
