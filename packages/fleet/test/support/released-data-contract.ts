@@ -20,7 +20,7 @@ const PAGES = ["/metrics", "/api/attention", "/api/runs", "/api/schedules", "/ap
 const sortBy = <T>(items: readonly T[], key: (item: T) => string) =>
   [...items].sort((a, b) => key(a).localeCompare(key(b)));
 
-/** Without what is computed anew, and the differences that docs/upgrade.md lists. */
+/** Without what is computed anew, and what an upgrade changes. */
 function comparable(views: Recording["views"]) {
   const jobIds = new Set(views.jobs.map(({ state }) => state.job.id));
   return {
