@@ -81,27 +81,36 @@ describe.each(["c91b7496", "531be66c", "6ccc9d0e", ROUTINES_ONLY])(
   },
 );
 
-it.each(["e67ec33", "9348852", "2726143", "c91b7496", "531be66c", "6ccc9d0e", ROUTINES_ONLY])(
-  "an upgrade from %s has locked every table that it alters beforehand",
-  async (origin) => {
-    const pool = await outdatedStore(origin);
-    const { rows: tables } = await pool.query(`select oid from pg_class
+it.each([
+  "e67ec33",
+  "9348852",
+  "2726143",
+  "c91b7496",
+  "531be66c",
+  "6ccc9d0e",
+  "5172e100",
+  ROUTINES_ONLY,
+])("an upgrade from %s has locked every table that it alters beforehand", async (origin) => {
+  const pool = await outdatedStore(origin);
+  const { rows: tables } = await pool.query(`select oid from pg_class
       where relnamespace = 'mesh'::regnamespace and relkind in ('r', 'v')`);
-    const client = await pool.connect();
-    onTestFinished(() => client.release(true));
-    await client.query(`begin; ${migrationSql()}`);
-    // Only the locking before the first step also takes the lock that displaces autovacuum.
-    const { rows } = await client.query(
-      `select relname, bool_or(mode = 'ShareUpdateExclusiveLock') as is_early
+  const client = await pool.connect();
+  onTestFinished(() => client.release(true));
+  await client.query(`begin; ${migrationSql()}`);
+  // Only the locking before the first step also takes the lock that displaces autovacuum.
+  // Only migrations write `steps`, so a lock on it is harmless unless it blocks its readers.
+  const { rows } = await client.query(
+    `select relname, bool_or(mode = 'ShareUpdateExclusiveLock') as is_early
         from pg_locks join pg_class on oid = relation
-        where pid = pg_backend_pid() and relation = any($1) group by 1
+        where pid = pg_backend_pid() and relation = any($1)
+          and (relname <> 'steps' or mode = 'AccessExclusiveLock')
+        group by 1
         having bool_or(mode ~ '^(AccessExclusive|Exclusive|ShareRowExclusive|Share)Lock$')`,
-      [tables.map(({ oid }) => oid)],
-    );
-    expect(rows).toContainEqual({ relname: "jobs", is_early: true });
-    expect(rows.filter(({ is_early }) => !is_early)).toEqual([]);
-  },
-);
+    [tables.map(({ oid }) => oid)],
+  );
+  expect(rows).toContainEqual({ relname: "jobs", is_early: true });
+  expect(rows.filter(({ is_early }) => !is_early)).toEqual([]);
+});
 
 it("every table has a place in the lock order", async () => {
   const pool = await outdatedStore(ROUTINES_ONLY);

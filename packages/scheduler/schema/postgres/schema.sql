@@ -295,11 +295,16 @@ create index schedules_declared on schedules (coalesce(declared_name, name), nam
 create unique index schedules_name on schedules (namespace, name) where deleted_at is null;
 create index schedules_troubled on schedules (uid) where problem is not null;
 create index schedules_wake on schedules (wake_at, base_at) where wake_at is not null;
+create trigger refuse_older_release after update of runs on schedules for each row
+  when (coalesce(current_setting('mesh.routines_version', true), '') = '')
+  execute function refuse_older_release();
 
 create table steps (
   step integer not null,
   primary key (step)
 );
+create trigger skip_recorded_step before insert on steps for each row
+  execute function skip_recorded_step();
 
 create table sweeps (
   settings text not null,

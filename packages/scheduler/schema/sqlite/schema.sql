@@ -264,17 +264,6 @@ begin
     cancelled = cancelled + (new.status = 'cancelled') - (old.status = 'cancelled')
     where namespace = old.namespace and work = old.work;
 end;
-create trigger mesh_keep_child before delete on mesh_jobs
-  when old.parent_id is not null and old.status not in ('pending', 'running')
-  and old.wake_at <= ((julianday('now') - 2440587.5) * 86400000) + 1000
-  and exists (select 1 from mesh_workers
-    where expires_at > ((julianday('now') - 2440587.5) * 86400000))
-  and (select status in ('pending', 'running') and created_at <= old.created_at from mesh_jobs
-    where namespace = old.namespace and id = old.parent_id)
-begin
-  update mesh_jobs set wake_at = wake_at + max(wake_at - created_at, 60000) where rowid = old.rowid;
-  select raise(ignore);
-end;
 create trigger mesh_notice_delete after delete on mesh_jobs
   when (old.parent_id is not null or old.has_waits)
   and (old.status = 'pending' or old.status = 'running')
@@ -419,6 +408,7 @@ create table mesh_pauses (
   because text,
   began_at int
 );
+create index mesh_has_lock_out on mesh_pauses (id);
 
 create table mesh_rate_starts (
   work text not null,

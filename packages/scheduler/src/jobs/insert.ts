@@ -242,7 +242,7 @@ async function insertInRounds(
       throw new StoreError(
         "failed",
         "the Job that holds an id, unique key or debounce key keeps changing",
-        "repeat the call, and check that no worker of an older release is running",
+        "repeat the call",
       );
     }
     const offered = withoutRepeats(unresolved());

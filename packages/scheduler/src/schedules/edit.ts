@@ -352,7 +352,7 @@ export function removalOf(
   { record, runs }: ScheduleFacts,
 ): ScheduleRecord {
   const now = store.now();
-  // Only blocked runs need an early decision: a process of an older release would delete it then.
+  // Only blocked runs need a decision before the ledger expires.
   const wakeAt = runs.some(isBlocked) ? now : now + keep.ledgerMs;
   return { ...record, deletedAt: now, wakeAt, waitsForRun: false };
 }

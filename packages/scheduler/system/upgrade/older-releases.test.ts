@@ -1,18 +1,15 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { HandlerContext, Scheduler } from "../../src/index.ts";
+import type { Scheduler } from "../../src/index.ts";
 import { migrate, migrationSql } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
 import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
-import { WAIT } from "../../test/support/exchange.ts";
-import { newFile } from "../../test/support/sqlite.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
-import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
+import { buildRelease, type Release } from "./releases.ts";
 
 const previewTwo = await buildRelease("e67ec33");
 const previewThree = await buildRelease("9348852");
 const previewFour = await buildRelease("2726143");
 const previewFive = await buildRelease("c91b7496");
-const current = await buildWorkTree();
 
 /** A worker of the release, on a schema of preview 2. Its Job `held` runs until it is stopped. */
 async function withWorker(release: Release, now?: () => number) {
@@ -104,42 +101,6 @@ it("preview 4 is refused on a new schema, whose migration spares the application
   await expect(store.open()).rejects.toMatchObject({ code: "newer" });
   expect((await admin.query(`select ${schema}.claim('{}')`)).rows).toEqual([{ claim: 7 }]);
 });
-
-it.each(["start", "runDue"] as const)(
-  "on SQLite, %s of preview 4 deletes expired Jobs, but no child that a parent needs",
-  async (call) => {
-    const file = newFile();
-    const open = (release: Release, work: object, now?: () => number): Scheduler => {
-      const store = release.sqliteStore(file, now && { now });
-      const scheduler: Scheduler = release.createScheduler({ store, work, onEvent() {} } as never);
-      onTestFinished(() => scheduler.stop());
-      return scheduler;
-    };
-    const expiring = { work: "part", ttlSecondsAfterFinished: 60 };
-    const handler = async ({ children, receive }: HandlerContext) => {
-      const [child] = await children("parts", [expiring, { work: "part", delaySeconds: 600 }]);
-      return [child?.result, await receive("go", { timeoutSeconds: 86_400 })];
-    };
-    const work = { parent: { handler }, part: { handler: () => "done" } };
-    const anHourAgo = Date.now() - 3_600_000;
-    const earlier = open(current, work, () => anHourAgo);
-    await earlier.enqueueMany([
-      { work: "parent", id: "p" },
-      { ...expiring, id: "alone" },
-    ]);
-    await earlier.runDue();
-    await earlier.stop();
-
-    const old = open(previewFour, { other() {} });
-    await old[call]();
-    await expect.poll(() => old.job("alone"), WAIT).toBeUndefined();
-    await old.stop();
-    const later = open(current, work);
-    await later.send("p", "go", "yes");
-    await later.runDue();
-    expect(await later.job("p")).toMatchObject({ result: ["done", "yes"] });
-  },
-);
 
 it("the migration from c91b7496 scans no Jobs", async () => {
   const { admin, schema } = postgresFixture();

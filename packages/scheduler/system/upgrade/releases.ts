@@ -11,7 +11,7 @@ import { inlineSql } from "../../../config/inline-sql.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-type Program = "open-store" | "idle-worker";
+type Program = "open-store" | "idle-worker" | "file-worker";
 
 export type Release = Awaited<ReturnType<typeof bundle>>;
 
@@ -66,7 +66,7 @@ async function bundle(checkout: string, outdir: string, programs: readonly Progr
         return exited;
       };
       onTestFinished(() => kill("SIGKILL"));
-      return { exited, kill };
+      return { pid: child.pid, exited, kill };
     },
   };
 }

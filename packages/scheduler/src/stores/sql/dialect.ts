@@ -60,6 +60,11 @@ export interface SqlDialect extends Dialect {
    * only one writer at a time.
    */
   readonly lockName?: string;
+  /**
+   * An addition to the `from` clause of a schedule's update, without which the update is refused as
+   * that of an older release. Empty if no older process can have the database open.
+   */
+  readonly withRelease: string;
   /** The SQL for reading requests. Absent if Jobs cannot be enqueued from SQL. */
   readonly requests?: RequestSql;
   /** Returns the given row-locking clause, or "" if the database has no row locks. */

@@ -9,13 +9,16 @@ import { where } from "./lists.ts";
  * The version of the SQL functions and triggers in `postgres/routines`. Raise it with any change to
  * them; a test compares it with a hash of their text.
  */
-export const ROUTINES_VERSION = 11;
+export const ROUTINES_VERSION = 12;
 
 /**
  * The name under which a routine's type or function is installed. Trigger functions have no version
  * in their names.
  */
 export const versioned = (name: string): string => `${name}_v${ROUTINES_VERSION}`;
+
+/** The setting that a write of a schedule must set, which releases up to 0.5.0 do not. */
+export const RELEASE_SETTING = "mesh.routines_version";
 
 /**
  * A placeholder at the end of a `where` clause. In a caller's transaction, it is replaced by a
@@ -71,6 +74,7 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     skipLocked: " for update skip locked",
     locked: " for update",
     impatient: ", (select set_config('lock_timeout', '500', true)) soon",
+    withRelease: `, (select set_config('${RELEASE_SETTING}', '${ROUTINES_VERSION}', true)) release`,
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
     requests,
     rowLock: (clause) => clause,

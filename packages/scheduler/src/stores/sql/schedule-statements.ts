@@ -96,7 +96,7 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
   };
 }
 
-function writeStatements({ table, rows }: SqlDialect) {
+function writeStatements({ table, rows, withRelease }: SqlDialect) {
   const schedules = table("schedules");
   return {
     /**
@@ -124,7 +124,7 @@ function writeStatements({ table, rows }: SqlDialect) {
         declared_name = i."declaredName",
         key = i."key",
         owner = i."owner"
-      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i
+      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_EDITED])} i${withRelease}
       where s.uid = i."uid"`,
 
     /** Stores what a decision has changed. It omits the template, which may be large. */
@@ -135,7 +135,7 @@ function writeStatements({ table, rows }: SqlDialect) {
         waits_for_run = i."waitsForRun",
         runs = i."runs",
         problem = i."problem"
-      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])} i
+      from ${rows([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])} i${withRelease}
       where s.uid = i."uid"`,
 
     deleteSchedules: `delete from ${schedules}

@@ -22,8 +22,9 @@ import {
 import { explained, explainingBusy } from "./errors.ts";
 import { type FileUser, type OpenFile, type OpenMode, openFile, openFiles } from "./file.ts";
 import { realPath } from "./inodes.ts";
-import { IN_MEMORY, takeLock, usedByThisProcess } from "./lock.ts";
+import { IN_MEMORY, type Lock, takeLock, usedByThisProcess } from "./lock.ts";
 import { checkMigrated, lockForWrite, makeTables, notMigrated } from "./migrate.ts";
+import { outwaitOlderProcesses } from "./older-processes.ts";
 import { isRead, prepare, type SqliteDatabase } from "./statement.ts";
 import {
   atomically,
@@ -162,6 +163,33 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     if (isRefused) throw usedByThisProcess(path);
     return join(shared, driver, path, user);
   };
+  const close = async (): Promise<void> => {
+    const closing = file;
+    await closing?.commits.settled();
+    // A call that is under way may queue one more statement.
+    await nextTurn();
+    file = undefined;
+    await closing?.commits.settled();
+    closing?.leave(user);
+  };
+  /** Attaches to the file and waits for its tables. It holds no lock after a failure. */
+  const attachReady = async (driver: SqliteDriver, path: string): Promise<void> => {
+    const attached = await untilFree(
+      () => {
+        file = attach(driver, path);
+        return file;
+      },
+      (since) => mode.lock === "exclusive" || performance.now() - since > SHARED_LOCK_WAIT_MS,
+    );
+    try {
+      await attached.ready;
+      attached.verify();
+      migrated = attached;
+    } catch (error) {
+      await close();
+      throw explained(error);
+    }
+  };
   let stopWatching: (() => void) | undefined;
   return {
     current: () => file,
@@ -177,10 +205,9 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
         }
         atomically(own, () => {
           lockForWrite(own, mode.mayMigrate);
-          // The store holds no lock yet, so take one briefly: it throws if another process has the
-          // file exclusively.
-          if (chosen && path && !openFiles().has(path)) takeLock(chosen, path, mode.lock).close();
-          (mode.mayMigrate ? makeTables : checkMigrated)(own, name);
+          withLock(chosen as SqliteDriver, path as string, mode, (isAlone) =>
+            mode.mayMigrate ? makeTables(own, name, isAlone) : checkMigrated(own, name),
+          );
         });
       }),
     /** Returns a caller's connection, or throws if it is not safe to write to the store with it. */
@@ -200,30 +227,9 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
       const driver = chosen;
       const isMissing = !target.startsWith("file:") && !existsSync(target);
       if (isMissing && !mode.mayMigrate) throw notMigrated(name, "does not exist");
-      const attached = await untilFree(
-        () => {
-          file = attach(driver, target);
-          return file;
-        },
-        (since) => mode.lock === "exclusive" || performance.now() - since > SHARED_LOCK_WAIT_MS,
-      );
-      try {
-        await attached.ready;
-        attached.verify();
-        migrated = attached;
-      } catch (error) {
-        throw explained(error);
-      }
+      await outwaitOlderProcesses(() => attachReady(driver, target), user);
     },
-    async close(): Promise<void> {
-      const closing = file;
-      await closing?.commits.settled();
-      // A call that is under way may queue one more statement.
-      await nextTurn();
-      file = undefined;
-      await closing?.commits.settled();
-      closing?.leave(user);
-    },
+    close,
     /**
      * Subscribes to notifications. Other processes' commits are polled only while a listener
      * exists.
@@ -243,6 +249,25 @@ function fileHandle(name: string, given: SqliteDriver | undefined, mode: OpenMod
     },
     onWarning: warnings.listen,
   };
+}
+
+/**
+ * Calls `work` while this process has a lock on the file, which it takes briefly if no store holds
+ * one. Throws if another process has the file exclusively.
+ */
+function withLock(
+  driver: SqliteDriver,
+  path: string,
+  mode: OpenMode,
+  work: (isAlone: Lock["isAlone"]) => void,
+): void {
+  const { isAlone } = openFiles().get(path) ?? {};
+  const lock = isAlone ? { isAlone, close() {} } : takeLock(driver, path, mode.lock);
+  try {
+    work(lock.isAlone);
+  } finally {
+    lock.close();
+  }
 }
 
 /**

@@ -101,6 +101,7 @@ export const SQLITE_DIALECT: SqlDialect = {
   skipLocked: "",
   locked: "",
   impatient: "",
+  withRelease: "",
   isUnlocked: () => "true",
   rowLock: () => "",
   indexedBy: (index) => `indexed by mesh_${index}`,

@@ -34,6 +34,7 @@ export interface OpenFile {
   /** Resolves when the tables are up to date. */
   readonly ready: Promise<void>;
   readonly commits: Commits;
+  readonly isAlone: Lock["isAlone"];
   /**
    * A number that changes with each commit of another connection. Undefined if it is unreadable.
    */
@@ -53,7 +54,7 @@ export interface OpenFile {
  * The global key of the open files. Raise its number when `OpenFile` or the schema changes, because
  * another release in the same process must not share them.
  */
-const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/3");
+const REGISTRY = /* @__PURE__ */ Symbol.for("@mesh/scheduler/sqlite-files/4");
 /** How often an idle store checks its lock and its log. */
 const CHECK_MS = 1_000;
 const FIND_CLAIMED = `select 1 from mesh_jobs where lease_expires_at > 0
@@ -100,7 +101,8 @@ export function openFile(
   const commits = groupCommits(contended);
   const prepareTables = (): void => {
     const { database } = guarded.writable();
-    if (mode.mayMigrate) migrateSqlite(database, path, () => freeClaimed(database, lock));
+    const finish = (): void => freeClaimed(database, lock);
+    if (mode.mayMigrate) migrateSqlite(database, path, { isAlone: lock.isAlone, finish });
     else checkMigrated(database, path);
     if (canWarn()) checkWalReset(database);
   };
@@ -126,6 +128,7 @@ export function openFile(
       return hasTimedOut(contended, since);
     }),
     commits,
+    isAlone: lock.isAlone,
     dataVersion() {
       try {
         return guarded.current()?.dataVersion();

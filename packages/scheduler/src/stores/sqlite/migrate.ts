@@ -2,6 +2,7 @@ import { migrationError, StoreError } from "../../model/errors.ts";
 import type { Migration, MigrationTarget, Script } from "../sql/migrate.ts";
 import { indexesOf, migrateSync } from "../sql/migrate.ts";
 import { hasTable, pendingStatements, triggersOf } from "./compatible-migrations.ts";
+import type { Lock } from "./lock.ts";
 import { createStepsTable, sqliteTarget } from "./migration-sql.ts";
 import { createTables } from "./migrations/001-create-tables.ts";
 import { listsAndPauses } from "./migrations/002-lists-and-pauses.ts";
@@ -22,12 +23,15 @@ import {
 } from "./migrations/013-counts-and-requeued.ts";
 import { waits } from "./migrations/014-waits.ts";
 import { upkeep } from "./migrations/015-upkeep.ts";
+import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
+import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 import { hasTables } from "./transaction.ts";
 
 /**
- * The numbered migrations, each recorded as a row of `mesh_steps`. A released one never changes.
+ * The migrations that are recorded as rows of `mesh_steps`. Only append to this list: a released
+ * one never changes.
  */
 const MIGRATIONS: readonly Migration[] = [
   createTables,
@@ -43,11 +47,10 @@ const MIGRATIONS: readonly Migration[] = [
   turns,
   sharedQueues,
   countsAndRequeued,
+  lockOut,
 ];
 
-/**
- * Migrations that the previous release tolerates. They run after `MIGRATIONS`. Only append here.
- */
+/** The migrations that record no step. They run before `lockOut`, as a part of its step. */
 const COMPATIBLE_MIGRATIONS: readonly CompatibleMigration[] = [waits, upkeep];
 
 const STEPS_TABLE = "mesh_steps";
@@ -59,19 +62,23 @@ const CREATE_OR_DROP = /^(create|drop) (?:table|view|index|unique index) (?:if e
  * own migration tool. It neither begins nor commits a transaction.
  */
 export function migrationSql(): string {
+  const compatible = COMPATIBLE_MIGRATIONS.flatMap(({ statements }) => statements);
   const statements = [
     createStepsTable(STEPS_TABLE),
-    ...targetOf("the database").upgradeFrom(0),
-    ...COMPATIBLE_MIGRATIONS.flatMap(({ statements }) => statements),
+    ...targetOf("the database", compatible).upgradeFrom(0),
   ];
   return `${statements.join(";\n")};\n`;
 }
 
 /** Brings the tables up to date and then calls `finish`, all in one write transaction. */
-export function migrateSqlite(database: SqliteDatabase, file: string, finish: () => void): void {
+export function migrateSqlite(
+  database: SqliteDatabase,
+  file: string,
+  { isAlone, finish }: { readonly isAlone: Lock["isAlone"]; readonly finish: () => void },
+): void {
   database.exec("begin immediate");
   try {
-    makeTables(database, file);
+    makeTables(database, file, isAlone);
     restoreCounts(database);
     finish();
     database.exec("commit");
@@ -85,10 +92,7 @@ export function migrateSqlite(database: SqliteDatabase, file: string, finish: ()
   }
 }
 
-/**
- * Throws if the tables need a migration, or have one from a newer release that is not backward
- * compatible. It writes nothing.
- */
+/** Throws if the tables need a migration, or have a step of a newer release. It writes nothing. */
 export function checkMigrated(database: SqliteDatabase, file: string): void {
   const hasSteps = hasTable(database, STEPS_TABLE);
   const [last] = hasSteps ? query(database, `select max(step) as step from ${STEPS_TABLE}`) : [];
@@ -119,21 +123,31 @@ export function lockForWrite(own: SqliteDatabase, mayMigrate: boolean): void {
   }
 }
 
-/** Brings the tables up to date in the open transaction. */
-export function makeTables(database: SqliteDatabase, file: string): void {
+/**
+ * Brings the tables up to date in the open transaction. Throws if existing tables lack a step while
+ * another process has the file open.
+ */
+export function makeTables(database: SqliteDatabase, file: string, isAlone: Lock["isAlone"]): void {
   const home = homeOf(database);
   const exec: Exec = (statement) =>
     void database.exec(statement.replace(BEFORE_NAME, (start) => `${start}${home}.`));
-  migrateSync(targetOf(file), (text) => {
+  const target = targetOf(file, pendingStatements(database, COMPATIBLE_MIGRATIONS));
+  const upgradeFrom = (step: number): readonly string[] => {
+    if (step > 0 && !isAlone()) throw usedByOlderProcess(database, file);
+    return target.upgradeFrom(step);
+  };
+  migrateSync({ ...target, upgradeFrom }, (text) => {
     if (text.startsWith("select")) return query(database, text);
     exec(text);
     return [];
   });
-  for (const statement of pendingStatements(database, COMPATIBLE_MIGRATIONS)) exec(statement);
+  // Restore a table of those migrations that was dropped later.
+  const repeated = pendingStatements(database, COMPATIBLE_MIGRATIONS);
+  if (repeated.length > 0) for (const statement of [...repeated, DROP_KEEP_CHILD]) exec(statement);
   const objects = query(database, `select name from ${home}.sqlite_master`);
   const existing = new Set(objects.map(({ name }) => name));
   restoreIndexes(exec, existing, file);
-  for (const [name, create] of triggersOf(COMPATIBLE_MIGRATIONS)) {
+  for (const [name, create] of triggersOf([...COMPATIBLE_MIGRATIONS, lockOut])) {
     if (!existing.has(name)) exec(create);
   }
 }
@@ -177,10 +191,13 @@ function restoreCounts(database: SqliteDatabase): void {
   for (const statement of START_COUNTING) database.exec(statement);
 }
 
-function targetOf(file: string): MigrationTarget {
+/** `compatible` has the statements of `COMPATIBLE_MIGRATIONS` that the tables lack. */
+function targetOf(file: string, compatible: readonly string[] = []): MigrationTarget {
   return sqliteTarget({
     stepsTable: STEPS_TABLE,
-    migrations: MIGRATIONS,
+    migrations: MIGRATIONS.map((migration) =>
+      migration === lockOut ? { statements: [...compatible, ...lockOut.statements] } : migration,
+    ),
     newer: {
       reason: `${file} was written by a newer release of @mesh/scheduler`,
       help: "install that release, or a newer one",

@@ -42,13 +42,6 @@ it.each(DROPPED.slice(0, 3))("so does a first call on an attached file (%s)", as
   own.exec("commit");
 });
 
-it("no step is recorded that the previous release would refuse", async () => {
-  const file = newFile();
-  await schedulerOn(sqliteStore(file)).enqueue("a");
-  const last = connectionTo(file).prepare("select max(step) as step from mesh_steps").get();
-  expect(last).toEqual({ step: 13 });
-});
-
 it.each(["mesh_notices", "mesh_sweeps"])("migrate: false refuses a file without %s", (marker) =>
   expect(sqliteStore(fileWithout(`name = '${marker}'`), { migrate: false }).open()).rejects.toThrow(
     /is from an older release/,

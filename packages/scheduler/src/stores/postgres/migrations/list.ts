@@ -18,6 +18,7 @@ import { upkeep } from "./016-upkeep.ts";
 import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
 import { requests } from "./018-requests.ts";
 import { requestLookups } from "./019-request-lookups.ts";
+import { fence } from "./020-fence.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
@@ -66,6 +67,7 @@ const MIGRATIONS = [
   lockOut,
   requests,
   requestLookups,
+  fence,
 ];
 
 /**

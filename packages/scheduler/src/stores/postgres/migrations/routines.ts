@@ -1,7 +1,7 @@
 // Installs the SQL functions and triggers in `../routines`. They are code, so each release installs
 // its own. The functions that a release calls have its version in their names, and coexist with
 // those of other releases. Triggers, and the functions that applications call, exist only once: the
-// highest version installs them, and they must also work for the previous release.
+// highest version installs them.
 
 import { MAX_STORED_KEY_BYTES } from "../../../model/flow-keys.ts";
 import { HAS_REQUESTS } from "../../notifications.ts";

@@ -1,7 +1,7 @@
 -- When a request (a stored SQL call) of an ordered group is converted, gives its Job the sequence
 -- number that the call drew, so that it goes before the Jobs enqueued since. Until then,
--- ordered_head holds those Jobs back. It is a deferred trigger, so that it also covers conversions
--- by the previous release.
+-- ordered_head holds those Jobs back. The trigger is deferred, because a conversion can delete a
+-- request before it inserts the Job.
 create or replace function mesh.restore_place() returns trigger
 language plpgsql :pinned_plans as $$
 begin

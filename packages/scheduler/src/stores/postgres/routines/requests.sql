@@ -59,8 +59,7 @@ end $$;
 
 -- Locks and returns the first requests for these Jobs and unique keys, and the requests that must
 -- be converted no later: the earliest with each unique key, which alone becomes a Job, and the
--- earlier ones of an ordered group, for which the previous release does not wait. has_more marks a
--- full page.
+-- earlier ones of an ordered group. has_more marks a full page.
 create or replace function mesh.lock_requests(jobs text, keys text, max_rows int, max_bytes int)
 returns table (namespace text, id text, kind text, name text, value text, options text,
   "calledAt" bigint, seq bigint, has_more boolean)
