@@ -81,7 +81,6 @@ const layers = {
     "stores/postgres stores/sqlite stores/memory",
     "stores/postgres/migrations stores/sqlite/migrations",
     "stores/postgres/routines",
-    "compat",
     "stores/sql",
     "stores",
     "validation",
@@ -228,19 +227,13 @@ module.exports = {
         path: "^packages/",
         pathNot: [
           "^packages/($2|config)/",
-          "^packages/[^/]+/src/(index|yaml|tzif|crontab|testing|postgres|sqlite|engine|control-plane|internal)\\.ts$",
+          "^packages/[^/]+/src/(index|yaml|tzif|crontab|testing|postgres|sqlite|control-plane|internal)\\.ts$",
           "^packages/[^/]+/(package\\.json$|schema/)",
           // Test support that other workspaces share.
           "^packages/fleet/test/support/(harness|receiver)\\.ts$",
-          "^packages/scheduler/test/support/(link|schema-file)\\.ts$",
+          "^packages/scheduler/test/support/(history|link|schema-file)\\.ts$",
         ],
       },
-    },
-    {
-      name: "source-does-not-use-the-deprecated-engine",
-      severity: "error",
-      from: { path: "^(packages|apps)/[^/]+/src/" },
-      to: { path: "^packages/scheduler/src/engine\\.ts$" },
     },
     {
       name: "source-does-not-use-tests",

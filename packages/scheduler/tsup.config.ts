@@ -2,14 +2,7 @@ import { defineConfig } from "tsup";
 import { packageBuild } from "../config/tsup.ts";
 
 export default defineConfig({
-  ...packageBuild([
-    "src/index.ts",
-    "src/control-plane.ts",
-    "src/engine.ts",
-    "src/postgres.ts",
-    "src/sqlite.ts",
-    "src/testing.ts",
-  ]),
+  ...packageBuild(["src/index.ts", "src/postgres.ts", "src/sqlite.ts", "src/testing.ts"]),
   platform: "node",
   plugins: [
     {

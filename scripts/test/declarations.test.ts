@@ -15,13 +15,9 @@ const packages = listWorkspaces(checkout).filter(
 );
 const entries: string[] = packages.flatMap(({ manifest }) =>
   Object.keys(manifest.exports)
-    // `engine` is deprecated, and gains no exports.
-    .filter((path) => !path.endsWith(".json") && path !== "./engine")
+    .filter((path) => !path.endsWith(".json"))
     .map((path) => `${manifest.name}${path.slice(1)}`),
 );
-
-/** A program passes a store on, and does not call it. */
-const OPAQUE_TYPES = ["Store"];
 
 const OPTIONS: ts.CompilerOptions = {
   module: ts.ModuleKind.NodeNext,
@@ -140,7 +136,7 @@ function stepsFrom(value: string, type: ts.Type, checker: ts.TypeChecker, seen: 
   if (type.isUnion()) return type.types.flatMap((one) => stepsFrom(value, one, checker, seen));
   if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection))) return [];
   const typeName = checker.typeToString(type, undefined, ts.TypeFormatFlags.NoTruncation);
-  if (seen.has(typeName) || OPAQUE_TYPES.includes(typeName)) return [];
+  if (seen.has(typeName)) return [];
   seen.add(typeName);
   const fields = type
     .getProperties()

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
+import { openPast } from "../../../packages/scheduler/test/support/history.ts";
 import {
   doAction,
   expectUsableInEveryLook,
@@ -8,7 +9,6 @@ import {
   waitForText,
 } from "./browser.ts";
 import { startDashboardService } from "./dashboard-service.ts";
-import { openPast } from "./history.ts";
 
 const HOUR = 3_600_000;
 const NOW = Date.parse("2026-12-17T07:00Z");

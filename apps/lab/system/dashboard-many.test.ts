@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
+import { openPast } from "../../../packages/scheduler/test/support/history.ts";
 import { inChromium, openPage, startBrowser, waitForText } from "./browser.ts";
 import { startDashboardService } from "./dashboard-service.ts";
-import { openPast } from "./history.ts";
 
 const COUNT = 10_000;
 const nameOf = (number: number): string => `job-${String(number).padStart(4, "0")}`;

@@ -1,5 +1,9 @@
 import type { CronJob } from "@mesh/scheduler";
-import { type Ending, openPast, type Work } from "./history.ts";
+import {
+  type Ending,
+  openPast,
+  type Work,
+} from "../../../packages/scheduler/test/support/history.ts";
 
 // The service behind the dashboard tests: a night in which something went wrong.
 

@@ -1,3 +1,4 @@
+import type { SqlStore } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -41,7 +42,7 @@ describe.runIf(url)("a LATIN1 database", () => {
     await pool.query(`${dump}; reset all`);
     const clock = createVirtualClock(NOON);
     const store = postgresStore(pool, { schema: "mesh_server", now: clock.now });
-    const bench = await startBench({ clock, watch: () => store });
+    const bench = await startBench({ clock, watch: () => store as SqlStore });
     const host = hostOf(bench, "latin", { latin: "yes" });
     await host.join();
     const placement = [{ key: "latin", operator: "equals", value: "yes" }] as const;

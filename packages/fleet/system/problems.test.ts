@@ -1,4 +1,5 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { internalOf } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
@@ -26,7 +27,7 @@ it.skipIf(!connectionString)("servers that find a problem together notify of it 
 it.skipIf(!connectionString)("a migration may outlast the pool's timeouts", async () => {
   const schema = `slow_migration_${process.pid}`;
   const pool = new pg.Pool({ connectionString, query_timeout: 3_000 });
-  const store = postgresStore(pool, { schema });
+  const store = internalOf(postgresStore(pool, { schema }));
   onTestFinished(async () => {
     await store.close();
     await pool.query(`drop schema ${schema} cascade`);

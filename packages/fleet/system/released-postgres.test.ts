@@ -1,4 +1,5 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { internalOf } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -34,7 +35,7 @@ describe.skipIf(!connectionString).each(releases)("a PostgreSQL dump of release 
 it.skipIf(!connectionString)("every table has a primary key, for logical replication", async () => {
   const schema = `keys_${process.pid}`;
   const pool = new pg.Pool({ connectionString });
-  const store = postgresStore(pool, { schema });
+  const store = internalOf(postgresStore(pool, { schema }));
   onTestFinished(async () => {
     await store.close();
     await pool.query(`drop schema if exists ${schema} cascade`);

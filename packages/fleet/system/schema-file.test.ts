@@ -1,4 +1,5 @@
 import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { internalOf } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg from "pg";
 import { it, onTestFinished } from "vitest";
@@ -13,7 +14,7 @@ const { MESH_TEST_POSTGRES_URL: connectionString } = process.env;
 
 it.skipIf(!connectionString)("schema.sql shows what the fleet adds on PostgreSQL", async () => {
   const pool = new pg.Pool({ connectionString, options: "-c search_path=mesh_server" });
-  const store = postgresStore(pool, { schema: "mesh_server" });
+  const store = internalOf(postgresStore(pool, { schema: "mesh_server" }));
   onTestFinished(async () => {
     await store.close();
     await pool.end();

@@ -1,7 +1,8 @@
 // Exactly-once writes under chaos: each Job adds to a balance and calls `complete` in the same
 // transaction, with no idempotency key.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobContext, JobHandlers, Store } from "@mesh/scheduler";
+import type { JobContext, JobHandlers } from "@mesh/scheduler";
+import type { InternalStore } from "../src/stores/store.ts";
 
 type Place =
   | { readonly kind: "sqlite"; readonly file: string }
@@ -29,7 +30,7 @@ export async function createBalance(place: Place, { read }: Tables): Promise<voi
 /** The handler `credit`. A fifth of its attempts lose their lease, and carry on regardless. */
 export async function creditHandler(
   place: Place,
-  store: Store,
+  store: InternalStore,
   {
     random,
     note,

@@ -3,6 +3,7 @@ import type { FlowLimits } from "@mesh/concurrency";
 import { DatabaseSync } from "@photostructure/sqlite";
 import * as main from "../src/index.ts";
 import { applyRetention } from "../src/jobs/maintenance.ts";
+import { isFinished } from "../src/model/phase.ts";
 import type { Runtime } from "../src/runtime/context.ts";
 import { runtimeOf } from "../src/service/runtime.ts";
 import * as sqlite from "../src/sqlite.ts";
@@ -50,7 +51,10 @@ const real: Create = (service, now) => {
 
 /** Returns whether any Job was deleted. */
 const deleteExpired = async (runtime: Runtime): Promise<boolean> => {
-  const isAnyExpired = (await runtime.store.wakingJobs(1, "expiries")).length > 0;
+  const jobs = await runtime.store.listJobs({ limit: Number.MAX_SAFE_INTEGER });
+  const isAnyExpired = jobs.some(
+    (job) => isFinished(job) && (job.wakeAt ?? Infinity) <= runtime.store.now(),
+  );
   if (isAnyExpired) await applyRetention(runtime);
   return isAnyExpired;
 };

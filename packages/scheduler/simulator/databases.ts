@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { DatabaseSync } from "@photostructure/sqlite";
 import pg from "pg";
-import type { Store } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
 import { waitAtMost } from "../src/runtime/clock.ts";
 import type { Row } from "../src/stores/database.ts";
+import type { SqlStore } from "../src/stores/sql/store.ts";
+import type { InternalStore } from "../src/stores/store.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { type Program, startProcess } from "./process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -12,7 +13,7 @@ import type { Timeline } from "./timeline.ts";
 
 export interface Database {
   /** An open store for one machine. */
-  connect(): Promise<Store>;
+  connect(): Promise<InternalStore>;
   /** Makes the timeline wait for a request. */
   track<T>(request: Promise<T>): Promise<T>;
   /** Absent where callers have no transactions. */
@@ -37,13 +38,13 @@ export type OpenDatabase = (program: Program, timeline: Timeline, now: () => num
 /** One store in a simulated process, so it runs on virtual time too. */
 export const sqlite: OpenDatabase = (program, timeline, now) => {
   const { library } = startProcess(program, timeline, now);
-  const store = library.sqliteStore(":memory:", { now, driver: DatabaseSync });
+  const store = library.sqliteStore(":memory:", { now, driver: DatabaseSync }) as SqlStore;
   const opened = store.open().then(() => store);
   return {
     connect: () => opened,
     track: (request) => request,
     async countWrites(ms) {
-      const { run } = store.database as NonNullable<Store["database"]>;
+      const { run } = store.database;
       const tables = `select substr(name, 6) as name from sqlite_schema
         where type = 'table' and name like 'mesh%'`;
       await run("create temp table written (name text)", []);
@@ -69,7 +70,7 @@ export const postgres =
     const callers = new pg.Pool({ connectionString, max: MAX_TRANSACTIONS });
     callers.on("connect", (client) => client.on("error", () => undefined));
     const pools = [callers];
-    const stores: Store[] = [];
+    const stores: InternalStore[] = [];
     const deliveries = awaitDeliveries(track);
     return {
       track,
@@ -122,9 +123,12 @@ const DELIVERY_MS = 1_000;
 /** Keeps the time from jumping until a notification about Jobs has reached every store. */
 function awaitDeliveries(track: Timeline["track"]) {
   const ends: (() => void)[] = [];
-  const byTicket = new Map<number, { readonly reached: Set<Store>; readonly end: () => void }>();
+  const byTicket = new Map<
+    number,
+    { readonly reached: Set<InternalStore>; readonly end: () => void }
+  >();
   function begin(ticket: number) {
-    const delivery = { reached: new Set<Store>(), end: (): void => undefined };
+    const delivery = { reached: new Set<InternalStore>(), end: (): void => undefined };
     const delivered = new Promise<void>((resolve) => {
       delivery.end = resolve;
     });
@@ -133,7 +137,7 @@ function awaitDeliveries(track: Timeline["track"]) {
     return delivery;
   }
   return {
-    watch(store: Store): void {
+    watch(store: InternalStore): void {
       const end = store.onNews((topic, _, ticket) => {
         if (topic !== "jobs" || ticket === undefined) return;
         const delivery = byTicket.get(ticket) ?? begin(ticket);

@@ -72,7 +72,11 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
     "worker.releaseReserved((record) => isPausedSince(worker, before, record));",
   ),
   "ended-schedule-blocks-sync": inScheduler("schedules/owners", ", { allowEnded: true }"),
-  "history-limit-exceeded": inScheduler("compat/fallbacks", "store.listOldRuns?.(filter) ?? "),
+  "history-limit-exceeded": inScheduler(
+    "jobs/history-limits",
+    "await store.listOldRuns({ scheduleUid, outcome, keep, limit: PAGE })",
+    "[]",
+  ),
   "child-wakes-no-parent": inScheduler("jobs/notices", "calls.length === 0", "true"),
   "message-wakes-no-job": inScheduler(
     "jobs/notices",

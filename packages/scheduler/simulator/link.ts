@@ -1,7 +1,7 @@
-import type { Store } from "../src/index.ts";
-import { internalOf } from "../src/stores/internal.ts";
 import type { NewsListener, PeerChannel, Topic } from "../src/stores/notifications.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import type { Database } from "./databases.ts";
+import { interceptAll } from "./intercept-all.ts";
 import type { Channel } from "./notifications.ts";
 import type { Process } from "./process.ts";
 import type { Timeline } from "./timeline.ts";
@@ -10,10 +10,9 @@ import type { Timeline } from "./timeline.ts";
 const LATENCY_MS = 0.3;
 /** Keeps rounding from swapping two notifications. */
 const ORDER_MS = 0.001;
-/** The optional parts of a store that cannot cross a network. */
-const LOCAL_ONLY = ["database", "onWarning", "bindCall", "handlersSync"];
-/** Methods that return at once, because they send nothing. */
-const SYNCHRONOUS = ["wereSeen", "convertWith"];
+/** The methods that send nothing, or that cannot cross a network. */
+const LOCAL =
+  /^(now|clock\..*|transactions\.(bind|track)|requests\.(wereSeen|convertWith|yieldTo))$/;
 const TOPICS: readonly Topic[] = ["jobs", "schedules", "changes", "events", "output"];
 
 /** What is wrong with the network of one machine. Times are on the timeline. */
@@ -26,7 +25,7 @@ export interface Conditions {
 }
 
 export interface Link {
-  readonly store: Store;
+  readonly store: InternalStore;
   /** Open stores and subscriptions. */
   countConnections(): number;
   /** After an outage, a listener on PostgreSQL is told that it may have missed anything. */
@@ -49,7 +48,7 @@ interface LinkOptions {
 }
 
 /** The database as one process reaches it. Requests can overtake each other, as in a pool. */
-export function connect(server: Store, process: Process, options: LinkOptions): Link {
+export function connect(server: InternalStore, process: Process, options: LinkOptions): Link {
   const { timeline, conditions, track, channel, onRequest, onFailure, onExchange } = options;
   let openStores = 0;
   let deliveredAt = 0;
@@ -99,30 +98,14 @@ export function connect(server: Store, process: Process, options: LinkOptions): 
     },
   });
 
-  function remote<T extends object>(local: T): T {
-    // Unlike `Object.keys`, this includes the symbol of the store's internal members.
-    const keys = Reflect.ownKeys(local).filter((key) => !LOCAL_ONLY.includes(String(key)));
-    const entries = keys.map((key) => {
-      const value: unknown = Reflect.get(local, key);
-      if (typeof value === "object" && value !== null) return [key, remote(value)];
-      if (typeof value !== "function" || SYNCHRONOUS.includes(String(key))) return [key, value];
-      return [key, (...values: unknown[]) => send(async () => value(...values), String(key))];
-    });
-    return Object.fromEntries(entries);
-  }
-
-  const calls = remote(server);
-  const { claimJobs, reserveJobs, saveJobs, queues, flow } = calls;
-  // Otherwise the remote `setPause` would count as a wrapper's own.
-  Object.assign(internalOf(calls).pauses ?? {}, { replaces: flow?.setPause });
-  const store: Store = {
+  const calls = interceptAll(server, (name, proceed) => {
+    if (name === "flow.handlersSync") return undefined;
+    return LOCAL.test(name) ? proceed() : send(async () => proceed(), name.replace(/.*\./, ""));
+  });
+  const store: InternalStore = {
     ...calls,
-    queues: queues && {
-      ...queues,
-      replaces: { claimJobs, reserveJobs, saveJobs },
-      peers: channel && peersOn(channel),
-    },
-    now: server.now,
+    peers: channel && peersOn(channel),
+    onWarning: () => () => {},
     async open() {
       await send(async () => undefined, "open");
       openStores += 1;

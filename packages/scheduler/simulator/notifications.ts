@@ -1,5 +1,5 @@
-import type { Store } from "../src/index.ts";
 import { emitter, type NewsListener } from "../src/stores/notifications.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import type { Timeline } from "./timeline.ts";
 
 // What PostgreSQL's LISTEN and NOTIFY give the workers of a rotation. A link adds its own faults.
@@ -9,11 +9,11 @@ export interface Channel {
   /** Every listener gets the messages in one order, also that of their sender. */
   readonly messages: ReturnType<typeof emitter<[readonly string[]]>>;
   /** The store's notifications, each with one ticket for all listeners. */
-  newsOf(server: Store): Store["onNews"];
+  newsOf(server: InternalStore): InternalStore["onNews"];
 }
 
 export function newChannel({ random }: Timeline): Channel {
-  const byServer = new Map<Store, Store["onNews"]>();
+  const byServer = new Map<InternalStore, InternalStore["onNews"]>();
   return {
     messages: emitter(),
     newsOf(server) {
@@ -25,7 +25,7 @@ export function newChannel({ random }: Timeline): Channel {
 }
 
 /** PostgreSQL sends its own. There each sender counts from a random number, so any can be next. */
-function withTickets(server: Store, random: () => number): Store["onNews"] {
+function withTickets(server: InternalStore, random: () => number): InternalStore["onNews"] {
   if (server.writers > 1) return server.onNews;
   const news = emitter<Parameters<NewsListener>>();
   server.onNews((topic, works) => news.emit(topic, works, Math.floor(random() * 1_000_000)));

@@ -1,4 +1,5 @@
-import type { Scheduler, Store } from "../src/index.ts";
+import type { Scheduler } from "../src/index.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import { makeCall } from "./calls.ts";
 import { type Database, type OpenDatabase, sqlite, type Transaction } from "./databases.ts";
 import { type Host, serviceOf } from "./handlers.ts";
@@ -39,7 +40,7 @@ interface World {
 
 /** It runs one process after another. */
 interface Machine {
-  readonly server: Store;
+  readonly server: InternalStore;
   readonly conditions: Conditions;
   release: Release;
   /** The delay of its link. */
@@ -128,7 +129,7 @@ function releaseOf({ release, handlers }: Scenario, machine: number): Release {
 
 const NO_FAULTS: Conditions = { delayMs: 0, offlineUntil: 0, lostReplies: 0 };
 
-const newMachine = (release: Release, server: Store): Machine => ({
+const newMachine = (release: Release, server: InternalStore): Machine => ({
   server,
   conditions: { ...NO_FAULTS },
   release,

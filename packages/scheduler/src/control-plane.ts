@@ -1,9 +1,5 @@
-/**
- * The scheduler for a server that assigns Jobs to remote workers, such as Mesh's own.
- * Applications that run Jobs themselves need only `createScheduler`.
- *
- * @packageDocumentation
- */
+// The scheduler for the fleet's server, which assigns Jobs to remote workers.
+// Not an entry of the published package: the server bundles it.
 
 export type { AssignmentOperations, DueJob } from "./control-plane/assignments.ts";
 export type { Connection, Migration, MigrationContext } from "./control-plane/connection.ts";

@@ -1,7 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { claimMethods } from "./compat/claim-methods.ts";
-import { groupClaims } from "./compat/group-claim.ts";
-import { sqlLongKeptJobs } from "./compat/sweeps.ts";
 import { typeError } from "./model/errors.ts";
 import type { StoreWarning } from "./stores/notifications.ts";
 import { batchWrites } from "./stores/postgres/batch-writes.ts";
@@ -29,7 +26,7 @@ import { postgresRequests } from "./stores/postgres/requests.ts";
 import { type CallerRun, checkOpen, guardCall, within } from "./stores/postgres/transaction.ts";
 import { quoteName } from "./stores/sql/builder.ts";
 import { sqlStore } from "./stores/sql/store.ts";
-import type { Store, TransactionTracker } from "./stores/store.ts";
+import type { CallerTransactions, Store } from "./stores/store.ts";
 import { checkNames } from "./validation/input.ts";
 
 /**
@@ -62,6 +59,16 @@ export function postgresStore(
   const clocked = { ...database, now: now ?? database.now };
   const lockPrefix = `mesh:${schema}:`;
   const isClockReal = now === undefined;
+  const transactions: CallerTransactions<CallerRun> = {
+    mode: "asynchronous",
+    bind: guardCall,
+    track: (transaction) => within(transaction),
+    statuses: (runs) =>
+      readStatuses(
+        database.run,
+        runs.map(({ call }) => call.xid),
+      ),
+  };
   const store = sqlStore(clocked, {
     deleteExpired: postgresExpiry(database, isClockReal),
     exchange: postgresExchange(clocked, {
@@ -73,8 +80,7 @@ export function postgresStore(
     }),
     // Turns need a clock that all workers share.
     peers: isClockReal ? peers : undefined,
-    groupClaims: groupClaims(clocked),
-    claimMethods,
+    transactions,
     wakeGroups: postgresGroupWaker(clocked),
     requests: postgresRequests(database, calls),
     adaptJobData: withEscapedStepNames,
@@ -87,20 +93,7 @@ export function postgresStore(
       run(AWAIT_QUEUES, [JSON.stringify(works.map((work) => lockPrefix + work))]),
     ...batchWrites(calls, call),
   });
-  const transactions: TransactionTracker<CallerRun> = {
-    track: (transaction) => within(transaction),
-    statuses: (runs) =>
-      readStatuses(
-        database.run,
-        runs.map(({ call }) => call.xid),
-      ),
-  };
-  return {
-    ...(isClockReal ? withDatabaseClock(store, clock) : store),
-    longKeptJobs: sqlLongKeptJobs(clocked),
-    guardCall,
-    transactions,
-  };
+  return isClockReal ? withDatabaseClock(store, clock) : store;
 }
 
 /**
@@ -129,16 +122,6 @@ export async function migrate(
 export function migrationSql(options: { readonly schema?: string | undefined } = {}): string {
   checkNames("migrationSql", options, ["schema"]);
   return `${migrationStatement(schedulerMigrations(checkSchema(options.schema)))};\n`;
-}
-
-/**
- * An SQL statement that does nothing.
- *
- * @deprecated An upgrade needs no finishing step: remove the call from your deploy script.
- */
-export function finishUpgradeSql(options: { readonly schema?: string | undefined } = {}): string {
-  checkNames("finishUpgradeSql", options, ["schema"]);
-  return `do $$ begin /* ${checkSchema(options.schema)} needs no finishing step */ end $$;\n`;
 }
 
 /** The SQL that lets `role` run a scheduler on a migrated schema that it does not own. */

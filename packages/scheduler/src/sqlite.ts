@@ -1,7 +1,4 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { claimMethods } from "./compat/claim-methods.ts";
-import { groupClaims } from "./compat/group-claim.ts";
-import { sqlLongKeptJobs } from "./compat/sweeps.ts";
 import { typeError } from "./model/errors.ts";
 import type { Statement } from "./stores/database.ts";
 import { worksOf } from "./stores/notifications.ts";
@@ -61,13 +58,12 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
     const send = (...statement: Statement) => database.sendWithin(transaction, ...statement);
     deleteIfExpired(send, keys, kept, database.now());
   };
-  const store = sqlStore(database, {
+  return sqlStore(database, {
     deleteExpired: sqliteExpiry(database),
     exchange: sqliteExchange(database, lastLimits),
     insertNew: sqliteInsertNew(database),
     lastLimits,
-    groupClaims: groupClaims(database),
-    claimMethods,
+    transactions: { mode: "synchronous", bind: database.bindCall, ...commitMarks },
     wakeGroups: sqliteGroupWaker(database),
     checkOpen: async (transaction) => checkInTransaction(unbound(transaction)),
     sendWithin: database.sendWithin,
@@ -80,12 +76,6 @@ export function sqliteStore(file: string, options: SqliteOptions = {}): Store {
       return added;
     },
   });
-  return {
-    ...store,
-    longKeptJobs: sqlLongKeptJobs(database),
-    bindCall: database.bindCall,
-    transactions: commitMarks,
-  };
 }
 
 /**

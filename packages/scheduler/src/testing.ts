@@ -7,11 +7,10 @@ import { flowCalls, type QueuePauses } from "./api/flow.ts";
 import { jobCalls, manageCalls } from "./api/jobs.ts";
 import { queueCalls } from "./api/queues.ts";
 import { scheduleCalls } from "./api/schedules.ts";
-import { sender } from "./api/send.ts";
+import { type SendOptions, sender } from "./api/send.ts";
 import { syncCalls } from "./api/sync.ts";
 import type { FinishedJob, WaitOptions } from "./api/wait-for.ts";
 import { DEFAULT_WAIT_SECONDS, handlerWarning, waitTimeout } from "./api/wait-for.ts";
-import { mailboxOf } from "./compat/mailbox.ts";
 import { definitionsOf } from "./handlers/definitions.ts";
 import { type JobDetails, jobDetails } from "./inspect/views.ts";
 import { unreadView } from "./inspect/wait-views.ts";
@@ -24,19 +23,22 @@ import type { SchedulerEvent } from "./model/events.ts";
 import type { WorkByName } from "./model/handler-context.ts";
 import type { Runtime } from "./runtime/context.ts";
 import { decideDue } from "./schedules/tick.ts";
-import { nextWorkAt } from "./service/next-due.ts";
+import { nextStartAt, nextWorkAt } from "./service/next-due.ts";
 import { checkOptions, checkRunDue, type SchedulerOptions } from "./service/options.ts";
 import { type RunDueOptions, type RunDueResult, withNextDueAt } from "./service/run-due.ts";
-import { passOnce } from "./service/run-once.ts";
+import { passOnce, virtualWorker } from "./service/run-once.ts";
 import { runtimeOf } from "./service/runtime.ts";
-import type { JobWithMail } from "./stores/internal.ts";
-import { memoryStore } from "./stores/memory/store.ts";
+import { createMemoryStore } from "./stores/memory/store.ts";
+import type { Store } from "./stores/store.ts";
+import type { JobWithMail } from "./stores/waits.ts";
 import { durationMs } from "./validation/durations.ts";
 import { checkNames } from "./validation/input.ts";
 import { clockStartOf, instantOf } from "./validation/instants.ts";
 import { presenceOf } from "./worker/presence.ts";
+import { reportsOf } from "./worker/queues.ts";
 
-export { memoryStore } from "./stores/memory/store.ts";
+/** An in-memory store for tests. It ignores a caller's transaction. */
+export const memoryStore: (now: () => Instant) => Store = createMemoryStore;
 
 /** Accepted with a warning, so that a test can spread the options of its service. */
 const SERVICE_OPTIONS = ["store", "authorize", "title", "redact", "leaseSeconds", "graceSeconds"];
@@ -96,7 +98,7 @@ export function createTestScheduler<W extends WorkByName>(
   }
   let now = clockStartOf(options.now);
   const events: SchedulerEvent[] = [];
-  const store = memoryStore(() => now);
+  const store = createMemoryStore(() => now);
   const { now: _, ...rest } = options;
   checkOptions({ ...rest, store });
   const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
@@ -113,7 +115,8 @@ export function createTestScheduler<W extends WorkByName>(
   );
   const runtime: Runtime = { ...base, calls: () => scheduler };
   const { handlers } = definitions;
-  const worker = {
+  const worker = virtualWorker(handlers, store.beginRound);
+  const presence = {
     id: "test",
     startedAt: now,
     concurrency: 100,
@@ -123,21 +126,19 @@ export function createTestScheduler<W extends WorkByName>(
   const declare = (): Promise<unknown> =>
     Promise.all([
       definitions.declare(runtime.emit),
-      presenceOf(store, { ...worker, works: works() }).beat(),
+      presenceOf(store, { ...presence, works: works() }).beat(),
     ]);
   let declared = declare();
   const ready = (): Promise<Runtime> => declared.then(() => runtime);
-  const runUntil = async (end: Instant, isDone?: () => Promise<boolean>): Promise<number> => {
-    let count = 0;
+  const runUntil = async (end: Instant, isDone?: () => Promise<boolean>): Promise<void> => {
     for (let next: Instant | undefined = now; next !== undefined && next <= end; ) {
       now = Math.max(now, next);
       // The pass deletes a Job with a TTL of 0, whose unread messages must be reported first.
       await followNotices(await ready());
-      next = await passOnce(await ready(), handlers, () => count++);
-      if (await isDone?.()) return count;
+      next = await passOnce(await ready(), worker);
+      if (await isDone?.()) return;
     }
     now = end;
-    return count;
   };
   const checkCaller = handlerWarning();
   const scheduler: TestScheduler<W> = {
@@ -149,7 +150,8 @@ export function createTestScheduler<W extends WorkByName>(
       ...queueCalls(ready),
       ...jobCalls<W>(ready, () => undefined),
     }),
-    send: (id, name, value, settings) => sender(ready)([id, name, value], settings),
+    send: (id: string, name: string, value: unknown, settings?: SendOptions) =>
+      sender(ready)([id, name, value], settings),
     events,
     register(work, settings) {
       definitions.register(work, settings);
@@ -179,7 +181,7 @@ export function createTestScheduler<W extends WorkByName>(
       const isDone = async (): Promise<boolean> => isTerminalJob((await load()).status);
       if (!(await isDone())) await runUntil(now + durationMs(timeoutSeconds), isDone);
       if (!(await isDone())) throw waitTimeout(id, timeoutSeconds);
-      const [job] = (await mailboxOf(store).loadJobs([key])) as [JobWithMail];
+      const [job] = (await store.mailbox.loadJobs([key])) as [JobWithMail];
       // Otherwise only the next pass would report its unread messages.
       await followUnread(runtime, [job]);
       return {
@@ -191,11 +193,12 @@ export function createTestScheduler<W extends WorkByName>(
       checkRunDue(settings);
       const { maxSeconds = Infinity } = settings;
       if (maxSeconds <= 0) return withNextDueAt({ count: 0, timedOut: true }, now);
-      const count = await runUntil(now);
+      const before = worker.started;
+      await runUntil(now);
       const schedulesAt = await decideDue(runtime);
-      const jobsAt = await store.nextDueAt(works(), "waiting");
+      const jobsAt = await nextStartAt(store, reportsOf(worker.queues), now);
       const at = await nextWorkAt(runtime, { jobsAt, schedulesAt });
-      return withNextDueAt({ count, timedOut: false }, at);
+      return withNextDueAt({ count: worker.started - before, timedOut: false }, at);
     },
   };
   return scheduler;

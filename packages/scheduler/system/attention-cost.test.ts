@@ -1,10 +1,10 @@
 import { describe, expect } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import {
   attentionByGroupContract,
   attentionCostContract,
 } from "../test/contracts/attention-cost.ts";
 import { WAIT } from "../test/support/exchange.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 describe.each(["with", "without"])("%s statistics", (statistics) => {

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { drizzle } from "drizzle-orm/node-postgres";
 import pg from "pg";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { createScheduler, type JobContext, type Scheduler, type Store } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
+import { createScheduler, type JobContext, type Scheduler } from "../src/index.ts";
 import { TRANSACTION_CALLS, workWithSchema } from "../test/contracts/transaction-calls.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { started } from "../test/support/started.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
@@ -13,10 +13,10 @@ const ENDED = {
   message: expect.stringMatching(/has ended.*\nhelp: await/),
 };
 
-async function setUp(wrap = (store: Store) => store) {
+async function setUp() {
   const { newPool, schema } = postgresFixture();
   const pool = newPool();
-  const store = wrap(postgresStore(pool, { schema }));
+  const store = postgresStore(pool, { schema });
   const work = { ...workWithSchema(() => Promise.resolve()), plain() {} };
   const scheduler = createScheduler({ store, work }) as Scheduler;
   onTestFinished(() => scheduler.stop());
@@ -99,8 +99,8 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     const transaction = {
       async query(text: string, values: unknown[]) {
         const result = await client.query(text, values);
-        const edges = await store.jobData?.dependencies([{ namespace: "default", id: "last" }]);
-        for (const { afterId } of edges ?? []) seen.add(afterId);
+        const edges = await store.jobData.dependencies([{ namespace: "default", id: "last" }]);
+        for (const { afterId } of edges) seen.add(afterId);
         return result;
       },
     };
@@ -118,22 +118,6 @@ describe.runIf(serverUrl)("a call with a transaction", () => {
     await Promise.all(Array.from({ length: 3_000 }, (_, i) => enqueue(`job-${i}`)));
     await client.query("commit");
     expect((await scheduler.counts()).plain?.pending).toBe(3_000);
-  });
-
-  it("gives a wrapper of the store an object that works like the caller's", async () => {
-    const seen: unknown[] = [];
-    const { client, enqueue, ids } = await setUp((store) => ({
-      ...store,
-      async insertJobs(jobs, transaction, options) {
-        if (transaction instanceof pg.Client)
-          seen.push((await transaction.query("select 1 as one")).rows);
-        return store.insertJobs(jobs, transaction, options);
-      },
-    }));
-    await client.query("begin");
-    await enqueue("a");
-    await client.query("commit");
-    expect([seen, await ids()]).toEqual([[[{ one: 1 }]], ["a"]]);
   });
 
   it.each([0, 1, 2, 3, 4])(

@@ -1,6 +1,6 @@
 import { describe, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import { cancelInTransactionContract } from "../test/contracts/cancel-in-transaction.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 describe.skipIf(!serverUrl)("a caller's connection", () => {

@@ -1,10 +1,10 @@
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
 import { jobOptionsContract } from "../test/contracts/job-options.ts";
 import { sharedQueuesContract } from "../test/contracts/shared-queues.ts";
 import { manyHandlersContract, virtualClockContract } from "../test/contracts/virtual-clock.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;

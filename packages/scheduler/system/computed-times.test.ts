@@ -1,9 +1,9 @@
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import { computedTimesContract } from "../test/contracts/computed-times.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
 import { nextDueContract } from "../test/contracts/next-due.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 
 const connectionString = process.env.MESH_TEST_POSTGRES_URL;
 let serial = 0;

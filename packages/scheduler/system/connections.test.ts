@@ -3,11 +3,15 @@ import { type AddressInfo, createServer } from "node:net";
 import type pg from "pg";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler } from "../src/index.ts";
-import { migrate, postgresStore } from "../src/postgres.ts";
+import { migrate } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
 import { connect, release } from "../src/stores/postgres/pool.ts";
-import type { Store } from "../src/stores/store.ts";
+import type { SqlStore } from "../src/stores/sql/store.ts";
+import type { InternalStore } from "../src/stores/store.ts";
+import { internalOf } from "../src/stores/store.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
+
 import { waitUntil } from "../test/support/time.ts";
 import { freshDatabase } from "./fresh-database.ts";
 import { startPgBouncer } from "./pgbouncer.ts";
@@ -22,7 +26,7 @@ async function poolerUrl() {
 }
 
 /** Waits for a payload that polling cannot produce. */
-async function expectDelivery(store: Store, admin: pg.Pool, schema: string) {
+async function expectDelivery(store: InternalStore, admin: pg.Pool, schema: string) {
   const received: string[] = [];
   onTestFinished(store.onNews((topic) => received.push(topic)));
   await waitUntil(async () => {
@@ -44,12 +48,12 @@ it.each(["directly", "through PgBouncer"])(
     const unlock = await lock("jobs");
     const calls = [
       store.keepJobs([], 1_000),
-      store.database?.transact((run) => run(`select from ${schema}.jobs`, [])),
+      store.database.transact((run) => run(`select from ${schema}.jobs`, [])),
       ...[1, 2, 3, 4].map(() => store.nextWakeAt()),
       ...[1, 2].map(() => scheduler.enqueue({ work: "mail" })),
     ];
     const reason = expect.stringMatching(/\(maintenance\) holds AccessExclusiveLock on jobs/);
-    const errors = await Promise.all(calls.map((call) => call?.catch((error) => error)));
+    const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
     for (const error of errors) expect(error).toMatchObject({ code: "locked" });
     // The holder is looked up with a short timeout of its own.
     expect(errors.map((error) => error.reason)).toContainEqual(reason);
@@ -109,8 +113,12 @@ it("copies of the module share the prepared statements of a client", async () =>
   vi.resetModules();
   const copy = await import("../src/postgres.ts");
   const text = "select $1::int as n";
-  for (const { database } of [postgresStore(pool), copy.postgresStore(pool), postgresStore(pool)]) {
-    expect(await database?.run(text, [7])).toEqual([{ n: 7 }]);
+  for (const { database } of [
+    postgresStore(pool),
+    copy.postgresStore(pool) as SqlStore,
+    postgresStore(pool),
+  ]) {
+    expect(await database.run(text, [7])).toEqual([{ n: 7 }]);
   }
   const prepared = await pool.query("select statement from pg_prepared_statements");
   expect(prepared.rows).toEqual([{ statement: text }]);
@@ -206,7 +214,11 @@ it("copies of the module and different schemas share one listen connection", asy
   for (let i = 0; i < 5; i += 1) await newScheduler(pool).scheduler.start();
   vi.resetModules();
   const copy = await import("../src/postgres.ts");
-  await expectDelivery(copy.postgresStore(pool, { schema: `${schema}b` }), admin, `${schema}b`);
+  await expectDelivery(
+    internalOf(copy.postgresStore(pool, { schema: `${schema}b` })),
+    admin,
+    `${schema}b`,
+  );
   await waitUntil(() => pool.totalCount - pool.idleCount === 1);
   expect(codes("store.warning")).toEqual(["staleInstances"]);
 });
@@ -268,7 +280,7 @@ it.each(["before", "after"])(
     await store.open();
     onTestFinished(() => store.close());
     let calls = 0;
-    const rows = await store.database?.transact(async (run) => {
+    const rows = await store.database.transact(async (run) => {
       if (++calls === 1) {
         const sent = run("set local idle_in_transaction_session_timeout = 20", []);
         await (when === "after" ? sent : new Promise(setImmediate));

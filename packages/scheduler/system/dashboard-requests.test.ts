@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import { failWith, serviceOn } from "../test/support/dashboard.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { startLink } from "../test/support/link.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 

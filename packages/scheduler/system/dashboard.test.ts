@@ -1,6 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, defineWork } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
 import { jobListContract, jobListVolumeContract } from "../test/contracts/job-list.ts";
 import { largeInputContract } from "../test/contracts/large-inputs.ts";
 import { noWorkerContract } from "../test/contracts/no-worker.ts";
@@ -8,6 +7,7 @@ import { outageContract, outageVolumeContract } from "../test/contracts/outage.t
 import { overdueContract } from "../test/contracts/overdue.ts";
 import { overviewContract, overviewVolumeContract } from "../test/contracts/overview.ts";
 import { queueFilterContract } from "../test/contracts/queue-filters.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 for (const contract of [

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { grantsSql, migrate, postgresStore } from "../src/postgres.ts";
+import { grantsSql, migrate } from "../src/postgres.ts";
 import type { StoreWarning } from "../src/stores/notifications.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 /** An empty schema and its owner. In `prepare`, OWN, API, APP and HERE stand for their names. */
@@ -24,7 +25,7 @@ async function setUp(prepare: string) {
   const warningsOf = async (role: string): Promise<readonly StoreWarning[]> => {
     const warnings: StoreWarning[] = [];
     const store = postgresStore(poolOf(role), { schema });
-    store.onWarning?.((warning) => warnings.push(warning));
+    store.onWarning((warning) => warnings.push(warning));
     await store.open();
     await store.close();
     return warnings;

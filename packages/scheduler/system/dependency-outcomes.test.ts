@@ -1,5 +1,5 @@
-import { postgresStore } from "../src/postgres.ts";
 import { dependenciesContract } from "../test/contracts/dependencies.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 dependenciesContract("PostgreSQL", (now) => {

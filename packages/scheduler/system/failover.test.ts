@@ -3,8 +3,9 @@
 import type pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext, type JobHandlers } from "../src/index.ts";
-import { migrate, postgresStore } from "../src/postgres.ts";
+import { migrate } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { postgresFixture } from "./postgres-fixture.ts";

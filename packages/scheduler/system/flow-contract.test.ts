@@ -1,10 +1,10 @@
-import { postgresStore } from "../src/postgres.ts";
 import { combinationContract } from "../test/contracts/combinations.ts";
 import { defaultsContract } from "../test/contracts/defaults.ts";
 import { fairnessContract, reservationContract } from "../test/contracts/fairness.ts";
 import { flowContract, type StoreAt } from "../test/contracts/flow.ts";
 import { flowLaws } from "../test/contracts/flow-laws.ts";
 import { queueStatesContract } from "../test/contracts/queue-states.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const postgres: StoreAt = (now) => {

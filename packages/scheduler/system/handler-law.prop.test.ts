@@ -1,6 +1,6 @@
-import { postgresStore } from "../src/postgres.ts";
 import { onStore } from "../test/contracts/handler-law/execute.ts";
 import { handlerLaw } from "../test/contracts/handler-law/law.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const onPostgres = () => {

@@ -1,7 +1,7 @@
 import pg from "pg";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import { hourly, keysContract, owner, syncContract } from "../test/contracts/keys-and-sync.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 for (const contract of [keysContract, syncContract]) {

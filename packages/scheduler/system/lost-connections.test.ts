@@ -1,8 +1,9 @@
 import pg from "pg";
 import { describe, expect, it } from "vitest";
 import { defineWork, isStoreError } from "../src/index.ts";
-import { migrate, postgresStore } from "../src/postgres.ts";
+import { migrate } from "../src/postgres.ts";
 import { pooledCalls } from "../src/stores/postgres/calls.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { started } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { type Fault, type Refusal, startHostedProxy, type WireError } from "./hosted-proxy.ts";

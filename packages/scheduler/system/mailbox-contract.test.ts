@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import type { StoreAt } from "../test/contracts/flow.ts";
 import { checkBytesOfChildren, mailboxContract, worldOf } from "../test/contracts/mailbox.ts";
 import { START } from "../test/support/exchange.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 mailboxContract("PostgreSQL", (now) => {

@@ -1,6 +1,6 @@
 import type pg from "pg";
-import { postgresStore } from "../src/postgres.ts";
 import { bytesIn, type MakeMeteredStore } from "../test/contracts/byte-bounds.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 export const meteredPostgres: MakeMeteredStore = (now, meter) => {

@@ -4,12 +4,13 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { connectionOf } from "../src/control-plane/connection.ts";
-import { migrate, migrationSql, postgresStore } from "../src/postgres.ts";
+import { migrate, migrationSql } from "../src/postgres.ts";
 import type { Database } from "../src/stores/database.ts";
 import { schedulerMigrations } from "../src/stores/postgres/migrations/list.ts";
 import { versioned } from "../src/stores/postgres/migrations/routines.ts";
 import { tablesLockedBy } from "../src/stores/postgres/migrations/script.ts";
 import { fixture } from "../test/contracts/released-store.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const ROUTINES_ONLY = "other routines";
@@ -56,7 +57,7 @@ const UPGRADES: Readonly<Record<string, (pool: pg.Pool) => Promise<number>>> = {
   async "a store's first use"(pool) {
     const codes: string[] = [];
     const store = postgresStore(pool);
-    store.onWarning?.(({ code }) => void codes.push(code));
+    store.onWarning(({ code }) => void codes.push(code));
     await store.open().then(store.close);
     return codes.filter((code) => code === "migrationWaiting").length;
   },

@@ -1,7 +1,7 @@
 import pg from "pg";
 import { afterAll, afterEach, expect, it } from "vitest";
 import { isStoreError } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 
 const pool = new pg.Pool({ connectionString: process.env.MESH_TEST_POSTGRES_URL });
 const schema = `migration_${process.pid}`;

@@ -2,6 +2,8 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { passTime } from "../src/jobs/maintenance.ts";
 import { runtimeOf } from "../src/service/runtime.ts";
 import { outcomeHoldOf } from "../src/stores/sql/postgres-dialect.ts";
+import { retentionMethods } from "../src/stores/sql/retention.ts";
+import { intercept } from "../test/support/intercept.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 async function openTransaction(isolation: string) {
@@ -27,9 +29,9 @@ describe.skipIf(!serverUrl)("a dependency that ends while its dependent is uncom
     await scheduler.enqueue({ work: "mail", id: "second", after: ["first"] }, { transaction });
     expect((await scheduler.runDue()).count).toBe(1);
     await expire();
-    // A wrapper of the store deletes through other statements.
-    const saveJobs: typeof store.saveJobs = (writes) => store.saveJobs(writes);
-    await passTime(runtimeOf({ store: { ...store, saveJobs }, onEvent() {} }));
+    // The Jobs that bulk deletion leaves to the caller are found by another statement.
+    const { deleteExpired } = retentionMethods(store.database, async () => undefined);
+    await passTime(runtimeOf({ store: intercept(store, { deleteExpired }), onEvent() {} }));
     expect(await ids()).toContain("first");
 
     await transaction.query("commit");

@@ -1,7 +1,7 @@
 import pg from "pg";
 import { onTestFinished } from "vitest";
 import { createScheduler, type SchedulerEvent } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 
 export const serverUrl = process.env.MESH_TEST_POSTGRES_URL as string;
 let serial = 0;

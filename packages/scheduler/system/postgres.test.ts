@@ -1,5 +1,4 @@
 import pg from "pg";
-import { postgresStore } from "../src/postgres.ts";
 import { adapterContract } from "../test/contracts/adapters.ts";
 import { assignmentContract } from "../test/contracts/assignments.ts";
 import { attentionContract } from "../test/contracts/attention.ts";
@@ -10,6 +9,7 @@ import { manageContract, manageVolumeContract } from "../test/contracts/manage.t
 import { phaseContract } from "../test/contracts/phases.ts";
 import { prefetchContract } from "../test/contracts/prefetch.ts";
 import { scheduleContract } from "../test/contracts/schedules.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 
 const url = process.env.MESH_TEST_POSTGRES_URL;
 

@@ -7,7 +7,8 @@ import { fileURLToPath } from "node:url";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
+import { intercept } from "../test/support/intercept.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { waitUntil } from "../test/support/time.ts";
 
 const program = fileURLToPath(new URL("../chaos/process.mjs", import.meta.url));
@@ -45,7 +46,7 @@ it.skipIf(url === undefined)(
     const children = await Promise.all(journals.map((journal) => startProcess(schema, journal)));
 
     const createdAt = store.now() - MINUTES * 60_000;
-    const past = createScheduler({ store: { ...store, now: () => createdAt }, work: {} });
+    const past = createScheduler({ store: intercept(store, { now: () => createdAt }), work: {} });
     let applied = 0;
     const decided = async () => {
       const due = await store.listSchedules({ limit: applied });

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
+import { claimJobs, reserveJobs } from "../test/support/claims.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
@@ -19,10 +20,10 @@ it("a Job that commits behind the cursor is claimed while the backlog lasts", as
   await scheduler.enqueue({ work: "mail", id: "late" }, { transaction });
   await scheduler.enqueueMany(mails(8_000));
   const request = { works: ["mail"], worker: "w", limit: 1, leaseMs: 60_000 };
-  expect(await store.claimJobs({ ...request, limit: 5_000 })).toHaveLength(5_000);
+  expect(await claimJobs(store, { ...request, limit: 5_000 })).toHaveLength(5_000);
   await transaction.query("commit");
-  await waitUntil(async () => (await store.claimJobs(request))[0]?.id === "late");
-  expect(await store.claimJobs(request)).toHaveLength(1);
+  await waitUntil(async () => (await claimJobs(store, request))[0]?.id === "late");
+  expect(await claimJobs(store, request)).toHaveLength(1);
 });
 
 it("a claim fills its limit from uneven backlogs, and handlers take turns", async () => {
@@ -31,7 +32,9 @@ it("a claim fills its limit from uneven backlogs, and handlers take turns", asyn
   const jobs = [...Array(50).fill("w7"), ...Array(50).fill("w8"), "w299"].map((work) => ({ work }));
   await scheduler.enqueueMany(jobs);
   const claim = async (limit: number) =>
-    (await store.claimJobs({ works, worker: "w", limit, leaseMs: 60_000 })).map(({ work }) => work);
+    (await claimJobs(store, { works, worker: "w", limit, leaseMs: 60_000 })).map(
+      ({ work }) => work,
+    );
   expect((await claim(9)).sort().join(" ")).toBe("w299 w7 w7 w7 w7 w8 w8 w8 w8");
   expect([...(await claim(1)), ...(await claim(1))].sort()).toEqual(["w7", "w8"]);
 });
@@ -42,9 +45,9 @@ it("a reservation writes no index entry", async () => {
   const size = async () => (await admin.query(`select pg_indexes_size('${schema}.jobs')`)).rows;
   const before = await size();
   const request = { works: ["mail"], worker: "w", limit: 3_000, leaseMs: 60_000 };
-  expect(await store.reserveJobs?.(request, () => true)).toHaveLength(3_000);
+  expect(await reserveJobs(store, request)).toHaveLength(3_000);
   expect(await size()).toEqual(before);
-  expect(await store.claimJobs(request)).toEqual([]);
+  expect(await claimJobs(store, request)).toEqual([]);
 });
 
 it("a caller's transaction without a NOTIFY still wakes other processes", async () => {

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, onTestFinished } from "vitest";
-import { postgresStore } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
 import { jobViewContract } from "../test/contracts/job-view.ts";
 import { releasedErrorsContract } from "../test/contracts/released-errors.ts";
@@ -18,6 +17,7 @@ import {
   type TestDatabase,
 } from "../test/contracts/released-store.ts";
 import { releasedWaitsContract } from "../test/contracts/released-waits.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 /** The functions and types of earlier releases stay, so that their processes can end their Jobs. */

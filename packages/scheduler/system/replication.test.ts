@@ -3,11 +3,16 @@
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers, type SchedulerEvent } from "../src/index.ts";
-import { migrate, postgresStore } from "../src/postgres.ts";
+import { migrate } from "../src/postgres.ts";
 import type { Run } from "../src/stores/database.ts";
 import { lockError } from "../src/stores/postgres/errors.ts";
 import { listenerOf } from "../src/stores/postgres/listener.ts";
 import { connect, release } from "../src/stores/postgres/pool.ts";
+import type { InternalStore } from "../src/stores/store.ts";
+import { claimJobs } from "../test/support/claims.ts";
+import type { Replacements } from "../test/support/intercept.ts";
+import { intercept } from "../test/support/intercept.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { type ReplicatedCluster, startReplicatedCluster } from "./replicated-cluster.ts";
@@ -68,11 +73,19 @@ async function setUp({ config, cancels }: Ending) {
     schema,
     restoreStandby,
     count: (wanted: string) => events.filter(({ type }) => type === wanted).length,
-    async open(work: JobHandlers = { mail() {} }) {
+    async open(
+      work: JobHandlers = { mail() {} },
+      faultsOf = (_: InternalStore): Replacements => ({}),
+    ) {
       const pool = new pg.Pool({ connectionString: cluster.primaryUrl, ...config });
       const store = postgresStore(pool, { schema });
       const onEvent = (event: SchedulerEvent): void => void events.push(event);
-      const scheduler = createScheduler({ store, work, onEvent, leaseSeconds: 300 });
+      const scheduler = createScheduler({
+        store: intercept(store, faultsOf(store)),
+        work,
+        onEvent,
+        leaseSeconds: 300,
+      });
       onTestFinished(async () => {
         await restoreStandby();
         await scheduler.stop();
@@ -149,12 +162,12 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
   it("a claim starts no handler", async () => {
     const { open, loseStandby } = await setUp(ending);
     let starts = 0;
-    const { scheduler, store } = await open({ mail: () => void starts++ });
+    const work = { mail: () => void starts++ };
+    const { scheduler, store } = await open(work);
     await scheduler.enqueue(mail);
     await scheduler.runDue();
     await scheduler.enqueue(mail);
-    const queues = store.queues as NonNullable<typeof store.queues>;
-    const { exchange } = queues;
+    const { exchange } = store;
     let claim: Promise<unknown> | undefined;
     // Whatever `runDue` writes before its claim still reaches the standby.
     const losingStandby: typeof exchange = async (request) => {
@@ -163,8 +176,13 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
       claim ??= outcomeOf(result);
       return result;
     };
-    Object.assign(queues, { exchange: losingStandby });
-    await outcomeOf(scheduler.runDue());
+    const worker = createScheduler({
+      store: intercept(store, { exchange: losingStandby }),
+      work,
+      onEvent() {},
+    });
+    onTestFinished(() => worker.stop());
+    await outcomeOf(worker.runDue());
     expect([await claim, starts]).toEqual(["unreachable", 1]);
   });
 
@@ -173,7 +191,7 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
     const { scheduler, store, pool } = await open();
     await scheduler.enqueue(mail);
     const request = { works: ["mail"], limit: 1, worker: "one", leaseMs: 60_000 };
-    const jobs = await store.claimJobs(request);
+    const jobs = await claimJobs(store, request);
     onTestFinished(store.onNews(() => undefined));
     await waitUntil(() => listenerOf(pool).isListening?.(`replication_${serial}_news`));
     expect(await store.keepJobs(jobs, 60_000)).toHaveLength(1);
@@ -206,21 +224,22 @@ describe.each(Object.entries(ENDINGS))("without the standby, and with %s", (_, e
   it("a step returns only when the standby is back", async () => {
     const { open, loseStandby, restoreStandby } = await setUp(ending);
     const seen: string[] = [];
-    const { scheduler, store } = await open({
+    const outcomes: unknown[] = [];
+    const work: JobHandlers = {
       async mail({ step }) {
         await step("send", () => loseStandby().then(() => void seen.push("ran")));
         seen.push("returned");
       },
-    });
-    const jobData = store.jobData as NonNullable<typeof store.jobData>;
-    const { writeStep } = jobData;
-    const outcomes: unknown[] = [];
-    const watched: typeof writeStep = (...entry) => {
-      const result = writeStep(...entry);
-      void outcomeOf(result).then((outcome) => outcomes.push(outcome));
-      return result;
     };
-    Object.assign(jobData, { writeStep: watched });
+    const { scheduler } = await open(work, ({ jobData }) => ({
+      jobData: {
+        writeStep(...entry) {
+          const result = jobData.writeStep(...entry);
+          void outcomeOf(result).then((outcome) => outcomes.push(outcome));
+          return result;
+        },
+      },
+    }));
     const { id } = await scheduler.enqueue(mail);
     await scheduler.start();
     await waitUntil(() => outcomes.length >= 2, "two tries");

@@ -3,8 +3,9 @@
 import { execFileSync } from "node:child_process";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { grantsSql, migrate, migrationSql, postgresStore } from "../src/postgres.ts";
+import { grantsSql, migrate, migrationSql } from "../src/postgres.ts";
 import { PUBLIC_CALLS } from "../src/stores/postgres/migrations/routines.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { freshDatabase } from "./fresh-database.ts";
 
 const CALLS = PUBLIC_CALLS.map((signature) => `mesh.${signature}`);

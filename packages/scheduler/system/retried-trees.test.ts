@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
 import { failedTree, retriedTreesContract } from "../test/contracts/retried-trees.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 retriedTreesContract("PostgreSQL", (now) => {

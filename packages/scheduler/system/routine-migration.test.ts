@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
-import { migrate, migrationSql, postgresStore } from "../src/postgres.ts";
+import { migrate, migrationSql } from "../src/postgres.ts";
 import { ROUTINES_VERSION } from "../src/stores/postgres/migrations/routines.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 /** A schema that a release with another version of the routines has created. */

@@ -1,7 +1,8 @@
 import { performance } from "node:perf_hooks";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type JobContext, type JobHandlers } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
+import { claimJobs } from "../test/support/claims.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture, serverUrl } from "./postgres-fixture.ts";
 
 const HOUR_MS = 3_600_000;
@@ -71,7 +72,7 @@ describe.runIf(serverUrl)("after a suspension of five hours", () => {
   it("runDue runs a schedule, a delayed Job and the Job of a dead worker", async () => {
     const { scheduler, store, suspend } = await setUp({ mail() {} });
     await scheduler.enqueue({ work: "mail" });
-    await store.claimJobs({ worker: "dead", works: ["mail"], limit: 1, leaseMs: HOUR_MS });
+    await claimJobs(store, { worker: "dead", works: ["mail"], limit: 1, leaseMs: HOUR_MS });
     await scheduler.enqueue({ work: "mail", delaySeconds: 3_600 });
     const schedule = `0 ${(new Date().getUTCHours() + 3) % 24} * * *`;
     await scheduler.apply({ name: "daily", schedule, jobTemplate: { work: "mail" } });
@@ -98,5 +99,5 @@ it.runIf(serverUrl)("a wall clock that is set forward changes no delay", async (
   const { scheduler, store, advanceWallClock, dueHour } = await setUp();
   advanceWallClock(5);
   await scheduler.enqueue({ work: "mail", delaySeconds: 3_600 });
-  expect([await dueHour(), store.remoteClock?.isStale()]).toEqual([1, false]);
+  expect([await dueHour(), store.clock.isStale()]).toEqual([1, false]);
 });

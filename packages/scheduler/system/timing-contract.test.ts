@@ -1,5 +1,5 @@
-import { postgresStore } from "../src/postgres.ts";
 import { timingContract } from "../test/contracts/timing.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 timingContract("PostgreSQL", (now) => {

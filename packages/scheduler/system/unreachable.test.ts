@@ -2,8 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, expect, it } from "vitest";
 import { createScheduler, isStoreError, type SchedulerEvent } from "../src/index.ts";
-import { postgresStore } from "../src/postgres.ts";
-import type { Exchange, QueueStore } from "../src/stores/exchange.ts";
+import type { Exchange } from "../src/stores/exchange.ts";
+import { intercept } from "../test/support/intercept.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { gate } from "../test/support/started.ts";
 import { waitUntil } from "../test/support/time.ts";
 import { startProxy } from "./proxy.ts";
@@ -26,15 +27,14 @@ it("a worker waits out a database outage, and repeats no finished attempt", asyn
   const attempts: number[] = [];
   let finish = (): void => undefined;
   const store = postgresStore(pool, { schema });
-  const queues = store.queues as QueueStore;
   let failures = 0;
   const exchange: Exchange = (request) =>
-    queues.exchange(request).catch((error: unknown) => {
+    store.exchange(request).catch((error: unknown) => {
       failures += 1;
       throw error;
     });
   const scheduler = createScheduler({
-    store: { ...store, queues: { ...queues, exchange } },
+    store: intercept(store, { exchange }),
     onEvent: (event) => void events.push(event),
     work: {
       slow: ({ attempt }: { attempt: number }) => {

@@ -1,5 +1,5 @@
-import { postgresStore } from "../src/postgres.ts";
 import { waitViewsContract } from "../test/contracts/wait-views.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 waitViewsContract("PostgreSQL", (now) => {

@@ -1,8 +1,8 @@
-import { postgresStore } from "../src/postgres.ts";
 import { interruptedJobsContract } from "../test/contracts/interrupted-jobs.ts";
 import { resumptionContract } from "../test/contracts/resumption.ts";
 import { waitsContract } from "../test/contracts/waits.ts";
 import { workContracts } from "../test/contracts/work-contracts.ts";
+import { postgresStore } from "../test/support/internal-stores.ts";
 import { postgresFixture } from "./postgres-fixture.ts";
 
 const storeAt = (now: () => number) => {

@@ -90,19 +90,6 @@ it("the scheduler checks the input of a definition", () => {
   }).returns.resolves.toEqualTypeOf<number | undefined>();
 });
 
-it("a wrapper of the scheduler sees only names", () => {
-  const real = createTestScheduler({ now, work: { count, ping } });
-  const seen: string[] = [];
-  const wrapper: typeof real = {
-    ...real,
-    enqueueMany: (jobs) => real.enqueueMany(jobs.filter(({ work }) => seen.push(work))),
-    sync: (list, options) => real.sync([...list], options),
-    pauseWork: (name) => real.pauseWork(name).then(() => void seen.push(name)),
-    cancelMany: (filter) => real.cancelMany({ work: filter.work?.trim() }),
-  };
-  expectTypeOf(wrapper).toExtend<typeof real>();
-});
-
 it("a handler enqueues itself and others without a circular type", async () => {
   const seen: number[] = [];
   const countdown = defineWork({

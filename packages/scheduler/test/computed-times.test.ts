@@ -1,10 +1,9 @@
-import assert from "node:assert/strict";
 import { expect, it } from "vitest";
 import type { JobContext } from "../src/index.ts";
-import { sqliteStore } from "../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../src/testing.ts";
+import { createTestScheduler } from "../src/testing.ts";
 import { computedTimesContract, hostOf, START } from "./contracts/computed-times.ts";
 import { nextDueContract } from "./contracts/next-due.ts";
+import { memoryStore, sqliteStore } from "./support/internal-stores.ts";
 import { useVirtualTime } from "./support/virtual-time.ts";
 
 useVirtualTime();
@@ -69,12 +68,12 @@ it("a test scheduler takes computed times, and says when work is next due", asyn
   expect(await test.runDue()).not.toHaveProperty("nextDueAt");
 });
 
-it("the result of runDue equals that of earlier releases, and has nextDueAt as JSON", async () => {
+it("the result of runDue is a plain object, which keeps nextDueAt when it is copied", async () => {
   const { scheduler } = hostOf(memoryStore);
   await scheduler.enqueue({ work: "a", delaySeconds: 1 });
   const result = await scheduler.runDue();
-  assert.deepEqual(result, { count: 0, timedOut: false });
-  expect(JSON.parse(JSON.stringify(result)).nextDueAt).toBe("2027-01-04T00:00:01.000Z");
+  const nextDueAt = new Date("2027-01-04T00:00:01Z");
+  expect({ ...result }).toStrictEqual({ count: 0, timedOut: false, nextDueAt });
 });
 
 it("a timeout of 0 is refused, because it is often meant as none", async () => {

@@ -7,7 +7,6 @@ import {
   type HandlerContext,
   type JobContext,
   type JobHandlers,
-  type Scheduler,
   type SchedulerCalls,
   type WorkDefinition,
 } from "../src/index.ts";
@@ -136,16 +135,9 @@ it("a contract types children and templates", () => {
   }).returns.resolves.toEqualTypeOf<number>();
 });
 
-it("SchedulerCalls takes either scheduler, and a stub needs no type arguments", () => {
+it("SchedulerCalls takes either scheduler", () => {
   type Calls = SchedulerCalls<{ refund: typeof refund }>;
   const work = { refund: defineWork({ ...refund, handler: () => ({ cents: 1 }) }), ping };
   const either: Calls[] = [web, createTestScheduler({ now: "2027-03-01T00:00Z", work })];
-  const stub: Pick<Scheduler, "job" | "send"> = {
-    job: async (id, options) => {
-      const job = await web.job(id, { namespace: options?.namespace });
-      return job && { ...job, result: 5 };
-    },
-    send: (id, name, value, options) => web.send(id, name.trim(), value, options),
-  };
-  expectTypeOf([either, stub]).not.toBeAny();
+  expectTypeOf(either).not.toBeAny();
 });

@@ -7,10 +7,10 @@ import {
   type JobFor,
   type JobHandlers,
   type Scheduler,
-  type Store,
   type StrictScheduler,
   type WorkContext,
 } from "../src/index.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import { createTestScheduler } from "../src/testing.ts";
 
 // The type checker verifies these; the functions with invalid calls never run.
@@ -31,7 +31,7 @@ it("a scheduler with definitions is a Scheduler", () => {
 });
 
 it("pauseWork takes the name of a handler or of a declared queue", () => {
-  expectTypeOf(async (store: Store) => {
+  expectTypeOf(async (store: InternalStore) => {
     const options = { queues: { media: {} }, work };
     for (const one of [
       createScheduler({ ...options, store }),

@@ -2,11 +2,11 @@
 
 import { setImmediate } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Store } from "../src/index.ts";
 import { LEAVE_MS } from "../src/runtime/rotation.ts";
 import { emitter, type NewsListener, type PeerChannel } from "../src/stores/notifications.ts";
-import { memoryStore } from "../src/testing.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import { START } from "./support/exchange.ts";
+import { memoryStore } from "./support/internal-stores.ts";
 import { gate, started } from "./support/started.ts";
 
 /** Lets everything happen that needs no timer. */
@@ -34,7 +34,7 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
     },
   };
   const inner = memoryStore(Date.now);
-  const store = { ...inner, onNews: news.listen, queues: { ...inner.queues, peers: channel } };
+  const store = { ...inner, onNews: news.listen, peers: channel };
   const held = gate();
   const render = (): Promise<void> => {
     log.push("start");
@@ -42,7 +42,7 @@ async function member({ concurrency = 1, peers = ["!peer"], limits = {} } = {}) 
   };
   const { scheduler } = await started(
     { render: { ...limits, handler: render } },
-    { store: store as Store, concurrency },
+    { store: store as InternalStore, concurrency },
   );
   await settle();
   const hear = async (kind: string, ...fields: readonly string[]): Promise<void> => {

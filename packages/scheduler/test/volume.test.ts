@@ -1,10 +1,8 @@
 // The parts of the store contracts that need thousands of Jobs, or many random cases.
 
 import { expect, it } from "vitest";
-import type { Store } from "../src/index.ts";
 import { applyRetention } from "../src/jobs/maintenance.ts";
-import { sqliteStore } from "../src/sqlite.ts";
-import { memoryStore } from "../src/testing.ts";
+import type { InternalStore } from "../src/stores/store.ts";
 import { enqueueManyVolumeContract } from "./contracts/enqueue-many.ts";
 import { exchangeLaws } from "./contracts/exchange-laws.ts";
 import type { StoreAt } from "./contracts/flow.ts";
@@ -17,6 +15,8 @@ import { manageVolumeContract } from "./contracts/manage.ts";
 import { overviewVolumeContract } from "./contracts/overview.ts";
 import { DAY, retentionWorld } from "./contracts/retention.ts";
 import { manyHandlersContract } from "./contracts/virtual-clock.ts";
+import { intercept } from "./support/intercept.ts";
+import { memoryStore, sqliteStore } from "./support/internal-stores.ts";
 import { memory, sqlite } from "./support/stores.ts";
 import { useVirtualTime } from "./support/virtual-time.ts";
 
@@ -49,12 +49,16 @@ it("of four replicas that start with a shorter retention, only one continues to 
   await store.insertJobs(Array.from({ length: 3_000 }, (_, i) => ({ ...job, id: `job-${i}` })));
   clock.now += 2 * DAY;
   let written = 0;
-  const saveJobs: Store["saveJobs"] = (writes) => {
+  const saveJobs: InternalStore["saveJobs"] = (writes) => {
     written += writes.filter(({ next }) => next !== undefined).length;
     return store.saveJobs(writes);
   };
   const replica = async () => {
-    const own = { ...runtime, store: { ...store, saveJobs }, retention: { jobSeconds: 86_400 } };
+    const own = {
+      ...runtime,
+      store: intercept(store, { saveJobs }),
+      retention: { jobSeconds: 86_400 },
+    };
     while ((await applyRetention(own)) === clock.now);
   };
   await Promise.all([1, 2, 3, 4].map(replica));

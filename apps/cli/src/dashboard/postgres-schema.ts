@@ -1,4 +1,5 @@
-import { isStoreError, type Store } from "@mesh/scheduler";
+import { isStoreError } from "@mesh/scheduler";
+import { type InternalStore, internalOf } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import pg, { type Pool } from "pg";
 import { cannot, isCommandError } from "../errors/command-error.ts";
@@ -50,7 +51,7 @@ export function postgresSource({ connectionString, label, schema }: PostgresAddr
     schema,
     async open(isReadOnly) {
       const store = checkingFlag("--schema", "shop_jobs", () =>
-        postgresStore(pool, { schema, migrate: false }),
+        internalOf(postgresStore(pool, { schema, migrate: false })),
       );
       const found = await preflight(pool, store, { schema, label });
       let readOnlyReason: string | undefined;
@@ -64,7 +65,7 @@ export function postgresSource({ connectionString, label, schema }: PostgresAddr
 }
 
 /** A reader may be unable to lock rows or LISTEN. Without notifications, the dashboard polls. */
-function forReading(store: Store, pool: Pool): Store {
+function forReading(store: InternalStore, pool: Pool): InternalStore {
   const connection = { query: (text: string, values: unknown[]) => pool.query(text, values) };
   return {
     ...store,
@@ -74,7 +75,7 @@ function forReading(store: Store, pool: Pool): Store {
   };
 }
 
-async function preflight(pool: Pool, store: Store, target: Target): Promise<MeshSchema> {
+async function preflight(pool: Pool, store: InternalStore, target: Target): Promise<MeshSchema> {
   try {
     const found = selectSchema((await pool.query<MeshSchema>(LIST_SCHEMAS)).rows, target);
     // Opening checks the version of the schema.

@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { isStoreError } from "@mesh/scheduler";
+import { internalOf } from "@mesh/scheduler/internal";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { cannot } from "../errors/command-error.ts";
@@ -10,7 +11,7 @@ const NOT_A_DATABASE = 26;
 
 /** A SQLite file that a service has created. Opening it writes nothing to the database. */
 export function sqliteSource(file: string): Source {
-  const store = sqliteStore(file, { driver: DatabaseSync, migrate: false });
+  const store = internalOf(sqliteStore(file, { driver: DatabaseSync, migrate: false }));
   return {
     label: file,
     async open(isReadOnly) {

@@ -52,9 +52,11 @@ async function onServer(statement: string): Promise<void> {
 
 /** The service's schedule as it was made some nights ago; nobody has run since then. */
 async function missNights(): Promise<readonly string[]> {
-  const store = postgresStore(database.pool);
   const then = Date.now() - nights * day;
-  const past = createScheduler({ store: { ...store, now: () => then }, work: {} });
+  const past = createScheduler({
+    store: postgresStore(database.pool, { now: () => then }),
+    work: {},
+  });
   const nightly = { name: "nightly", schedule: "0 2 * * *", concurrencyPolicy: "Queue" } as const;
   await past.apply({ ...nightly, jobTemplate: { work: "mail", backoffLimit: 3 } });
   await past.stop();

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { copyFile, open } from "node:fs/promises";
 import { isStoreError, type Store } from "@mesh/scheduler";
-import { createControlPlane } from "@mesh/scheduler/control-plane";
+import { type ControlPlane, createControlPlane } from "@mesh/scheduler/control-plane";
 import { lockSqlite, sqliteStore } from "@mesh/scheduler/sqlite";
 import { systemZones } from "@mesh/zones";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -40,10 +40,11 @@ export async function restoreState(
     }
     const { store, close } = await openStore({ databaseUrl, now }, "mesh-server restore");
     try {
-      await store.open().catch((error: unknown) => {
+      const scheduler = createControlPlane({ store });
+      await scheduler.open().catch((error: unknown) => {
         throw cannotOpen(error, config);
       });
-      await refuseWhileServersRun(store).finally(store.close);
+      await refuseWhileServersRun(scheduler).finally(scheduler.close);
       return { schedules: await settle(store, catchUp, config) };
     } finally {
       await close();
@@ -56,8 +57,7 @@ export async function restoreState(
 }
 
 /** A running server would keep using what it cached before the restore. */
-async function refuseWhileServersRun(store: Store): Promise<void> {
-  const { connection } = createControlPlane({ store });
+async function refuseWhileServersRun({ connection }: ControlPlane): Promise<void> {
   const query = `select 1 as found from pg_stat_activity
     where application_name = $1 and datname = current_database() limit 1`;
   if ((await connection.run(query, [SERVER_NAME])).length === 0) return;
@@ -110,9 +110,9 @@ async function lockFolder(dataDir: string) {
 
 /** Refuses a copy that is damaged, or not a server's. */
 async function check(copy: string, backup: string): Promise<void> {
-  const store = sqliteStore(copy);
+  const scheduler = createControlPlane({ store: sqliteStore(copy) });
   const findDamage = async (): Promise<string | undefined> => {
-    const { run } = createControlPlane({ store }).connection;
+    const { run } = scheduler.connection;
     const [health] = await run("select quick_check as found from pragma_quick_check limit 1", []);
     if (health?.found !== "ok") return `: ${health?.found}`;
     const migrations = "select name from sqlite_master where name = 'kysely_migration'";
@@ -122,9 +122,9 @@ async function check(copy: string, backup: string): Promise<void> {
     const source = "a server.db of preview 1 (docs/upgrade.md)";
     return `: if it is ${source}, put it in an empty data folder as server.db`;
   };
-  const damage = await store
+  const damage = await scheduler
     .open()
-    .then(() => findDamage().finally(store.close))
+    .then(() => findDamage().finally(scheduler.close))
     .catch((error: Error) => `: ${isStoreError(error) ? error.reason : error.message}`);
   if (damage === undefined) return;
   const text = `${backup} is not a valid server backup${damage}`;

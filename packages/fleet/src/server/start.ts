@@ -95,8 +95,9 @@ export async function startServer(config: ServerConfig): Promise<RunningServer> 
 
 async function wasUpgraded(store: Store, storage: StorageConfig): Promise<boolean> {
   try {
-    await store.open();
-    return await isUpgraded(createControlPlane({ store }).connection).finally(store.close);
+    const scheduler = createControlPlane({ store });
+    await scheduler.open();
+    return await isUpgraded(scheduler.connection).finally(scheduler.close);
   } catch (error) {
     throw cannotOpen(error, storage);
   }

@@ -1,4 +1,4 @@
-import type { Store } from "@mesh/scheduler";
+import type { SqlStore } from "@mesh/scheduler/internal";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it } from "vitest";
 import {
@@ -14,7 +14,7 @@ import {
 import { openInbox } from "../support/receiver.ts";
 
 /** Counts what is asked of the store, and keeps the statements of the fleet's own tables. */
-function watched(store: Store, seen: { texts: Set<string>; asked: number }): Store {
+function watched(store: SqlStore, seen: { texts: Set<string>; asked: number }): SqlStore {
   const count = <T extends object>(part: T): T =>
     Object.fromEntries(
       Object.entries(part).map(([name, call]) => {
@@ -31,7 +31,7 @@ function watched(store: Store, seen: { texts: Set<string>; asked: number }): Sto
         ];
       }),
     ) as T;
-  return { ...count(store), database: store.database && count(store.database) };
+  return { ...count(store), database: count(store.database) };
 }
 
 async function startWatched(options: Parameters<typeof startBench>[0] = {}) {

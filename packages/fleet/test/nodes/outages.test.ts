@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Store } from "@mesh/scheduler";
+import type { SqlStore } from "@mesh/scheduler/internal";
 import { describe, expect, it } from "vitest";
 import { checkConfig } from "../../src/server/config.ts";
 import {
@@ -70,9 +70,9 @@ describe("a silent node (S4)", () => {
     ["read-only", /^update/, 290],
   ])("is not charged the time in which the database is %s", async (_, refused, seconds) => {
     let isFailing = false;
-    const watch = ({ database, ...store }: Store): Store => ({
+    const watch = ({ database, ...store }: SqlStore): SqlStore => ({
       ...store,
-      database: database && {
+      database: {
         ...database,
         run: (text, values) =>
           isFailing && refused.test(text)

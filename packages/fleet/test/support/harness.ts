@@ -15,6 +15,7 @@ import {
   type TaskReport,
 } from "@mesh/protocol";
 import type { Store } from "@mesh/scheduler";
+import type { SqlStore } from "@mesh/scheduler/internal";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import type { FastifyInstance } from "fastify";
 import pg from "pg";
@@ -107,8 +108,8 @@ async function openStore(
 export interface Bench {
   readonly fleet: Fleet;
   /** Bypass the control-plane interface, to inspect or damage the scheduler's data. */
-  readonly store: Store;
-  readonly database: NonNullable<Store["database"]>;
+  readonly store: SqlStore;
+  readonly database: SqlStore["database"];
   readonly clock: VirtualClock;
   readonly app: FastifyInstance;
   readonly mesh: MeshClient;
@@ -130,7 +131,7 @@ interface BenchOptions {
   notify?: readonly Receiver[];
   output?: OutputLimits;
   log?: ReturnType<typeof createLog>;
-  watch?: (store: Store) => Store;
+  watch?: (store: SqlStore) => SqlStore;
 }
 
 /** Starts a server that stops when the current test ends. */
@@ -150,9 +151,9 @@ export function sharedBench(options: BenchOptions = {}): Promise<Bench> {
 async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => void): Promise<Bench> {
   const clock = options.clock ?? createVirtualClock(options.now ?? NOON);
   const zones = engineZones({ version: process.versions.tz });
-  const { ceilings = {}, file = ":memory:", notify, watch = (store: Store) => store } = options;
+  const { ceilings = {}, file = ":memory:", notify, watch = (store: SqlStore) => store } = options;
   const { log = createLog(process.env.TEST_LOG ?? "silent", process.stdout) } = options;
-  const store = watch(await openStore(file, clock.now, defer));
+  const store = watch((await openStore(file, clock.now, defer)) as SqlStore);
   const fleet = await openFleet({
     store,
     settings: { leaseSeconds: 30, ceilings, output: options.output, ...options.settings },
@@ -185,7 +186,7 @@ async function openBench(options: BenchOptions, defer: (cleanup: Cleanup) => voi
   return {
     fleet,
     store,
-    database: store.database as Bench["database"],
+    database: store.database,
     clock,
     app,
     mesh: createClient({ baseUrl: "http://127.0.0.1", fetch: injecting(app) }),

@@ -1,10 +1,9 @@
 import { nearestName, quote } from "@mesh/input";
 import { FOREVER } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
 import { explainJobWait, type JobWait } from "../inspect/why-job.ts";
 import { groupBy } from "../model/collections.ts";
-import type { When } from "../model/enqueued-job.ts";
+import type { Defined, When } from "../model/enqueued-job.ts";
 import { typeError, unknownJob } from "../model/errors.ts";
 import { groupKeyOf } from "../model/flow-keys.ts";
 import type { WorkByName } from "../model/handler-context.ts";
@@ -14,7 +13,6 @@ import { isUndeclared } from "../stores/queue-directory.ts";
 import { check, checkNames, namespaceOf, workName } from "../validation/input.ts";
 import { optionalInstantOf } from "../validation/instants.ts";
 import { checkCallOptions, type InNamespace, jobKey } from "./arguments.ts";
-import type { ByDefinition, Unchecked } from "./by-definition.ts";
 
 /** A group of a queue, in its namespace; without `group`, the queue in all namespaces. */
 export interface WorkScope extends InNamespace {
@@ -49,15 +47,9 @@ export interface FlowCalls<W extends WorkByName> {
    * two pauses the one that ends later holds, so call `resumeWork` first to shorten one. A name
    * that neither this process nor any worker has declared gives the warning `unknownWorkPaused`.
    */
-  pauseWork<D = never, Any extends keyof W & string = Unchecked>(
-    name: (keyof W & string) | ByDefinition<D, Any>,
-    options?: PauseOptions,
-  ): Promise<void>;
+  pauseWork(name: (keyof W & string) | Defined, options?: PauseOptions): Promise<void>;
   /** Ends the pause of exactly this handler's queue, or of this group in it. */
-  resumeWork<D = never, Any extends keyof W & string = Unchecked>(
-    name: (keyof W & string) | ByDefinition<D, Any>,
-    options?: WorkScope,
-  ): Promise<void>;
+  resumeWork(name: (keyof W & string) | Defined, options?: WorkScope): Promise<void>;
   /** Why a Job has not started; `undefined` if it is running or has finished. */
   whyJob(jobId: string, options?: InNamespace): Promise<JobWait | undefined>;
   /** Lists the live workers, the oldest first. */
@@ -71,7 +63,7 @@ export type QueuePauses<Q extends string> = string extends Q
 
 export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): FlowCalls<W> {
   return {
-    async pauseWork(name, options = {}) {
+    async pauseWork(name: string, options = {}) {
       const scope = scopeOf("pauseWork", name, options);
       const runtime = await ready();
       const now = runtime.store.now();
@@ -79,15 +71,15 @@ export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): 
       // A pause that has already ended must not emit `work.paused`.
       if (until <= now) return;
       const declared = (await knownRecords(runtime)).filter((record) => !isUndeclared(record));
-      await partsOf(runtime.store).flow.setPause(scope, { until, reason: options.reason });
+      await runtime.store.flow.setPause(scope, { until, reason: options.reason });
       announce(runtime, "paused", name, options);
       const names = declared.map(({ work }) => work);
       if (!names.includes(name)) warnOfUnknownName(runtime, name, names);
     },
-    async resumeWork(name, options = {}) {
+    async resumeWork(name: string, options = {}) {
       const scope = scopeOf("resumeWork", name, options);
       const runtime = await ready();
-      await partsOf(runtime.store).flow.setPause(scope, undefined);
+      await runtime.store.flow.setPause(scope, undefined);
       announce(runtime, "resumed", name, options);
     },
     async whyJob(id, options) {
@@ -99,7 +91,7 @@ export function flowCalls<W extends WorkByName>(ready: () => Promise<Runtime>): 
     },
     async workers(unexpected?: unknown) {
       checkNames("workers", unexpected, []);
-      const { flow } = partsOf((await ready()).store);
+      const { flow } = (await ready()).store;
       const leases = groupBy(await flow.leases(), ({ worker }) => worker);
       return (await flow.workers()).map(
         ({ id, host, pid, works, concurrency, startedAt, seenAt }) => ({

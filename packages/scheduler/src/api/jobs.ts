@@ -1,5 +1,3 @@
-import { checkPart } from "../compat/fallbacks.ts";
-import { mailboxOf } from "../compat/mailbox.ts";
 import { checkFilter } from "../inspect/filter.ts";
 import type { JobCounts, JobsPage, JobsQuery } from "../inspect/list.ts";
 import { countJobs, listJobs } from "../inspect/list.ts";
@@ -50,10 +48,9 @@ import type { Worker } from "../worker/worker.ts";
 import { checkCallOptions, expectedWork, type InNamespace, jobKey } from "./arguments.ts";
 import type {
   ByDefinition,
-  FilterByDefinition,
+  FilterOf,
   InputOfDefinition,
   JobsByDefinition,
-  Unchecked,
 } from "./by-definition.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input
@@ -77,23 +74,20 @@ export interface JobCalls<W extends WorkByName> {
    * Enqueues a Job. With a `transaction`, the Job exists only if that transaction commits. If a
    * Job with the same `id` is still retained, returns that Job and changes nothing.
    */
-  enqueue<K extends keyof W & string, D = never, Any extends K = Unchecked>(
+  enqueue<K extends keyof W & string, D = never>(
     job: Omit<EnqueuedJob, "input" | "work"> & {
-      readonly work: K | ByDefinition<D, Any>;
+      readonly work: K | ByDefinition<D>;
     } & InputMember<InputOf<W[K]>> &
       InputOfDefinition<D>,
     options?: InNamespace & { readonly transaction?: unknown },
-  ): Promise<TypedJobView<ResultOf<[ByDefinition<D, Any>] extends [never] ? W[K] : D>>>;
+  ): Promise<TypedJobView<ResultOf<[ByDefinition<D>] extends [never] ? W[K] : D>>>;
   /** Returns a Job with a typed result and progress, or `undefined` unless it is one of `work`. */
   job<D extends Defined | string>(
     jobId: string,
     options: InNamespace & { readonly work: D },
   ): Promise<TypedJob<0 extends 1 & D ? unknown : D extends keyof W ? W[D] : D> | undefined>;
   /** Returns a Job's status, or `undefined` if it does not exist or is no longer retained. */
-  job<_D extends Defined | string>(
-    jobId: string,
-    options?: InNamespace,
-  ): Promise<(JobDetails & JobReports) | undefined>;
+  job(jobId: string, options?: InNamespace): Promise<(JobDetails & JobReports) | undefined>;
   /** Cancels a Job, if a given `transaction` commits. Returns false if it had already finished. */
   cancel(
     jobId: string,
@@ -107,12 +101,8 @@ export interface BatchCalls<W extends WorkByName> {
    * Enqueues up to 10 000 Jobs, all or none, and returns their results in the same order. An
    * existing `id` is not an error: as in `enqueue`, that Job is returned with `isNew: false`.
    */
-  enqueueMany<
-    K extends keyof W & string,
-    Jobs = never,
-    Any extends readonly JobFor<W, K>[] = Unchecked,
-  >(
-    jobs: readonly JobFor<W, K>[] | JobsByDefinition<Jobs, Any, JobFor<W>>,
+  enqueueMany<K extends keyof W & string, Jobs = never>(
+    jobs: readonly JobFor<W, K>[] | JobsByDefinition<Jobs, JobFor<W>>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<readonly JobView[]>;
 }
@@ -130,7 +120,8 @@ export function jobCalls<W extends WorkByName>(
   shared: SharedInserts = sharedInserts(),
 ): JobCalls<W> & BatchCalls<W> {
   return {
-    async enqueue(job, options) {
+    async enqueue(named, options) {
+      const job = named as EnqueuedJob;
       checkCallOptions("enqueue", options);
       const transaction = options?.transaction;
       const opened = readyNow?.(transaction);
@@ -150,7 +141,8 @@ export function jobCalls<W extends WorkByName>(
       }
       return viewOf(runtime, record, await shared.insert(runtime, record));
     },
-    async enqueueMany(jobs, options) {
+    async enqueueMany(named, options) {
+      const jobs = named as readonly EnqueuedJob[];
       checkCallOptions("enqueueMany", options);
       const transaction = options?.transaction;
       const namespace = namespaceOf(options);
@@ -170,12 +162,12 @@ export function jobCalls<W extends WorkByName>(
       const results = await Promise.all(await insertJobs(runtime, records, { transaction }));
       return results.map((result, i) => viewOf(runtime, records[i] as JobRecord, result));
     },
-    async job(id, options) {
+    async job(id: string, options?: InNamespace) {
       const key = jobKey("job", id, options);
       const runtime = await ready();
       const { store, definitions } = runtime;
       const work = expectedWork(definitions, options);
-      const [found] = await mailboxOf(store).loadJobs([key], true);
+      const [found] = await store.mailbox.loadJobs([key], true);
       if (found === undefined || (work ?? found.record.work) !== found.record.work)
         return undefined;
       const { record, mayHaveUnread } = found;
@@ -203,9 +195,7 @@ export function jobCalls<W extends WorkByName>(
 /** The scheduler's methods for finding, counting, retrying and cancelling Jobs. */
 export interface ManageCalls {
   /** Returns a page of the matching Jobs, by default the newest first. */
-  jobs<D = never, Any extends string = Unchecked>(
-    query?: JobsQuery | FilterByDefinition<JobsQuery, D, Any>,
-  ): Promise<JobsPage>;
+  jobs(query?: FilterOf<JobsQuery>): Promise<JobsPage>;
   /**
    * Returns counts by handler and status, of all namespaces unless one is given. They are exact
    * unless thousands of calls from SQL wait for a worker.
@@ -219,13 +209,9 @@ export interface ManageCalls {
    */
   retry(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Retries each matching failed Job once, in batches, and skips those that `retry` refuses. */
-  retryMany<D = never, Any extends string = Unchecked>(
-    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
-  ): Promise<{ readonly count: number }>;
+  retryMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
   /** Cancels the matching pending and running Jobs, in batches. */
-  cancelMany<D = never, Any extends string = Unchecked>(
-    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
-  ): Promise<{ readonly count: number }>;
+  cancelMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
 }
 
 /** The scheduler's methods for deleting finished Jobs before their retention ends. */
@@ -240,9 +226,7 @@ export interface DeleteCalls {
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<boolean>;
   /** Deletes the matching finished Jobs in batches, except failed ones that others wait for. */
-  deleteMany<D = never, Any extends string = Unchecked>(
-    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
-  ): Promise<{ readonly count: number }>;
+  deleteMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
 }
 
 /** The scheduler's methods for starting Jobs early. Limits and pauses still hold. */
@@ -250,9 +234,7 @@ export interface PromoteCalls {
   /** Makes a delayed, snoozed or backing-off Job due now. Returns false for any other Job. */
   promote(jobId: string, options?: InNamespace): Promise<boolean>;
   /** Promotes the matching Jobs, in batches. */
-  promoteMany<D = never, Any extends string = Unchecked>(
-    filter: BulkFilter | FilterByDefinition<BulkFilter, D, Any>,
-  ): Promise<{ readonly count: number }>;
+  promoteMany(filter: FilterOf<BulkFilter>): Promise<{ readonly count: number }>;
 }
 
 /** The options of `reschedule`: a time, a priority, or both. What is omitted does not change. */
@@ -287,7 +269,7 @@ export function manageCalls(
     return [runtime, records];
   };
   return {
-    async jobs(query = {}) {
+    async jobs(query: JobsQuery = {}) {
       checkFilter("jobs", query);
       return listJobs(await ready(), query);
     },
@@ -302,11 +284,11 @@ export function manageCalls(
         throw rangeError("conflict", `${id} cannot be retried: ${refusals[0]}`);
       return count > 0;
     },
-    async retryMany(filter, extra?: unknown) {
+    async retryMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("retryMany", filter, extra);
       return { count: await retryMatching(await ready(), filter) };
     },
-    async cancelMany(filter, extra?: unknown) {
+    async cancelMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("cancelMany", filter, extra);
       const count = await cancelMatching(await ready(), filter);
       onCancelled?.();
@@ -320,7 +302,7 @@ export function manageCalls(
       const key = jobKey("reschedule", id, options);
       return reschedule((await ready()).store, key, options ?? {});
     },
-    async promoteMany(filter, extra?: unknown) {
+    async promoteMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("promoteMany", filter, extra);
       return { count: await promoteMatching(await ready(), filter) };
     },
@@ -334,7 +316,7 @@ export function manageCalls(
       await checkDeletable(store, records);
       return (await rewriteJobs(store, records, deletion)) > 0;
     },
-    async deleteMany(filter, extra?: unknown) {
+    async deleteMany(filter: BulkFilter, extra?: unknown) {
       checkFilter("deleteMany", filter, extra);
       return { count: await deleteMatching(await ready(), filter) };
     },
@@ -349,7 +331,6 @@ function newJob(runtime: Runtime, job: EnqueuedJob, namespace: string): JobRecor
     namespace,
     job?.id === undefined ? undefined : runtime.newId(),
   );
-  if (record.flow !== undefined) checkPart(runtime.store, "flow");
   return behindRequests(runtime, record);
 }
 

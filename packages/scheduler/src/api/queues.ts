@@ -1,15 +1,14 @@
 import { checkFlowLimits, type FlowLimits } from "@mesh/concurrency";
 import { describeProblems, nearestName } from "@mesh/input";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { limitsText } from "../handlers/declarations.ts";
 import { knownRecords } from "../inspect/queue-names.ts";
+import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { type QueueView, readQueues } from "../monitor/queues.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { NO_LIMITS, queueDirectory } from "../stores/queue-directory.ts";
 import { check, checkNames, workName } from "../validation/input.ts";
-import type { ByDefinition, Unchecked } from "./by-definition.ts";
 
 /** The scheduler's methods for queues. A handler without `queue` is a queue of its own. */
 export interface QueueCalls {
@@ -21,10 +20,7 @@ export interface QueueCalls {
    * other limits, and a limit of 0 is refused: pause the queue instead. Running Jobs finish.
    * Rejects with `notFound` if neither this process nor any worker has declared the queue.
    */
-  setLimits<D = never, Any extends string = Unchecked>(
-    queue: string | ByDefinition<D, Any>,
-    limits: FlowLimits | null,
-  ): Promise<void>;
+  setLimits(queue: string | Defined, limits: FlowLimits | null): Promise<void>;
 }
 
 export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
@@ -34,14 +30,13 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       const runtime = await ready();
       return readQueues(runtime.store, await knownRecords(runtime));
     },
-    async setLimits(queue, limits, unexpected?: unknown) {
+    async setLimits(queue: string, limits, unexpected?: unknown) {
       check(queue, workName, "setLimits takes the name of a queue");
       checkNames("setLimits", unexpected, []);
       if (limits !== null) checkLimits(queue, limits);
       const runtime = await ready();
       const { store, emit } = runtime;
-      const { flow } = partsOf(store);
-      checkPart(store, "sharedQueues");
+      const { flow } = store;
       const records = await knownRecords(runtime);
       // A handler keeps its override while it is in another queue, in case of a rollback.
       const isReset = limits === null && records.some((one) => one.work === queue && one.override);
@@ -49,7 +44,7 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       const override = limits && { ...limits, ordered: limits.ordered ?? declared.ordered };
       if (override !== null) checkLimits(queue, override);
       const text = override === null ? undefined : (limitsText(override) ?? NO_LIMITS);
-      await flow.saveOverride?.(queue, text);
+      await flow.saveOverride(queue, text);
       const change = text === undefined ? "reset to those of the code" : `overridden with ${text}`;
       const message = `the limits of ${queue} were ${change}`;
       emit({ type: "work.changed", at: store.now(), work: queue, message });

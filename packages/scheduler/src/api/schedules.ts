@@ -30,7 +30,7 @@ import {
   jobKey,
   scheduleKey,
 } from "./arguments.ts";
-import type { ScheduleByDefinition, Unchecked } from "./by-definition.ts";
+import type { ScheduleByDefinition } from "./by-definition.ts";
 /** Filters for `runs`. */
 export interface RunsQuery extends ScheduleScope {
   readonly schedule?: string | undefined;
@@ -58,8 +58,8 @@ export interface ScheduleCalls {
    * Creates or updates a schedule, idempotently. With a `transaction`, the change takes effect
    * when that transaction commits. A suspended schedule stays so, unless `suspended` is false.
    */
-  apply<D = never, Any extends string = Unchecked>(
-    cronJob: CronJobInput | ScheduleByDefinition<D, Any>,
+  apply<D = never>(
+    cronJob: CronJobInput | ScheduleByDefinition<D>,
     options?: InNamespace & { readonly transaction?: unknown },
   ): Promise<Applied>;
   /** Explains the outcome of an occurrence; without `at`, what the schedule would do now. */
@@ -128,7 +128,7 @@ export function scheduleCalls(
   };
   return {
     ...listCalls(ready),
-    async apply(cronJob, options) {
+    async apply(cronJob: CronJobInput, options) {
       checkTargetOptions("apply", cronJob?.name, options);
       const transaction = options?.transaction;
       const runtime = await ready(transaction);

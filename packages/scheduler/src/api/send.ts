@@ -1,5 +1,4 @@
 import { mapOf, quote } from "@mesh/input";
-import { mailboxOf } from "../compat/mailbox.ts";
 import type { MessageName, MessageValue } from "../model/contract.ts";
 import type { Defined } from "../model/enqueued-job.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
@@ -33,12 +32,7 @@ export interface MessageCalls {
    * Rejects if the Job is unknown, has finished or has 1000 unread messages, unless the
    * `idempotencyKey` repeats. Also rejects a message that the Job's definition does not allow.
    */
-  send<Work extends Defined | string, _Name extends MessageName<Work>>(
-    jobId: string,
-    name: string,
-    value: unknown,
-    options?: SendOptions,
-  ): Promise<Sent>;
+  send(jobId: string, name: string, value: unknown, options?: SendOptions): Promise<Sent>;
 }
 
 /** The result of `send`. */
@@ -86,7 +80,7 @@ export function sender(ready: (transaction?: unknown) => Promise<Runtime>) {
       }
     }
     const key = idempotencyKey ?? `\n${newId()}`;
-    const { status, isLate } = await mailboxOf(store).send(job, { name, key, value }, transaction);
+    const { status, isLate } = await store.mailbox.send(job, { name, key, value }, transaction);
     if (status === "unknown") throw unknownJob(job);
     if (status === "finished") throw rangeError("conflict", `${notSent}: the Job has finished`);
     if (status !== "full") return { isNew: status === "sent", ...(isLate && { isLate }) };

@@ -1,5 +1,4 @@
 import { type Diagnostic, quote } from "@mesh/input";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { checkStoredInput } from "../jobs/input-checks.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleFacts } from "../model/records.ts";
@@ -9,7 +8,7 @@ import { emitPassedOver, prepareSchedule, warningsOf } from "../schedules/edit.t
 import { latestByName, planRemovals, planStep, type Step } from "../schedules/owners.ts";
 import { namespaceOf } from "../validation/input.ts";
 import { checkCallOptions, type InNamespace } from "./arguments.ts";
-import type { SchedulesByDefinition, Unchecked } from "./by-definition.ts";
+import type { SchedulesByDefinition } from "./by-definition.ts";
 import { unknownHandler } from "./schedules.ts";
 
 /** The options of `sync`. */
@@ -37,27 +36,25 @@ export interface SyncCalls {
    * within `keepDays.ledger`. A schedule of another owner is refused until that owner syncs without
    * it. Unlike `apply`, it stores a new schedule whose `endAt` has passed, with a warning.
    */
-  sync<List = never, Any extends readonly CronJobInput[] = Unchecked>(
-    schedules: readonly CronJobInput[] | SchedulesByDefinition<List, Any, CronJobInput>,
+  sync<List = never>(
+    schedules: readonly CronJobInput[] | SchedulesByDefinition<List>,
     options: SyncOptions,
   ): Promise<Synced>;
 }
 
 export function syncCalls(ready: () => Promise<Runtime>): SyncCalls {
   return {
-    async sync(schedules, options) {
+    async sync(schedules: readonly CronJobInput[], options) {
       checkArguments(schedules, options);
       const runtime = await ready();
       const { store } = runtime;
-      checkPart(store, "editSchedules");
       const { owner } = options;
       const namespace = namespaceOf(options);
       const list = await prepareAll(runtime, schedules, namespace);
       await runtime.definitions?.refresh();
       const names = list.map(({ identity }) => identity.name);
-      const { steps, removed } = await partsOf(store).editSchedules(
-        { namespace, owner, names },
-        (stored) => planSync(runtime, list, stored, owner),
+      const { steps, removed } = await store.editSchedules({ namespace, owner, names }, (stored) =>
+        planSync(runtime, list, stored, owner),
       );
       const counts = { created: 0, updated: 0, restored: 0, removed, unchanged: 0 };
       for (const { outcome, schedule, passedOver } of steps) {

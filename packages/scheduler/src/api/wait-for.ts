@@ -1,7 +1,5 @@
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
-import { mailboxOf } from "../compat/mailbox.ts";
 import { type JobDetails, jobDetails } from "../inspect/views.ts";
 import { type UnreadView, unreadView } from "../inspect/wait-views.ts";
 import { expectedJobs } from "../jobs/requests.ts";
@@ -64,9 +62,9 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
     const { store } = runtime;
     const asked = [...waiters];
     const keys = [...new Map(asked.map(({ key }) => [keyText(key), key])).values()];
-    const open = new Set((await partsOf(store).jobData.unfinished(keys)).map(keyText));
+    const open = new Set((await store.jobData.unfinished(keys)).map(keyText));
     const ended = keys.filter((key) => !open.has(keyText(key)));
-    const found = ended.length === 0 ? [] : await mailboxOf(store).loadJobs(ended);
+    const found = ended.length === 0 ? [] : await store.mailbox.loadJobs(ended);
     const finished = new Map<string, { readonly record: JobRecord; readonly view: UnreadView }>();
     for (const job of found) {
       const { record } = job;
@@ -93,7 +91,6 @@ export function jobWaiter(ready: () => Promise<Runtime>): WaitCalls & { close():
       const warn = checkCaller(id);
       const runtime = await ready();
       warn?.(runtime);
-      checkPart(runtime.store, "jobData");
       signal?.throwIfAborted();
       return new Promise((resolve) => {
         const settle: Waiter["settle"] = (outcome) => {

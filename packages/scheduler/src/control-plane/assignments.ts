@@ -4,8 +4,8 @@ import type { JobKey, JobRecord, WaitingWork } from "../model/records.ts";
 import { withoutClaim } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Run } from "../stores/database.ts";
-import type { PlacedWork } from "../stores/store.ts";
 import type { JobTransition, StoredJob } from "./jobs.ts";
+import type { PlacedWork, RemoteJobs } from "./remote-jobs.ts";
 import { type ControlPlaneSql, valueRows } from "./statements.ts";
 
 /** Assigns Jobs to remote workers. An assignment has no lease: the server watches its workers. */
@@ -57,7 +57,11 @@ export interface DueJob extends JobKey {
   readonly schedule: string | null;
 }
 
-export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): AssignmentOperations {
+export function assignmentOperations(
+  runtime: Runtime,
+  sql: ControlPlaneSql,
+  remote: RemoteJobs,
+): AssignmentOperations {
   const { store } = runtime;
   return {
     backlog: () => store.waitingWorks(),
@@ -68,7 +72,7 @@ export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): As
     },
     async assign(query, choose) {
       let overdue: readonly JobRecord[] = [];
-      const assigned = await store.placeJobs(query, (due) => {
+      const assigned = await remote.place(query, (due) => {
         const now = store.now();
         // The wake time of a waiting Job is its deadline.
         const isOverdue = ({ wakeAt = Infinity }: JobRecord): boolean => wakeAt <= now;
@@ -84,10 +88,10 @@ export function assignmentOperations(runtime: Runtime, sql: ControlPlaneSql): As
       const now = store.now();
       await store.saveJobs(jobs.map((before) => ({ before, next: withoutClaim(before, now) })));
     },
-    list: (worker) => store.placedJobs([worker]),
-    listStopping: (worker) => store.placedJobs([worker], { isToStop: true }),
+    list: (worker) => remote.list(worker),
+    listStopping: (worker) => remote.list(worker, "stopping"),
     readStates: (jobs) => readJobs(runtime, jobs, withoutClaim),
-    count: (workers) => store.placedWorks(workers),
+    count: remote.count,
     unfinished: (namespace, run) => sql.query(sql.unfinishedJobs, [namespace], run),
     async busyWorkers(workers, run) {
       if (workers.length === 0) return new Map();

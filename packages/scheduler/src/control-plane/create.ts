@@ -1,17 +1,19 @@
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import type { SchedulerEvent } from "../model/events.ts";
-import { KEEPS_LATEST_RUNS } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { startLoop } from "../runtime/loop.ts";
 import type { SchedulerOptions } from "../service/options.ts";
 import { runtimeOf } from "../service/runtime.ts";
 import type { Topic } from "../stores/notifications.ts";
+import type { SqlStore } from "../stores/sql/store.ts";
+import { internalOf } from "../stores/store.ts";
 import { type AssignmentOperations, assignmentOperations } from "./assignments.ts";
 import { type Connection, connectionOf } from "./connection.ts";
 import { type DashboardOperations, dashboardOperations } from "./dashboard.ts";
 import { type ImportOperations, importOperations } from "./import.ts";
 import { batchedInsert, type JobOperations, jobOperations } from "./jobs.ts";
+import { remoteJobs } from "./remote-jobs.ts";
 import type { MonitoringOperations, ScheduleOperations } from "./schedules.ts";
 import { monitoringOperations, scheduleOperations } from "./schedules.ts";
 import { controlPlaneSql } from "./statements.ts";
@@ -64,16 +66,17 @@ export interface Controller {
 export function createControlPlane<Table extends string = string>(
   options: ControlPlaneOptions,
 ): ControlPlane<Table> {
-  const { store } = options;
-  if (store?.database === undefined) {
+  const store = internalOf(options.store) as SqlStore;
+  if (store.database === undefined) {
     throw new TypeError("createControlPlane needs a SQL store: use postgresStore or sqliteStore");
   }
   const sql = controlPlaneSql(store.database);
   const connection = connectionOf(store.database);
+  const remote = remoteJobs(store.database);
   const insert = batchedInsert(store);
   const viewOf = (runtime: Runtime): ControlPlane<Table> => ({
-    jobs: jobOperations(runtime, sql, insert),
-    assignments: assignmentOperations(runtime, sql),
+    jobs: jobOperations(runtime, sql, { insert, replace: remote.replace }),
+    assignments: assignmentOperations(runtime, sql, remote),
     schedules: scheduleOperations(runtime, sql),
     monitoring: monitoringOperations(runtime, sql),
     dashboard: dashboardOperations(runtime),
@@ -93,5 +96,5 @@ export function createControlPlane<Table extends string = string>(
     mapEvents: (map) => viewOf({ ...runtime, emit: (event) => runtime.emit(map(event)) }),
   });
   const runtime = runtimeOf(options);
-  return viewOf({ ...runtime, keep: { ...runtime.keep, ...KEEPS_LATEST_RUNS } });
+  return viewOf({ ...runtime, keep: { ...runtime.keep, keepsLatestRuns: true } });
 }

@@ -5,7 +5,7 @@ import { remoteMark } from "../model/phase.ts";
 import type { JobRecord, LedgerRecord, ScheduleRecord } from "../model/records.ts";
 import type { JobTemplate } from "../model/schedule.ts";
 import { EVIDENCE, LEDGER, SCHEDULE } from "../stores/sql/builder.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { ControlPlaneSql } from "./statements.ts";
 
 /** Fills a new store with existing data, without validation or events. Each call is one commit. */
@@ -37,7 +37,7 @@ export interface ImportedEvidence {
   readonly text: string;
 }
 
-export function importOperations(store: Store, sql: ControlPlaneSql): ImportOperations {
+export function importOperations(store: InternalStore, sql: ControlPlaneSql): ImportOperations {
   return {
     async jobs(jobs) {
       return (await store.insertJobs(jobs.map(recordOf))).length;

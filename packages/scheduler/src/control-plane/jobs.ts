@@ -12,7 +12,7 @@ import { batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
 import type { JobFilter } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { checkSize } from "../validation/input.ts";
 import type { ControlPlaneSql } from "./statements.ts";
 
@@ -72,13 +72,13 @@ export interface NameSearch<Match = "from" | "before" | "like"> {
 export function jobOperations(
   runtime: Runtime,
   sql: ControlPlaneSql,
-  insert: JobOperations["insert"],
+  { insert, replace }: Pick<JobOperations, "insert" | "replace">,
 ): JobOperations {
   const { store } = runtime;
   const load = async (keys: readonly JobKey[]) => (keys.length === 0 ? [] : store.loadJobs(keys));
   return {
     insert,
-    replace: (finished, newId, successor) => store.replaceJob(finished, newId, successor),
+    replace,
     load,
     async loadRenamed({ namespace, id }) {
       // The slash follows the dot in ASCII.
@@ -107,7 +107,7 @@ export function jobOperations(
   };
 }
 
-export function batchedInsert(store: Store): JobOperations["insert"] {
+export function batchedInsert(store: InternalStore): JobOperations["insert"] {
   const insert = async (jobs: readonly StoredJob[]): Promise<readonly boolean[]> => {
     const inserted = new Set((await store.insertJobs(jobs)).map(keyText));
     // Of two Jobs with the same key in one batch, only the first is new.

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { type Instant, isPlainMap, mapOf } from "@mesh/input";
 import { currentTask, isLastAttempt } from "@mesh/jobs";
-import { checkPart } from "../compat/fallbacks.ts";
 import type { AttemptEnding } from "../jobs/transitions.ts";
 import { earliest } from "../model/collections.ts";
 import type { JobContext, Snoozed } from "../model/handler.ts";
@@ -217,7 +216,6 @@ const snoozeShape = /* @__PURE__ */ mapOf(
 );
 
 function toolsOf(handle: ContextHandle, attemptNumber: number): Tools {
-  checkPart(handle.runtime.store, "jobData");
   const reporter = reporterOf(handle, attemptNumber);
   let snoozeUntil: Instant | undefined;
   /** Set if `snooze` read a stale store clock. It computes the due time again after a refresh. */
@@ -248,7 +246,7 @@ function toolsOf(handle: ContextHandle, attemptNumber: number): Tools {
         lastSnooze = { until: snoozeUntil, isCounted: true, reason: options.reason };
       };
       snooze();
-      repeatSnooze = store.remoteClock?.isStale() ? snooze : undefined;
+      repeatSnooze = store.clock.isStale() ? snooze : undefined;
       return SNOOZE as Snoozed;
     },
     async complete(options) {

@@ -1,6 +1,5 @@
 import { performance } from "node:perf_hooks";
 import { mergeDefaults } from "@mesh/jobs/internal";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { isContract } from "../model/contract.ts";
 import { typeError } from "../model/errors.ts";
@@ -16,7 +15,7 @@ import { inNeutralContext } from "../model/neutral-context.ts";
 import type { Definitions } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import { isUndeclared, queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { storablePolicy } from "../validation/durations.ts";
 import { checkRegistration } from "../validation/handlers.ts";
 import { parseValue } from "../validation/schema.ts";
@@ -47,29 +46,26 @@ interface Own {
   readonly defaults: ReadonlyMap<string, JobDefaults | undefined>;
 }
 
-function ownOf(store: Store, work: WorkByName, queues: QueueLimits): Own {
+function ownOf(work: WorkByName, queues: QueueLimits): Own {
   const definitions = withFailureHooks(work).map(
     ([name, given]) => [name, typeof given === "function" ? { handler: given } : given] as const,
   );
   const records = ownRecords(definitions, queues);
-  if (records.some(({ limits }) => limits)) checkPart(store, "flow");
-  if (records.some(({ queue }) => queue)) checkPart(store, "sharedQueues");
   const hooks = worksWithHook(records);
-  if (hooks.size > 0) checkPart(store, "storesFollowUps");
   const entries = Object.entries(work).filter(([, given]) => typeof given === "object");
   const described = new Map(entries as [string, WorkDefinition | WorkContract][]);
   return { work, queues, records, hooks, described, defaults: defaultsByWork(records) };
 }
 
 export function definitionsOf(
-  store: Store,
+  store: InternalStore,
   work: WorkByName = {},
   middleware: readonly Middleware[] = [],
   queues: QueueLimits = {},
 ): Definitions {
   const { now } = store;
-  const { flow } = partsOf(store);
-  let own = ownOf(store, { ...work }, queues);
+  const { flow } = store;
+  let own = ownOf({ ...work }, queues);
   const handlers = new Map<string, Handler>();
   const compose = (added: WorkByName): void => {
     for (const [name, given] of withFailureHooks(added)) {
@@ -113,7 +109,7 @@ export function definitionsOf(
     return defaults === undefined ? job : mergeDefaults(job, defaults);
   };
   const awaitsDeclared: Definitions["awaitsDefaults"] = ({ work, backoffLimit }) => {
-    if (handlers.has(work) || stored.has(work) || store.flow === undefined) return undefined;
+    if (handlers.has(work) || stored.has(work)) return undefined;
     return backoffLimit === undefined ? "all" : "exceptBackoffLimit";
   };
   const isKnown = (name: string): boolean =>
@@ -123,7 +119,7 @@ export function definitionsOf(
     handlers,
     register(added, options) {
       checkRegistration(own, added, options);
-      own = ownOf(store, { ...own.work, ...added }, { ...own.queues, ...options?.queues });
+      own = ownOf({ ...own.work, ...added }, { ...own.queues, ...options?.queues });
       compose(added);
       queueNames = new Map([...queueNames, ...handlersByQueueName(own.records)]);
     },
@@ -157,7 +153,7 @@ export function definitionsOf(
       // Read within the caller's transaction, not through a shared read: that transaction may hold
       // the pool's last connection.
       if (transaction !== undefined) {
-        const records = flow.handlersSync?.(transaction);
+        const records = flow.handlersSync(transaction);
         return records === undefined ? read(transaction) : keep(records);
       }
       reading ??= inNeutralContext(read).finally(() => {

@@ -44,7 +44,7 @@ export function runHandler(
   };
   const finish = (ending: AttemptEnding): unknown =>
     handle.tools ? handle.tools.finish(ending, failureOf).then(report) : report(ending);
-  const { remoteClock } = handle.runtime.store;
+  const { clock } = handle.runtime.store;
   let hasEnded = false;
   // Ends the attempt, once. A stale store clock is refreshed first, because a backoff, a snooze and
   // a TTL count from this moment.
@@ -53,8 +53,7 @@ export function runHandler(
     hasEnded = true;
     const limit = rateLimitOf(ending.error);
     if (limit !== undefined) return endRefused(handle, ending, limit).then(report);
-    if (remoteClock?.isStale())
-      return Promise.allSettled([remoteClock.refresh()]).then(() => finish(ending));
+    if (clock.isStale()) return Promise.allSettled([clock.refresh()]).then(() => finish(ending));
     if (!handle.tools?.calls.isSuspended()) return finish(ending);
     return void nextTurn().then(() => finish(ending));
   };

@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
@@ -18,7 +17,7 @@ import {
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
 import { type DependentsOf, readDependents } from "./dependents.ts";
 import { isoText, type Naming, PLAIN } from "./job-page.ts";
@@ -75,7 +74,7 @@ async function findAttention(
   const missedBy = new Map([...allMissedBy].slice(0, SHOWN));
   const hasUnlistedMissed = !missed.isComplete || allMissedBy.size > SHOWN;
   // Nothing of a removed schedule can be run again, so its problems end with it.
-  const schedules = await partsOf(store).loadSchedules([...missedBy.keys()]);
+  const schedules = await store.loadSchedules([...missedBy.keys()]);
   const current = new Map(schedules.map((schedule) => [schedule.uid, schedule]));
   for (const [uid, runs] of missedBy) {
     const schedule = current.get(uid);
@@ -94,7 +93,7 @@ async function findAttention(
     return { kind: "problem", namespace, ...names, work: "", ...when, message: problem };
   });
   // A control plane, which has no definitions, reports its own waiting Jobs.
-  const waiting = runtime.definitions && store.monitor && (await store.waitingWorks());
+  const waiting = runtime.definitions && (await store.waitingWorks());
   const ofQueue = waiting
     ? [...(await findMore(runtime, waiting)), ...(await findRefusedJobs(runtime, waiting))]
     : [];
@@ -187,7 +186,7 @@ const scheduleOf = ({ row }: ListedRun): string => row.scheduleUid;
 
 /** The ledger rows of occurrences that were missed since an instant, newest first. */
 async function findMissed(
-  store: Store,
+  store: InternalStore,
   since: Instant,
 ): Promise<{ readonly runs: readonly ListedRun[]; readonly isComplete: boolean }> {
   let runs: readonly ListedRun[] = [];

@@ -1,11 +1,10 @@
 import type { Dependents, JobRow } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import type { Edge } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // A Job whose dependency has failed waits until that is retried, so both must point at each other.
 
@@ -19,14 +18,17 @@ const LISTED = 20;
 export type DependentsOf = (jobs: readonly JobKey[]) => Dependents | undefined;
 
 /** Reads the waiting dependents of these Jobs, those of the first Jobs first. */
-export async function readDependents(store: Store, jobs: readonly JobKey[]): Promise<DependentsOf> {
+export async function readDependents(
+  store: InternalStore,
+  jobs: readonly JobKey[],
+): Promise<DependentsOf> {
   const awaited = jobs.length > BATCH ? await withDependents(store, jobs) : jobs;
   const found = new Map<string, readonly string[]>(jobs.map((job) => [keyText(job), []]));
   for (const job of awaited) found.delete(keyText(job));
   let total = 0;
   for (let i = 0; i < awaited.length && total < MAX_IN_ALL; i += BATCH) {
     const batch = awaited.slice(i, i + BATCH);
-    const edges = (await store.jobData?.dependents?.(batch, MAX_OF_ONE + 1)) ?? [];
+    const edges = await store.jobData.dependents(batch, MAX_OF_ONE + 1);
     const byJob = groupBy(edges, awaitedKey);
     for (const key of batch.map(keyText)) found.set(key, byJob.get(key)?.map(({ id }) => id) ?? []);
     total += edges.length;
@@ -44,8 +46,11 @@ export async function readDependents(store: Store, jobs: readonly JobKey[]): Pro
 }
 
 /** Few Jobs have a dependent, and one statement finds them. */
-async function withDependents(store: Store, jobs: readonly JobKey[]): Promise<readonly JobKey[]> {
-  const edges = (await store.jobData?.dependents?.(jobs, 1)) ?? [];
+async function withDependents(
+  store: InternalStore,
+  jobs: readonly JobKey[],
+): Promise<readonly JobKey[]> {
+  const edges = await store.jobData.dependents(jobs, 1);
   const keys = new Set(edges.map(awaitedKey));
   return jobs.filter((job) => keys.has(keyText(job)));
 }
@@ -56,11 +61,11 @@ type Relations = Pick<JobRow, "failedDependency" | "dependents">;
 
 /** For each of these Jobs, the failed Job that it waits for, and the Jobs that wait for it. */
 export async function readRelations(
-  store: Store,
+  store: InternalStore,
   jobs: readonly JobRecord[],
 ): Promise<(job: JobKey) => Relations> {
   const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after !== undefined);
-  const edges = blocked.length === 0 ? [] : await partsOf(store).jobData.dependencies(blocked);
+  const edges = blocked.length === 0 ? [] : await store.jobData.dependencies(blocked);
   const failed = groupBy(
     edges.filter(({ status }) => status === "failed"),
     keyText,

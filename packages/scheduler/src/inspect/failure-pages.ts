@@ -1,9 +1,8 @@
 import type { Instant } from "@mesh/input";
 import { groupBy } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
-import { type InternalStore, internalOf } from "../stores/internal.ts";
 import { failureGroupOf } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // Reads failed Jobs in a bounded number of pages. The first pages have the newest of all. To go on
 // in that order, a store would have to pass every Job of the groups that are no longer wanted. So
@@ -26,15 +25,13 @@ type Position = Pick<JobRecord, "createdAt" | "id">;
 
 /**
  * The failed Jobs that were created since an instant. Between pages, the caller adds to `except`
- * the groups that it needs no more. A store that cannot seek is read by time, to the end.
- * Returns whether every group has had a turn.
+ * the groups that it needs no more. Returns whether every group has had a turn.
  */
 export async function* failurePages(
-  store: Store,
+  store: InternalStore,
   since: Instant,
   except: ReadonlySet<string>,
 ): AsyncGenerator<FailurePage, boolean> {
-  const { failureGroups, failuresOfGroups } = internalOf(store);
   const filter = { only: "failed", since, omitsAttempts: true, limit: PAGE + 1 } as const;
   let after: Position | undefined;
   for (let count = 1; ; count += 1) {
@@ -45,8 +42,8 @@ export async function* failurePages(
       hasMore: () => page.after !== undefined,
     };
     if (after === undefined) return true;
-    if (failureGroups && failuresOfGroups && (except.size > 0 || count === MAX_PAGES_BY_TIME)) {
-      return yield* pagesByGroup({ failureGroups, failuresOfGroups }, { since, after }, except);
+    if (except.size > 0 || count === MAX_PAGES_BY_TIME) {
+      return yield* pagesByGroup(store, { since, after }, except);
     }
   }
 }
@@ -63,7 +60,7 @@ function pageOf(read: readonly JobRecord[]) {
 
 /** The groups take turns, beginning with the one that has the newest failure. */
 async function* pagesByGroup(
-  store: Pick<InternalStore, "failureGroups" | "failuresOfGroups">,
+  store: InternalStore,
   { since, after }: { readonly since: Instant; readonly after: Position },
   except: ReadonlySet<string>,
 ): AsyncGenerator<FailurePage, boolean> {

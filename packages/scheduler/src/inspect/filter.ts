@@ -10,7 +10,7 @@ import { factsOf, storedState, type WorkSpec } from "../model/job-state.ts";
 import { isRetrying, queuedStateOf } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type FilterScan, type JobPosition, matchesOptional } from "../stores/listing.ts";
+import { type JobPosition, type JobScan, matchesOptional } from "../stores/listing.ts";
 import {
   anyValue,
   check,
@@ -75,7 +75,7 @@ export interface ResolvedFilter extends DashboardFilter {
 
 /** A filter, split into the conditions that a store's indexes cover and a test for the rest. */
 export interface Selection {
-  readonly scan: Omit<FilterScan, "order" | "after" | "limit">;
+  readonly scan: Omit<JobScan, "order" | "after" | "limit">;
   readonly matches: (record: JobRecord) => boolean;
 }
 

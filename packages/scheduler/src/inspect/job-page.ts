@@ -2,7 +2,6 @@ import { scheduleOfRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { At, Attempt, JobLink, JobPage, JobRow, QueueJobPage, RunRow } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { readAttempts } from "../jobs/attempts.ts";
 import { unknownJob } from "../model/errors.ts";
 import { factsOf, parentOf, readJob, type WorkSpec, type WorkState } from "../model/job-state.ts";
@@ -13,7 +12,7 @@ import { scheduleLabel } from "../model/schedule.ts";
 import { decodeOutcome } from "../model/values.ts";
 import { callPrefixOf, describeWaits, waitingSince, waitsOf } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { readRelations } from "./dependents.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
 import { reportsOf, summaryOf } from "./views.ts";
@@ -91,11 +90,11 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   const [stored] = await store.loadJobs([key]);
   if (stored === undefined) throw unknownJob(key);
   const [record = stored] = await asWoken(store, [stored]);
-  const entries = await partsOf(store).jobData.read(record);
+  const entries = await store.jobData.read(record);
   const { progress, logs = [], droppedLogs = 0 } = reportsOf(entries);
   const steps = callsOf(entries);
   const parent = parentOf(record);
-  const unread = await unreadView(store, { record, mayHaveUnread: store.waits !== undefined });
+  const unread = await unreadView(store, { record, mayHaveUnread: true });
   const { value: result, error: resultError } = decodeOutcome(record.result);
   const wait = await explainJobWait(store, stored);
   const relationsOf = await readRelations(store, [record]);
@@ -125,10 +124,12 @@ export async function readQueueJob(runtime: Runtime, key: JobKey): Promise<Queue
   };
 }
 
-async function countChildren(store: Store, job: JobRecord): Promise<QueueJobPage["children"]> {
-  if (store.waits === undefined) return undefined;
+async function countChildren(
+  store: InternalStore,
+  job: JobRecord,
+): Promise<QueueJobPage["children"]> {
   const parent = { id: job.id, callPrefix: callPrefixOf(job) };
-  const { counts } = await partsOf(store).manage.tally({
+  const { counts } = await store.manage.tally({
     namespace: job.namespace,
     parent,
     order: "asc",
@@ -141,7 +142,7 @@ async function countChildren(store: Store, job: JobRecord): Promise<QueueJobPage
 
 /** Adds the fields of `holdupOf` to the unfinished runs, whose Jobs one statement reads. */
 export async function withHoldups<Run extends Pick<RunRow, "namespace" | "jobId" | "status">>(
-  store: Store,
+  store: InternalStore,
   runs: readonly Run[],
 ): Promise<readonly (Run & Holdup)[]> {
   const keyOf = ({ namespace, jobId = "" }: Run): JobKey => ({ namespace, id: jobId });
@@ -162,7 +163,7 @@ function scheduleNameOf(record: JobRecord): string | undefined {
 }
 
 /** Undefined if the stored name is the declared one, or nothing is left of a removed schedule. */
-async function scheduleLabelOf(store: Store, job: JobRecord): Promise<string | undefined> {
+async function scheduleLabelOf(store: InternalStore, job: JobRecord): Promise<string | undefined> {
   const uid = job.scheduleUid;
   if (uid === undefined) return undefined;
   const [current] = await store.listSchedules({ uid, limit: 1 });
@@ -233,7 +234,7 @@ function whyItEnded(state: WorkState): readonly string[] {
 
 /** Takes ids, or `namespace/id` for another namespace. An id may contain slashes, too. */
 async function linksTo(
-  store: Store,
+  store: InternalStore,
   namespace: string,
   names: readonly string[] = [],
 ): Promise<readonly JobLink[]> {

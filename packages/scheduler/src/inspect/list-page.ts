@@ -1,5 +1,4 @@
 import type { FailureGroup, FailureGroups, JobList, JobStatus, JobTotals } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { lastErrorOf } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
@@ -82,7 +81,7 @@ export async function readTotals(runtime: Runtime, given: DashboardFilter): Prom
     return { counts: sumCounts(own.map(([, counts]) => counts)), capped: [], ...names };
   }
   const { scan } = selectionOf(runtime, filter);
-  const tally = await partsOf(store).manage.tally({ ...scan, order: "desc" });
+  const tally = await store.manage.tally({ ...scan, order: "desc" });
   const counts = { ...NO_JOBS, ...tally.counts };
   const capped = new Set(tally.next ? (Object.keys(counts) as JobStatus[]) : []);
   if (!hasTime) return { counts, capped: [...capped], ...names };

@@ -1,7 +1,5 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import type { JobRow } from "@mesh/views";
-import { findKeyHolders, partsOf } from "../compat/fallbacks.ts";
-import { readProgress } from "../compat/progress.ts";
 import { sumOf } from "../model/collections.ts";
 import { typeError } from "../model/errors.ts";
 import { flowColumns } from "../model/flow-keys.ts";
@@ -9,16 +7,16 @@ import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
 import {
-  type FilterScan,
   isCutBySize,
   isInScan,
   type JobFilter,
   type JobPosition,
+  type JobScan,
   MAX_LIST_BYTES,
   oversizeOf,
   type ScannedJobs,
 } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { namespaceOf } from "../validation/input.ts";
 import type { JobsFilter, PageStart, ResolvedFilter, Selection } from "./filter.ts";
 import { formatPageStart, parseCursor, parsePageStart, selectionOf } from "./filter.ts";
@@ -77,7 +75,7 @@ export const NO_JOBS: JobCounts[string] = {
 export async function listJobs(runtime: Runtime, query: JobsQuery): Promise<JobsPage> {
   const { limit = 100, includeProgress } = query;
   const { records, next, skip = 0 } = await findPage(runtime, { ...query, limit });
-  const progress = includeProgress ? await readProgress(runtime.store, records) : undefined;
+  const progress = includeProgress ? await runtime.store.jobData.progress(records) : undefined;
   const items: JobsPage["items"][number][] = [];
   // Each record is released once it is parsed, so that the page is not in memory twice.
   for (let record = records.shift(); record !== undefined; record = records.shift()) {
@@ -118,11 +116,7 @@ async function findPage(
 async function findFrom(
   runtime: Runtime,
   filter: FindQuery,
-  {
-    order,
-    maxReads,
-    ...start
-  }: PageStart & Pick<FilterScan, "order"> & { readonly maxReads: number },
+  { order, maxReads, ...start }: PageStart & Pick<JobScan, "order"> & { readonly maxReads: number },
 ): Promise<FoundPage> {
   const { limit, unique, status } = filter;
   const all = selectionOf(runtime, filter);
@@ -155,7 +149,7 @@ async function findFrom(
 type FindQuery = ResolvedFilter & { readonly cursor?: string | undefined; readonly limit: number };
 
 interface FindOptions
-  extends Partial<Pick<FilterScan, "order" | "after" | "createdUntil" | "isBulk">> {
+  extends Partial<Pick<JobScan, "order" | "after" | "createdUntil" | "isBulk">> {
   /** How many Jobs may be read, whether they match or not. */
   readonly maxJobs?: number;
 }
@@ -201,7 +195,7 @@ async function findHolders(
   const works = filter.work ? [filter.work] : Object.keys(await countJobs(store, namespace));
   const keys = works.map((work) => ({ work, uniqueKey }));
   if (keys.length === 0) return [];
-  const found = await findKeyHolders(partsOf(store).flow, keys);
+  const found = await store.flow.findByKey(keys);
   await redactor?.prepare(found);
   return found
     .filter((job) => isInScan(job, scan) && matches(job))
@@ -245,12 +239,12 @@ async function scanJobs(
 }
 
 /** Continues a scan that the store has cut by size, until its `oversizeOf` reaches that bound. */
-async function* scanInParts(store: Store, query: FilterScan): AsyncGenerator<ScannedJobs> {
+async function* scanInParts(store: InternalStore, query: JobScan): AsyncGenerator<ScannedJobs> {
   let { after, limit } = query;
   let left = limit;
   let oversize = 0;
   for (;;) {
-    const { records, next } = await partsOf(store).manage.scan({ ...query, after, limit });
+    const { records, next } = await store.manage.scan({ ...query, after, limit });
     const end = records.findIndex((record) => {
       oversize += oversizeOf(record);
       return oversize >= MAX_LIST_BYTES;
@@ -279,9 +273,12 @@ export function sumCounts(all: readonly JobCounts[string][]): JobCounts[string] 
   return sum;
 }
 
-export async function countJobs(store: Store, namespace: string | undefined): Promise<JobCounts> {
+export async function countJobs(
+  store: InternalStore,
+  namespace: string | undefined,
+): Promise<JobCounts> {
   const counts = new Map<string, JobCounts[string]>();
-  for (const { work, status, count } of await partsOf(store).manage.count(namespace)) {
+  for (const { work, status, count } of await store.manage.count(namespace)) {
     counts.set(work, { ...(counts.get(work) ?? NO_JOBS), [status]: count });
   }
   return Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf } from "../model/job-state.ts";
 import {
@@ -11,7 +10,7 @@ import {
 } from "../model/records.ts";
 import { repeatNames } from "../schedules/manual-runs.ts";
 import { failureGroupOf } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { readDependents } from "./dependents.ts";
 import { type FailurePage, failurePages, PAGE } from "./failure-pages.ts";
 import type { Naming } from "./job-page.ts";
@@ -59,7 +58,7 @@ interface Found {
 
 /** The groups with unresolved failures among the Jobs created since an instant, newest first. */
 export async function findOpenFailures(
-  store: Store,
+  store: InternalStore,
   since: Instant,
   labelOf: Naming["workOf"],
 ): Promise<readonly FailureGroup[]> {
@@ -132,7 +131,7 @@ function admit(found: Found, schedule: ScheduleKey | undefined): boolean {
 }
 
 /** A failure that blocks another Job needs attention at any age. One page of them is examined. */
-async function findOldBlockers(store: Store, before: Instant): Promise<readonly Failure[]> {
+async function findOldBlockers(store: InternalStore, before: Instant): Promise<readonly Failure[]> {
   const after = { createdAt: before, id: "" };
   const jobs = await store.listJobs({ only: "failed", after, omitsAttempts: true, limit: PAGE });
   const failures = jobs.map((job) => ({ job, at: job.createdAt }));
@@ -173,18 +172,15 @@ function addFailure(
  * The open failures of schedules' runs, the names of those schedules, and the uids of the schedules
  * that have no open failure older than these.
  */
-async function findUnresolvedRuns(store: Store, failures: readonly Failure[]) {
+async function findUnresolvedRuns(store: InternalStore, failures: readonly Failure[]) {
   const runs = failures.filter(({ job }) => job.scheduleUid !== undefined);
   const bySchedule = groupBy(runs, ({ job }) => job.scheduleUid as string);
-  const schedules = await partsOf(store).loadSchedules([...bySchedule.keys()]);
+  const schedules = await store.loadSchedules([...bySchedule.keys()]);
   const names = new Map(schedules.map((schedule) => [schedule.uid, schedule]));
   const occurrences = schedules.flatMap(({ uid, namespace }) =>
     (bySchedule.get(uid) ?? []).map(({ at }) => ({ scheduleUid: uid, namespace, lastAt: at })),
   );
-  const successes = groupBy(
-    await partsOf(store).listSuccesses(occurrences),
-    (row) => row.scheduleUid,
-  );
+  const successes = groupBy(await store.listSuccesses(occurrences), (row) => row.scheduleUid);
   const open: Failure[] = [];
   const settled: string[] = [];
   for (const [uid, own] of bySchedule) {
@@ -208,7 +204,10 @@ function resolves(row: LedgerRecord, { job, at }: Failure): boolean {
 }
 
 /** A rerun is another Job, so its success does not release the dependents of the failed one. */
-async function stillAwaited(store: Store, all: readonly Failure[]): Promise<readonly Failure[]> {
+async function stillAwaited(
+  store: InternalStore,
+  all: readonly Failure[],
+): Promise<readonly Failure[]> {
   const dependentsOf = await readDependents(
     store,
     all.map(({ job }) => job),
@@ -221,7 +220,10 @@ const TRIES = 5;
 const MANY = 100;
 
 /** The failures of Jobs without a schedule, except those with a rerun that has succeeded. */
-async function withoutRerun(store: Store, all: readonly Failure[]): Promise<readonly Failure[]> {
+async function withoutRerun(
+  store: InternalStore,
+  all: readonly Failure[],
+): Promise<readonly Failure[]> {
   const failures = all.filter(({ job }) => job.scheduleUid === undefined);
   const loadReruns = async (jobs: readonly JobKey[], count: number) => {
     const keys = jobs.flatMap(({ namespace, id }) =>

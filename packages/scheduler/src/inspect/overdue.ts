@@ -3,12 +3,10 @@ import { spreadOffsetMs } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { type Mark, overdueSince } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { type DueSchedule, internalOf } from "../stores/internal.ts";
-import type { Steps } from "../stores/listing.ts";
+import type { DueSchedule, Steps } from "../stores/listing.ts";
 import { cached } from "./cache.ts";
 
 // Schedules with an occurrence that no scheduler has decided. The ledger has no row for those, so
@@ -43,7 +41,7 @@ export async function overdueMarks(
   uids: readonly string[],
   steps: Steps,
 ): Promise<ReadonlyMap<string, readonly Mark[]>> {
-  const records = isWatched(runtime) ? await partsOf(runtime.store).loadSchedules(uids) : [];
+  const records = isWatched(runtime) ? await runtime.store.loadSchedules(uids) : [];
   const overdue = await selectOverdue(runtime, records);
   return new Map(overdue.map(({ schedule }) => [schedule.uid, marksOf(runtime, schedule, steps)]));
 }
@@ -66,11 +64,7 @@ const isWatched = ({ definitions }: Runtime): boolean => definitions !== undefin
 async function readDue(runtime: Runtime): Promise<readonly DueSchedule[]> {
   if (!isWatched(runtime)) return [];
   const { store } = runtime;
-  // A caller's own store cannot search by wake time, so its first schedules by name are examined.
-  return (
-    internalOf(store).dueSchedules?.(store.now() - GRACE_MS, MAX_SCHEDULES) ??
-    store.listSchedules({ limit: MAX_SCHEDULES })
-  );
+  return store.dueSchedules(store.now() - GRACE_MS, MAX_SCHEDULES);
 }
 
 async function selectOverdue(

@@ -1,5 +1,4 @@
 import { nearestName } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
@@ -11,7 +10,7 @@ import { findWoken } from "./woken.ts";
 
 /** The stored records, and those of this process that no worker has declared yet. */
 export async function knownRecords(runtime: Runtime): Promise<readonly HandlerRecord[]> {
-  const stored = await partsOf(runtime.store).flow.handlers();
+  const stored = await runtime.store.flow.handlers();
   return runtime.definitions?.complete(stored) ?? stored;
 }
 
@@ -65,4 +64,4 @@ async function handlersOf(
 }
 
 const hasJobs = async ({ store }: Runtime, name: string): Promise<boolean> =>
-  (await partsOf(store).manage.count(undefined)).some(({ work }) => work === name);
+  (await store.manage.count(undefined)).some(({ work }) => work === name);

@@ -1,16 +1,15 @@
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { decodeOutcome, type Scrub } from "../model/values.ts";
 import type { Redactor } from "../runtime/context.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { type Mask, maskFactory } from "./mask.ts";
 
 type JsonColumns = Pick<JobRecord, "spec" | "result" | "history">;
 
-export function createRedactor(fields: readonly string[], store: Store): Redactor {
+export function createRedactor(fields: readonly string[], store: InternalStore): Redactor {
   const maskFor = maskFactory(fields);
   const reports = new WeakMap<JobRecord, readonly Pick<JobDataEntry, "value">[]>();
   const maskOf = (record: JobRecord, entries = reports.get(record) ?? []): Mask => {
@@ -24,7 +23,7 @@ export function createRedactor(fields: readonly string[], store: Store): Redacto
     async prepare(records) {
       const ended = records.filter(({ history, result }) => history ?? result);
       if (ended.length === 0) return;
-      const byJob = groupBy(await partsOf(store).jobData.values(ended), keyText);
+      const byJob = groupBy(await store.jobData.values(ended), keyText);
       for (const record of ended) reports.set(record, byJob.get(keyText(record)) ?? []);
     },
     job(record) {

@@ -4,7 +4,6 @@ import { groupBy } from "../model/collections.ts";
 import { refusalsOf } from "../model/job-state.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { internalOf } from "../stores/internal.ts";
 import { isoText } from "./job-page.ts";
 import { countRequeued } from "./requeued.ts";
 
@@ -16,14 +15,12 @@ export async function findRefusedJobs(
   { store }: Runtime,
   waiting: readonly WaitingWork[],
 ): Promise<Attention[]> {
-  const { listRefused } = internalOf(store);
-  if (listRefused === undefined || store.monitor === undefined) return [];
   const works = waiting.map(({ work }) => work);
   const counts = await countRequeued(store.monitor, works, MAX_EXAMINED);
   const windows = counts.filter(({ count }) => count > 0);
   if (windows.length === 0) return [];
   const truncated = new Set(windows.flatMap((one) => (one.count < one.window ? [] : one.work)));
-  const jobs = (await listRefused(windows))
+  const jobs = (await store.monitor.listRefused(windows))
     .flatMap(({ history, ...job }) => {
       const refusals = refusalsOf({ history });
       return refusals && isPersistent(refusals) ? { ...job, ...refusals } : [];

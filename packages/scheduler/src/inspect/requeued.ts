@@ -11,7 +11,7 @@ export async function countRequeued(
 ): Promise<readonly Requeued[]> {
   if (works.length === 0) return [];
   const window = Math.ceil(maxExamined / works.length);
-  const rows = (await monitor.countRequeued?.(works, window)) ?? [];
+  const rows = await monitor.countRequeued(works, window);
   const counts = rows.map((row) => ({ ...row, window }));
   const large = counts.filter(({ count }) => count >= window).map(({ work }) => work);
   // A further round must at least double the window, so there are few rounds.

@@ -8,7 +8,6 @@ import {
 } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { failureReasonOf, type JobStatus } from "@mesh/jobs";
-import { partsOf } from "../compat/fallbacks.ts";
 import { decodeInput } from "../model/input.ts";
 import { factsOf, parentOf, readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
@@ -20,7 +19,7 @@ import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type JobDataEntry, logOf } from "../stores/job-data.ts";
 import type { ListedRun } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { type ChildCounts, childCounts, type UnreadView, unreadView } from "./wait-views.ts";
 
 /** A schedule, as listed by `schedules`. */
@@ -150,7 +149,7 @@ export async function loadMissedSpecs(
   rows: readonly Pick<ListedRun["row"], "scheduleUid" | "reason">[],
 ): Promise<ReadonlyMap<string, MissedPolicy | undefined>> {
   const uids = new Set(rows.flatMap((row) => (row.reason === "missed" ? row.scheduleUid : [])));
-  const schedules = await partsOf(store).loadSchedules([...uids]);
+  const schedules = await store.loadSchedules([...uids]);
   return new Map(schedules.map(({ uid, state }) => [uid, specOf(state)]));
 }
 
@@ -299,11 +298,11 @@ export interface JobReports extends UnreadView {
 }
 
 export async function jobReports(
-  store: Store,
+  store: InternalStore,
   record: JobRecord,
-  mayHaveUnread = store.waits !== undefined,
+  mayHaveUnread = true,
 ): Promise<JobReports> {
-  const entries = await partsOf(store).jobData.read(record);
+  const entries = await store.jobData.read(record);
   const children = await childCounts(store, record, entries);
   const unread = await unreadView(store, { record, mayHaveUnread });
   return { ...reportsOf(entries), ...(children && { children }), ...unread };
@@ -312,7 +311,7 @@ export async function jobReports(
 export function reportsOf(entries: readonly JobDataEntry[]): JobReports {
   const progress = entries.find(({ kind }) => kind === "progress");
   const { lines, dropped } = logOf(entries);
-  // Released programs see the due time of a delayed step, but no other bookkeeping.
+  // Programs see the due time of a delayed step, but no other bookkeeping.
   const isHidden = / \(((message|children)\) \(due|race|error) [\w-]{16}\)$/;
   const steps = entries
     .filter(({ kind, name }) => kind === "step" && !isHidden.test(name))

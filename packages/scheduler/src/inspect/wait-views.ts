@@ -1,12 +1,11 @@
 // What `job` and `waitFor` say about the messages and children of a Job.
 
-import { unreadMessages } from "../compat/wait-reads.ts";
 import { sumOf } from "../model/collections.ts";
 import type { JobRecord } from "../model/records.ts";
 import { callPrefixOf } from "../model/waits.ts";
-import type { JobWithMail } from "../stores/internal.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
+import type { JobWithMail } from "../stores/waits.ts";
 import { callsOf } from "./step-entries.ts";
 
 /** The part of `job` and `waitFor` about messages. */
@@ -27,25 +26,23 @@ export interface ChildCounts {
 }
 
 export async function unreadView(
-  store: Store,
+  store: InternalStore,
   { record, mayHaveUnread }: Pick<JobWithMail, "record" | "mayHaveUnread">,
 ): Promise<UnreadView> {
-  const unread = mayHaveUnread ? await unreadMessages(store, record) : [];
+  const unread = mayHaveUnread ? await store.mailbox.unread(record) : [];
   if (unread.length === 0) return {};
-  // A caller's own store does not say when a message was sent.
-  const dateOf = (at: number): Date => new Date(Number.isFinite(at) ? at : record.createdAt);
-  return { unreadMessages: unread.map(({ name, sentAt }) => ({ name, sentAt: dateOf(sentAt) })) };
+  return { unreadMessages: unread.map(({ name, sentAt }) => ({ name, sentAt: new Date(sentAt) })) };
 }
 
 /** Undefined, without a statement, unless the Job's entries show that it has created children. */
 export async function childCounts(
-  { manage }: Store,
+  { manage }: InternalStore,
   job: JobRecord,
   entries: readonly JobDataEntry[],
 ): Promise<ChildCounts | undefined> {
   const calls = callsOf(entries).filter(({ kind }) => kind === "children");
   const created = sumOf(calls, ({ result }) => Number(Object(result).count) || 0);
-  if (created === 0 || manage === undefined) return undefined;
+  if (created === 0) return undefined;
   const parent = { id: job.id, callPrefix: callPrefixOf(job) };
   const { counts } = await manage.tally({ namespace: job.namespace, parent, order: "asc" });
   const { succeeded = 0, failed = 0, cancelled = 0, pending = 0, running = 0 } = counts;

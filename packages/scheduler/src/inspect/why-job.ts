@@ -3,7 +3,6 @@ import { decideWait, type WaitFacts, type WaitReason } from "@mesh/concurrency/i
 import type { Instant } from "@mesh/input";
 import { deadlineOf, type JobWaitFor, type Snooze } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { decideForJob } from "../jobs/blocked-jobs.ts";
 import { isWaitOver } from "../jobs/notices.ts";
 import { groupBy } from "../model/collections.ts";
@@ -15,7 +14,7 @@ import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
 import { describeWaits, isRealTime, MAX_DESCRIBED_WAITS, waitsOf } from "../model/waits.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { readsOf, readUsage } from "../stores/usage.ts";
 
 /** The result of `whyJob`. */
@@ -33,7 +32,7 @@ const LOCKED = "; an open transaction has locked it, and it cannot start until t
 
 /** Reads what a claim would read, and asks the same rules. Undefined unless the Job waits. */
 export async function explainJobWait(
-  store: Store,
+  store: InternalStore,
   record: JobRecord,
 ): Promise<JobWait | undefined> {
   const { id, work } = record;
@@ -54,7 +53,7 @@ export async function explainJobWait(
     const until = new Date(deadlineOf(job) as Instant);
     return { reason: delayOf(record), message: `${id} ${MISSES_DEADLINE}`, until };
   }
-  const { flow } = partsOf(store);
+  const { flow } = store;
   const { groupKey } = flowOf(record);
   const now = store.now();
   const queue = queueDirectory(await flow.handlers()).find(work);
@@ -146,12 +145,12 @@ export function slotsFor(
 }
 
 async function explainWaits(
-  store: Store,
+  store: InternalStore,
   { namespace, id }: JobRecord,
   waits: readonly JobWaitFor[],
   dueAt: Instant,
 ): Promise<JobWait> {
-  const { manage } = partsOf(store);
+  const { manage } = store;
   const counts: Partial<Record<string, number>>[] = [];
   const blockedBy: string[] = [];
   for (const [i, wait] of waits.slice(0, MAX_DESCRIBED_WAITS).entries()) {
@@ -174,7 +173,7 @@ async function explainWaits(
   };
 }
 
-async function explainDependencies(store: Store, record: JobRecord): Promise<JobWait> {
+async function explainDependencies(store: InternalStore, record: JobRecord): Promise<JobWait> {
   const decision = await decideForJob(store, record);
   if (decision.action !== "wait") {
     const ended = factsOf(record).onDependencyFailure === "Continue" ? "ended" : "succeeded";

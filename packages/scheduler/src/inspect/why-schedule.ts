@@ -239,7 +239,7 @@ async function explainRun(
       if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
       if (startWindowMs(read) === 0) return `it ${MISSES_DEADLINE}${detail}`;
       const attempt = currentTask(read).restartCount + 1;
-      const wait = works && store.flow && (await explainJobWait(store, job));
+      const wait = works && (await explainJobWait(store, job));
       if (wait !== undefined && !PLAIN_WAITS.includes(wait.reason)) {
         const retry = attempt > 1 ? `, before attempt ${attempt}${detail}` : "";
         return `it${wait.message.slice(job.id.length)}${retry}`;

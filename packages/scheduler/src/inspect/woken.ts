@@ -1,14 +1,13 @@
 import type { Instant } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
-import { mailboxOf } from "../compat/mailbox.ts";
 import { isWaitOver } from "../jobs/notices.ts";
 import { earliest } from "../model/collections.ts";
 import { flowOf, storedState } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { waitsOf, wakeUp } from "../model/waits.ts";
+import { loadableBatches } from "../stores/batches.ts";
 import type { Scope } from "../stores/flow.ts";
-import { loadableBatches, type NoticedJob } from "../stores/internal.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
+import type { NoticedJob } from "../stores/waits.ts";
 
 // Only a worker makes a Job due when its message has arrived or its children have ended. While no
 // worker runs, the views find those Jobs through the store's notices, and show them as due.
@@ -26,17 +25,17 @@ export interface WokenJob extends Scope {
  * only the Jobs with those keys are examined.
  */
 export async function findWoken(
-  store: Store,
+  store: InternalStore,
   among?: ReadonlySet<string>,
 ): Promise<ReadonlyMap<string, WokenJob>> {
   const woken = new Map<string, WokenJob>();
-  const all = await mailboxOf(store).noticed(MAX_EXAMINED);
+  const all = await store.mailbox.noticed(MAX_EXAMINED);
   const noticed = byKeyText(all.filter((job) => among?.has(keyText(job)) ?? true));
   // A running worker follows the notices within moments.
-  if (noticed.size === 0 || (await partsOf(store).flow.workers()).length > 0) return woken;
+  if (noticed.size === 0 || (await store.flow.workers()).length > 0) return woken;
   for (const keys of await loadableBatches(store, [...noticed.values()])) {
     for (const job of await store.loadJobs(keys)) {
-      const end = await endOfWait(store, job, noticed.get(keyText(job))?.unread);
+      const end = await endOfWait(store, job, noticed.get(keyText(job))?.unread ?? []);
       if (end) woken.set(keyText(job), { work: job.work, groupKey: flowOf(job).groupKey, ...end });
     }
   }
@@ -45,7 +44,7 @@ export async function findWoken(
 
 /** The Jobs as a worker would store them now: those whose wait is over are due. */
 export async function asWoken(
-  store: Store,
+  store: InternalStore,
   jobs: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const now = store.now();
@@ -55,20 +54,20 @@ export async function asWoken(
   return jobs.map((job) => (woken.has(keyText(job)) ? (wakeUp(job, now).next as JobRecord) : job));
 }
 
-/** Undefined while the Job still waits. A message that the store has read costs no statement. */
+/** Undefined while the Job still waits. A wait for messages costs no statement. */
 async function endOfWait(
-  store: Store,
+  store: InternalStore,
   job: JobRecord,
   unread: NoticedJob["unread"],
 ): Promise<Pick<WokenJob, "since"> | undefined> {
   const waits = waitsOf(job, store.now());
   const names = waits.flatMap((wait) => (wait.kind === "message" ? wait.name : []));
-  const arrived = unread?.filter(({ name }) => names.includes(name)) ?? [];
+  const arrived = unread.filter(({ name }) => names.includes(name));
   if (arrived.length > 0) return { since: earliest(arrived.map(({ sentAt }) => sentAt)) };
-  if (unread !== undefined && names.length === waits.length) return undefined;
+  if (names.length === waits.length) return undefined;
   if (!(await isWaitOver(store, job, store.now()))) return undefined;
   // No index finds the child that ended last, so the newest child stands for it.
   const children = { namespace: job.namespace, parent: { id: job.id }, order: "desc" } as const;
-  const [newest] = (await partsOf(store).manage.scan({ ...children, limit: 1 })).records;
+  const [newest] = (await store.manage.scan({ ...children, limit: 1 })).records;
   return { since: newest && storedState(newest).job?.completedAt };
 }

@@ -1,10 +1,9 @@
 import { archiveTasks, type Task } from "@mesh/jobs";
-import { partsOf } from "../compat/fallbacks.ts";
 import { readJob, refusalsOf, type WorkState } from "../model/job-state.ts";
 import { isLeased } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import { historyText, KEPT_MESSAGES } from "../model/writes.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // Each attempt reads and writes its Job's whole history. To keep that cost constant, older attempts
 // are archived in entries of `JobDataStore`, which are written once.
@@ -23,7 +22,7 @@ export const hasLongHistory = (job: JobRecord, state: WorkState): boolean =>
  * Archives the older attempts of a Job, and returns `write` without them in its history. It is safe
  * to repeat if `write` is lost: the entry is named after its first attempt, and is replaced.
  */
-export async function archiveAttempts(store: Store, write: JobWrite): Promise<JobWrite> {
+export async function archiveAttempts(store: InternalStore, write: JobWrite): Promise<JobWrite> {
   const { before, next } = write;
   if (next?.history === undefined) return write;
   // Keep the attempts that this write adds as well, so that all writes based on one version of the
@@ -33,16 +32,19 @@ export async function archiveAttempts(store: Store, write: JobWrite): Promise<Jo
   const name = String(tasks[0]?.restartCount);
   const value = JSON.stringify({ tasks });
   const entry = { kind: "attempts", name, value, at: store.now() } as const;
-  if (!(await partsOf(store).jobData.writeStep(before, entry))) return write;
+  if (!(await store.jobData.writeStep(before, entry))) return write;
   return { ...write, next: { ...next, history: historyText(state, refusalsOf(next)) } };
 }
 
 /** All attempts of a Job, the oldest first. */
-export async function readAttempts(store: Store, record: JobRecord): Promise<readonly Task[]> {
+export async function readAttempts(
+  store: InternalStore,
+  record: JobRecord,
+): Promise<readonly Task[]> {
   const { job, tasks } = readJob(record);
   if (job.archived === undefined) return tasks;
   const { count } = job.archived;
-  const entries = await partsOf(store).jobData.read(record, "attempts");
+  const entries = await store.jobData.read(record, "attempts");
   const older = entries.flatMap(({ value }): readonly Task[] => JSON.parse(value).tasks);
   return [...older.filter(({ restartCount }) => restartCount < count), ...tasks];
 }

@@ -1,13 +1,12 @@
 import { currentTask } from "@mesh/jobs";
 import { decideDependencies } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { factsOf, readJob } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
 import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Edge, EdgeState, SpentEdge } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { unblock } from "./blocked-runs.ts";
 import { endOf, type PendingEvent, sendEvents } from "./transitions.ts";
 
@@ -22,8 +21,8 @@ const UNMET = "dependencies";
  * Decides from its dependencies whether a blocked Job waits, starts, fails or is cancelled. A
  * dependency whose edge was deleted counts as met.
  */
-export async function decideForJob(store: Store, job: JobRecord): Promise<Decision> {
-  return decide(job, await partsOf(store).jobData.dependencies([job]));
+export async function decideForJob(store: InternalStore, job: JobRecord): Promise<Decision> {
+  return decide(job, await store.jobData.dependencies([job]));
 }
 
 const decide = (job: JobRecord, edges: readonly EdgeState[]): Decision =>
@@ -43,7 +42,7 @@ export async function decideBlocked(
   settled: readonly Edge[] = [],
 ): Promise<ReadonlySet<string>> {
   const { store } = runtime;
-  const { jobData } = partsOf(store);
+  const { jobData } = store;
   const blocked = jobs.filter((job) => isBlocked(job) && factsOf(job).after);
   const edges = groupBy(blocked.length > 0 ? await jobData.dependencies(blocked) : [], keyText);
   const at = store.now();
@@ -87,10 +86,13 @@ const isFinal = ({ status }: EdgeState): boolean =>
  * The dependency edges to restore when a failed Job is retried. Empty unless the Job failed because
  * of a dependency.
  */
-export async function unmetDependencies(store: Store, record: JobRecord): Promise<readonly Edge[]> {
+export async function unmetDependencies(
+  store: InternalStore,
+  record: JobRecord,
+): Promise<readonly Edge[]> {
   if (factsOf(record).onDependencyFailure !== "Fail") return [];
   const state = readJob(record);
   if (state.job.reason !== "failurePolicy" || currentTask(state).nodeId !== undefined) return [];
-  const ids: string[] = JSON.parse((await partsOf(store).waits.outcome(record, UNMET)) ?? "[]");
+  const ids: string[] = JSON.parse((await store.waits.outcome(record, UNMET)) ?? "[]");
   return ids.map((afterId) => ({ namespace: record.namespace, id: record.id, afterId }));
 }

@@ -8,7 +8,7 @@ import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.
 import { asBlocked, isActive, isBlocked, isFinished } from "../model/phase.ts";
 import type { JobRecord, JobWrite, ScheduleChange, ScheduleFacts } from "../model/records.ts";
 import { historyText } from "../model/writes.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // A backfill, rerun or retry that must not overlap other runs of its schedule is stored as blocked.
 // Each decision of the schedule unblocks as many runs as its concurrency policy allows.
@@ -39,7 +39,10 @@ export function decideBesideRequestedRun(
  * While all schedules are suspended, unblocks the next runs of the schedules whose runs these
  * writes have ended. Schedule decisions normally do that, but none are made during a suspension.
  */
-export async function unblockDuringPause(store: Store, writes: readonly JobWrite[]): Promise<void> {
+export async function unblockDuringPause(
+  store: InternalStore,
+  writes: readonly JobWrite[],
+): Promise<void> {
   const uids = new Set(
     writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || []),
   );
@@ -64,7 +67,7 @@ export async function unblockDuringPause(store: Store, writes: readonly JobWrite
       isRemoved: true,
       limit: 1,
     })) {
-      await store.editSchedules?.({ namespace, owner: "", names: [name] }, (stored) => ({
+      await store.editSchedules({ namespace, owner: "", names: [name] }, (stored) => ({
         answer: undefined,
         changes: stored.filter(({ record }) => record.uid === uid).map(changeOf),
       }));

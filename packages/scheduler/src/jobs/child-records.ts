@@ -1,6 +1,5 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { quote } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { rangeError, typeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
@@ -8,7 +7,7 @@ import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { checkNoOwner, possibleOwner, recordOfJob, recordsOfJobs } from "./enqueue.ts";
 import { checkStoredInput } from "./input-checks.ts";
 import { behindRequests, keyHolders } from "./insert.ts";
@@ -90,7 +89,7 @@ export function takenError(child: JobRecord): Error {
  * list repeats its id or unique key.
  */
 export async function isPermanentConflict(
-  store: Store,
+  store: InternalStore,
   child: JobRecord,
   list: readonly JobRecord[],
 ): Promise<boolean> {
@@ -107,7 +106,7 @@ const hasSameKey = (a: JobRecord, b: JobRecord): boolean =>
  * Throws if the holder is the parent or an ancestor, because that wait would never end.
  */
 export async function describeTakenKey(
-  store: Store,
+  store: InternalStore,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<string | undefined> {
@@ -137,7 +136,7 @@ export async function describeEscape(
   const isGrouped = (job: JobRecord): boolean => flowOf(job).groupKey !== NO_GROUP;
   const ungrouped = isGrouped(parent) ? children.filter((child) => !isGrouped(child)) : [];
   if (ungrouped.length === 0) return undefined;
-  const stored = await partsOf(store).flow.handlers();
+  const stored = await store.flow.handlers();
   const { find } = queueDirectory(definitions?.complete(stored) ?? stored);
   const work = [...new Set(ungrouped.map((child) => child.work))].find((name) => {
     const { concurrency, rateLimit }: FlowLimits = JSON.parse(find(name).limits ?? "{}");

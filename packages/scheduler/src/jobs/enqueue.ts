@@ -9,7 +9,7 @@ import { newRecord, type RunFacts, type WorkSpec } from "../model/job-state.ts";
 import { asBlocked } from "../model/phase.ts";
 import type { JobKey, JobRecord, ScheduleRecord } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import {
   hasPassedDeadline,
   startAtOf,
@@ -164,7 +164,7 @@ function checkIdIsFree(id: string): void {
  * conflicts only with a schedule that can run at such seconds.
  */
 export async function checkNoOwner(
-  store: Store,
+  store: InternalStore,
   { namespace, id }: JobKey,
   transaction: unknown,
 ): Promise<void> {

@@ -1,9 +1,8 @@
-import { partsOf } from "../compat/fallbacks.ts";
 import { factsOf, historyOf, type RunHistory } from "../model/job-state.ts";
 import { type JobWrite, keyText, type ScheduleChange } from "../model/records.ts";
 import { removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { unlockedOf } from "../stores/internal.ts";
+import { unlockedOf } from "../stores/batches.ts";
 import { isCutBySize } from "../stores/listing.ts";
 import { heldKeys, latestRunKeys } from "./retention.ts";
 
@@ -23,7 +22,7 @@ export async function applyHistoryLimits(
   }
   // A schedule's current limits replace those stored with its run, which remain in use only if the
   // schedule was removed.
-  for (const { uid, state } of await partsOf(store).loadSchedules([...limits.keys()])) {
+  for (const { uid, state } of await store.loadSchedules([...limits.keys()])) {
     limits.set(uid, readHistory(state));
   }
   for (const [uid, history] of limits) await deleteOldRuns(runtime, uid, history);
@@ -69,7 +68,7 @@ async function deleteOldRuns(
     let keep = history?.[outcome];
     if (keep === undefined) continue;
     for (let page = 0; page < MAX_PAGES; page += 1) {
-      const old = await partsOf(store).listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
+      const old = await store.listOldRuns({ scheduleUid, outcome, keep, limit: PAGE });
       // Keep the latest run even if a cancelled run or a backfill is newer, unless the limit is 0.
       const latest = history?.[outcome] === 0 ? [] : await latestRunKeys(runtime, old);
       const held = new Set([...(await heldKeys(store, old)), ...latest]);

@@ -2,7 +2,6 @@ import { type Debounce, debouncedDueAt } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { postponedDeadline } from "@mesh/jobs/internal";
-import { findKeyHolders, partsOf } from "../compat/fallbacks.ts";
 import { StoreError } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, storedState } from "../model/job-state.ts";
 import { dueAtOf, isActive, isBlocked } from "../model/phase.ts";
@@ -12,9 +11,7 @@ import { expiryOf, historyText, keptJobsOf, removal } from "../model/writes.ts";
 import { type Batcher, batched } from "../runtime/batcher.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
-import { internalOf } from "../stores/internal.ts";
-import { yieldToRequests } from "../stores/requests.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import {
   dependencyKeys,
   edgesOf,
@@ -88,11 +85,11 @@ export async function insertJobs(
   if (requests.some((job) => job.flow?.uniqueKey !== undefined || isBlocked(job))) {
     const locks = batch === undefined ? locksOf(requests) : [];
     const insert = async (tx: FlowTransaction): Promise<readonly Enqueued[]> => {
-      if (locks.length > 0 && tx.lockKeys) await tx.lockKeys(locks);
+      if (locks.length > 0 && !isSynchronous(store, transaction)) await tx.lockKeys(locks);
       return insertWithKeys(runtime, tx, requests, { transaction, batch });
     };
     const kept = requests.some(hasOwnId) ? keptJobsOf(runtime.retention) : undefined;
-    return partsOf(store).flow.transact(insert, transaction, { ...options, kept });
+    return store.flow.transact(insert, transaction, { ...options, kept });
   }
   if (!requests.some(hasOwnId)) {
     await store.insertJobs(requests, transaction, { ...options, hasNewIds: true });
@@ -111,7 +108,7 @@ async function insertWithIds(
   const writer: Writer = {
     insert: (jobs) => store.insertJobs(jobs, transaction, oneCall),
     load: (keys) => store.loadJobs(keys, transaction),
-    save: (writes) => partsOf(store).saveWithin(writes, transaction),
+    save: (writes) => store.flow.transact((tx) => tx.save(writes), transaction, oneCall),
   };
   const finders: readonly Finder[] = [(left) => byId(runtime, writer, left)];
   if (freesIdsFirst(runtime, requests, { transaction, batch }))
@@ -140,9 +137,11 @@ function freesIdsFirst(
   requests: readonly JobRecord[],
   { transaction, batch }: InsertContext,
 ): boolean {
-  const mayBeSynchronous = transaction !== undefined && store.bindCall !== undefined;
-  return batch === undefined && requests.length > 1 && !mayBeSynchronous;
+  return batch === undefined && requests.length > 1 && !isSynchronous(store, transaction);
 }
+
+const isSynchronous = (store: InternalStore, transaction: unknown): boolean =>
+  transaction !== undefined && store.transactions.mode === "synchronous";
 
 /** The key or id for which the insert of this Job can wait, if another transaction has it. */
 export function lockOf(job: JobRecord): string | undefined {
@@ -165,7 +164,7 @@ const namesOf = (job: JobRecord): readonly string[] => [
  * id or key. The earlier call wins.
  */
 export const behindRequests = ({ store }: Runtime, job: JobRecord): JobRecord =>
-  internalOf(store).requests && lockOf(job) !== undefined ? yieldToRequests(job) : job;
+  lockOf(job) === undefined ? job : store.requests.yieldTo(job);
 
 /**
  * The unique keys to lock before a list is inserted. The insert takes several statements, so
@@ -193,7 +192,7 @@ async function insertWithKeys(
   const repeated = new Map<JobRecord, Enqueued>();
   // Without dependencies nothing is awaited before the insert, as a synchronous transaction needs.
   const hasDependencies = requests.some(isBlocked);
-  if (hasDependencies && tx.holdOutcomes) await tx.holdOutcomes();
+  if (hasDependencies) await tx.holdOutcomes();
   if (hasDependencies || freesIdsFirst(runtime, requests, context)) {
     await findExisting(requests, finders.slice(0, 1), new Set(), repeated);
   }
@@ -303,7 +302,7 @@ async function byId(
   const found = await writer.load([...byKeyText(named).values()]);
   const expired = found.filter((job) => hasExpired(runtime, job));
   if (expired.length === 0) return match(named, found, keyText);
-  await writer.save?.(expired.map(removal));
+  await writer.save(expired.map(removal));
   return match(named, await writer.load(found), keyText);
 }
 
@@ -341,9 +340,7 @@ async function byDebounceKey(
   const overdue = [...newest].flatMap(([waiting, request]) =>
     !own.has(keyText(waiting)) && isOverdue(waiting, request) ? waiting : [],
   );
-  const released = new Set(
-    overdue.length > 0 ? (await tx.releaseKeys?.(overdue))?.map(keyText) : [],
-  );
+  const released = new Set(overdue.length > 0 ? (await tx.releaseKeys(overdue)).map(keyText) : []);
   const merged = [...newest]
     .filter(([waiting]) => !released.has(keyText(waiting)))
     .map(([waiting, request]) => merge(withDeadlineOfSpec(waiting), request));
@@ -415,12 +412,12 @@ function keysOf(jobs: readonly JobRecord[]): Parameters<FlowTransaction["findByK
 
 /** The unfinished Jobs that currently hold the unique keys of `records`. */
 export async function keyHolders(
-  { flow }: Store,
+  { flow }: InternalStore,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const keys = records.flatMap((record) => {
     const { uniqueKey } = flowOf(record);
     return uniqueKey === undefined ? [] : [{ work: record.work, uniqueKey }];
   });
-  return flow && keys.length > 0 ? findKeyHolders(flow, keys) : [];
+  return keys.length > 0 ? flow.findByKey(keys) : [];
 }

@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { deadlineWithDelay } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
@@ -42,7 +41,7 @@ export async function storeLateDefaults(
   const filled = records.map((record) => withLateDefaults(runtime, record));
   const writes = filled.filter((record) => record !== undefined);
   if (writes.length === 0) return records;
-  const keys = await partsOf(runtime.store).flow.transact((tx) => tx.replace(writes));
+  const keys = await runtime.store.flow.transact((tx) => tx.replace(writes));
   const written = new Set(keys.map(keyText));
   return records.map((record, i) => (written.has(keyText(record)) && filled[i]) || record);
 }
@@ -59,8 +58,8 @@ export async function catchUpWithDefinitions(
   const { manage } = store;
   const hasPriority = (work: string): boolean => Boolean(definitions?.defaultsOf(work)?.priority);
   const affected = works.filter((work) => hasPriority(work) || definitions?.hasOnFailed(work));
-  if (affected.length === 0 || manage === undefined) return;
-  const records = await partsOf(store).flow.handlers();
+  if (affected.length === 0) return;
+  const records = await store.flow.handlers();
   const declared = new Set(records.flatMap(({ work, isQueueOnly }) => (isQueueOnly ? [] : work)));
   const bounds = { createdUntil: store.now(), order: "asc", limit: PAGE } as const;
   const pages = async function* (work: string, status: "pending" | "failed") {

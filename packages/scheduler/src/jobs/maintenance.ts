@@ -1,17 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { ttlSecondsOf } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { replayJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import {
-  type JobKey,
-  type JobRecord,
-  type JobWrite,
-  KEEPS_LATEST_RUNS,
-  keepsLatestRuns,
-  keyText,
-} from "../model/records.ts";
+import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
 import { advanceJob, expiryOf, isOver, keptJobsOf, removal } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { heldUntil } from "../stores/waits.ts";
@@ -140,7 +132,7 @@ interface DeadlinePass {
 async function passDeadlines(runtime: Runtime, exemptOf?: ExemptJobs): Promise<DeadlinePass> {
   const { store } = runtime;
   const beganAt = store.now();
-  const due = await store.wakingJobs(PAGE, "deadlines");
+  const due = await store.overdueJobs(PAGE);
   const exempt = exemptOf === undefined ? [] : await exemptOf(due);
   const others = due.filter((job) => !exempt.includes(job));
   await wakeJobs(runtime, others);
@@ -163,14 +155,12 @@ async function nextDeadlineAt(
 
 async function passRetention(runtime: Runtime, lagMs: number): Promise<RetentionProgress> {
   const { store, retention, keep } = runtime;
-  const kept = { ...keptJobsOf(retention), ...(keepsLatestRuns(keep) && KEEPS_LATEST_RUNS) };
-  const page = await store.deleteExpired?.({ ...kept, limit: DELETE_PAGE, lagMs });
-  if (page?.isBusy) return "busy";
-  const isPastLag = ({ wakeAt = 0 }: JobRecord): boolean => wakeAt + lagMs <= store.now();
-  const due = page?.undecided ?? (await store.wakingJobs(PAGE, "expiries")).filter(isPastLag);
-  await wakeJobs(runtime, due);
+  const kept = { ...keptJobsOf(retention), keepsLatestRuns: keep.keepsLatestRuns };
+  const page = await store.deleteExpired({ ...kept, limit: DELETE_PAGE, lagMs });
+  if (page.isBusy) return "busy";
+  await wakeJobs(runtime, page.undecided);
   // Sweep only once the backlog of expired Jobs is deleted, or the sweep would read all of them.
-  return (page?.hasMore ?? due.length === PAGE) ? "more" : sweepRetention(runtime);
+  return page.hasMore ? "more" : sweepRetention(runtime);
 }
 
 /** Applies the deadline or the expiry of each Job, or corrects its wake time. */
@@ -212,7 +202,7 @@ export function unknownWork(
   const reported = new Set<string>();
   return async () => {
     const at = store.now();
-    const workers = await partsOf(store).flow.workers();
+    const workers = await store.flow.workers();
     const served = new Set([...handlers.keys(), ...workers.flatMap(({ works }) => works)]);
     for (const work of served) reported.delete(work);
     for (const { work, since } of await store.waitingWorks([...served])) {

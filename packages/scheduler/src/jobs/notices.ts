@@ -1,7 +1,5 @@
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
-import { mailboxOf } from "../compat/mailbox.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf } from "../model/job-state.ts";
 import { isBlocked } from "../model/phase.ts";
@@ -14,8 +12,8 @@ import {
 } from "../model/records.ts";
 import { callPrefixOf, NO_CALL, waitsOf, wakeUp } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { loadableBatches, unlockedOf } from "../stores/internal.ts";
-import type { Store } from "../stores/store.ts";
+import { loadableBatches, unlockedOf } from "../stores/batches.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { Notice } from "../stores/waits.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { readJobs } from "./maintenance.ts";
@@ -33,7 +31,7 @@ const PAGE = 500;
  * True if it should run again.
  */
 export async function followNotices(runtime: Runtime): Promise<boolean> {
-  const notices = await partsOf(runtime.store).waits.notices(PAGE);
+  const notices = await runtime.store.waits.notices(PAGE);
   if (notices.length === 0) return false;
   let hasMore = notices.length === PAGE;
   for (const batch of await loadableBatches(runtime.store, notices)) {
@@ -44,8 +42,8 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
 
 async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promise<boolean> {
   const { store } = runtime;
-  const { waits } = partsOf(store);
-  const loaded = await mailboxOf(store).loadJobs([...byKeyText(notices).values()]);
+  const { waits } = store;
+  const loaded = await store.mailbox.loadJobs([...byKeyText(notices).values()]);
   const jobs = byKeyText(loaded.map(({ record }) => record));
   const now = store.now();
   const wakeUps: JobWrite[] = [];
@@ -87,8 +85,12 @@ function reportBlocked({ store, emit }: Runtime, job: JobRecord, afterId: string
  * Whether any message or group of children that the Job waits for is ready. One is enough, because
  * the handler may have work to do before its next wait.
  */
-export async function isWaitOver(store: Store, job: JobRecord, now: number): Promise<boolean> {
-  const { waits } = partsOf(store);
+export async function isWaitOver(
+  store: InternalStore,
+  job: JobRecord,
+  now: number,
+): Promise<boolean> {
+  const { waits } = store;
   const all = waitsOf(job, now);
   for (const name of new Set(all.flatMap((wait) => (wait.kind === "message" ? wait.name : [])))) {
     if (await waits.oldestUnread(job, name)) return true;
@@ -111,7 +113,7 @@ async function cancelChildren(
   current: JobRecord | undefined,
 ): Promise<"more" | "locked" | "done"> {
   const { store } = runtime;
-  const unfinished = await partsOf(store).waits.unfinished(parent, sparedCalls(current), PAGE);
+  const unfinished = await store.waits.unfinished(parent, sparedCalls(current), PAGE);
   if (unfinished.length === 0) return "done";
   const children = await unlockedOf(store, unfinished);
   if (children.length === 0) return "locked";

@@ -1,11 +1,10 @@
-import { partsOf } from "../compat/fallbacks.ts";
 import { rangeError } from "../model/errors.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
 import { NO_CALL } from "../model/waits.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // Detects deadlocks between parents and children in ordered groups. A waiting Job stays first in
 // its group, so a child in the same group could never start. A *place* is one ordered group of one
@@ -18,7 +17,7 @@ const MAX_VISITS = 200;
  * Throws for a child in the same ordered group as its parent or an ancestor: it could never start.
  */
 export async function checkOrder(
-  store: Store,
+  store: InternalStore,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
@@ -35,7 +34,7 @@ export async function checkOrder(
  * concurrent parents at least one sees the other's.
  */
 export async function checkNoCycle(
-  store: Store,
+  store: InternalStore,
   parent: JobRecord,
   children: readonly JobRecord[],
 ): Promise<void> {
@@ -45,7 +44,7 @@ export async function checkNoCycle(
   /** Whether `job` waits, through its descendants, for an ordered group that `held` blocks. */
   const dependsOnHeld = async (job: JobRecord): Promise<boolean> => {
     if (++visits > MAX_VISITS) return false;
-    for (const child of await partsOf(store).waits.unfinished(job, NO_CALL, MAX_VISITS)) {
+    for (const child of await store.waits.unfinished(job, NO_CALL, MAX_VISITS)) {
       if (held.has(placeOf(child)) || (await blockerOf(child))) return true;
       if (await dependsOnHeld(child)) return true;
     }
@@ -68,8 +67,8 @@ function refusal(index: number, blocker: string): Error {
   return rangeError("conflict", `jobs[${index}]: ${cause}: give it another group or queue`);
 }
 
-async function readPlaces(store: Store, parent: JobRecord, children: readonly JobRecord[]) {
-  const { flow, manage } = partsOf(store);
+async function readPlaces(store: InternalStore, parent: JobRecord, children: readonly JobRecord[]) {
+  const { flow, manage } = store;
   const hasGroups = children.some((child) => child.flow?.groupKey);
   const { find } = queueDirectory(hasGroups ? await flow.handlers() : []);
   const placeOf = (job: JobRecord): string | undefined => {

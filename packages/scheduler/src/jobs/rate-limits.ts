@@ -2,7 +2,6 @@
 
 import type { Instant } from "@mesh/input";
 import { addRefusal, extraDelayMs, isPersistent } from "@mesh/jobs/internal";
-import { extendPause } from "../compat/pauses.ts";
 import { groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf, refusalsOf } from "../model/job-state.ts";
@@ -44,10 +43,10 @@ export function pauserOf(runtime: Runtime): Pauser {
     const { record, scope, seconds } = refusal;
     const { work } = scope;
     try {
-      if (store.remoteClock?.isStale()) await store.remoteClock.refresh();
+      if (store.clock.isStale()) await store.clock.refresh();
       const [at, reason] = [store.now(), reasonOf(record)];
       const until = at + seconds * 1000;
-      if (await extendPause(store, scope, { until, reason })) {
+      if (await store.flow.extendPause(scope, { until, reason })) {
         const message = `${work} was paused${groupText(scope)} for ${seconds} s (${reason})`;
         emit({ type: "work.paused", at, work, reason, message });
       }

@@ -3,7 +3,6 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask, isJobSpecError } from "@mesh/jobs";
-import { mailboxOf } from "../compat/mailbox.ts";
 import type { EnqueuedJob } from "../model/enqueued-job.ts";
 import { isCallError, unknownJob } from "../model/errors.ts";
 import type { SchedulerEvent } from "../model/events.ts";
@@ -12,7 +11,6 @@ import { readJob } from "../model/job-state.ts";
 import { byKeyText, type JobRecord, keyText } from "../model/records.ts";
 import { encodeOutcome, errorOf } from "../model/values.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { internalOf } from "../stores/internal.ts";
 import type { StoredRequest } from "../stores/requests.ts";
 import { MAX_MESSAGE_BYTES } from "../stores/waits.ts";
 import { checkMessage } from "../validation/schema.ts";
@@ -156,7 +154,7 @@ async function storeMessages(
       attempt: currentTask(readJob(job)).restartCount + 1,
       text: `warning: the message ${quote(request.name)} from SQL was refused: ${problem}`,
     };
-    await internalOf(store).requests?.logRefusal?.(job, line, transaction);
+    await store.requests.logRefusal(job, line, transaction);
   }
 }
 
@@ -194,7 +192,7 @@ async function storeMessage(
   );
   const message = { name: request.name, key, value: json };
   const sentAt = timeOf(runtime, request);
-  const { status } = await mailboxOf(runtime.store).send(request, message, transaction, sentAt);
+  const { status } = await runtime.store.mailbox.send(request, message, transaction, sentAt);
   if (status !== "unknown") return undefined;
   return `${unknownJob(request).message}: it was deleted, or a duplicate of a unique key`;
 }

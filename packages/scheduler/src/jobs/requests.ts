@@ -7,7 +7,6 @@ import { sleep, systemClock } from "../runtime/clock.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { type Loop, startLoop } from "../runtime/loop.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
-import { internalOf } from "../stores/internal.ts";
 import type { RequestStore, RequestsLeft, StoredRequest } from "../stores/requests.ts";
 import { convertRequests, type Refusal } from "./request-conversion.ts";
 
@@ -36,8 +35,7 @@ export async function convertPage(
   runtime: Runtime,
   onJobs?: (works: readonly string[]) => void,
 ): Promise<RequestsLeft> {
-  const { requests } = internalOf(runtime.store);
-  if (requests === undefined) return "none";
+  const { requests } = runtime.store;
   const pager = pagers.get(requests) ?? { inTurn: turns(), limit: PAGE };
   pagers.set(requests, pager);
   return pager.inTurn(async () => {
@@ -95,21 +93,21 @@ export function startConverter(runtime: Runtime, onJobs: (works: readonly string
 
 /** Converts the requests that exist now, other than those that an open transaction holds back. */
 export async function convertAll(runtime: Runtime): Promise<void> {
-  const { requests } = internalOf(runtime.store);
-  let range = await requests?.range?.();
+  const { requests } = runtime.store;
+  let range = await requests.range();
   const last = range?.last ?? 0;
   for (let busyRounds = 0; range !== undefined && range.first <= last; ) {
     const left = await convertPage(runtime);
     if (left === "none" || left === "waiting") return;
     busyRounds = left === "busy" ? busyRounds + 1 : 0;
     if (busyRounds > 0) await sleep(systemClock, Math.min(2 ** busyRounds, BUSY_MS.last));
-    range = await requests?.range?.();
+    range = await requests.range();
   }
 }
 
 /** Lets the store convert a pending request from SQL at once when a lookup asks for its Job. */
 export function convertInLookups(runtime: Runtime): void {
-  internalOf(runtime.store).requests?.convertWith?.({
+  runtime.store.requests.convertWith({
     convert: (requests, transaction) => convertRequests(runtime, requests, transaction),
     convertAll: () => convertAll(runtime),
   });
@@ -124,5 +122,5 @@ export async function expectedJobs(
   missing: readonly JobKey[],
 ): Promise<readonly string[]> {
   if (missing.length === 0) return [];
-  return ((await internalOf(store).requests?.find(missing)) ?? []).map(keyText);
+  return (await store.requests.find(missing)).map(keyText);
 }

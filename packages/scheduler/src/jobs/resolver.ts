@@ -1,13 +1,12 @@
 // The background pass that resolves dependencies, wakes waiting Jobs and converts requests from
 // SQL. One query tells whether any of the three has work.
 
-import { partsOf } from "../compat/fallbacks.ts";
 import { byKeyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import type { Rotation } from "../runtime/rotation.ts";
 import { type InTurn, turns } from "../runtime/turns.ts";
-import { internalOf, loadableBatches } from "../stores/internal.ts";
+import { loadableBatches } from "../stores/batches.ts";
 import { decideBlocked } from "./blocked-jobs.ts";
 import { followNotices } from "./notices.ts";
 import { convertPage } from "./requests.ts";
@@ -32,7 +31,7 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
   passes.set(runtime, inTurn);
   return inTurn(async () => {
     const state = await resolvePage(runtime);
-    if (!internalOf(runtime.store).requests?.wereSeen()) return state;
+    if (!runtime.store.requests.wereSeen()) return state;
     const left = await convertPage(runtime);
     // Run again even if no request is left, because a converted message may have a Job to wake.
     return state === "more" || left === "more" || left === "none" ? "more" : "waiting";
@@ -41,7 +40,7 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
 
 async function resolvePage(runtime: Runtime): Promise<PassState> {
   const { store } = runtime;
-  const { jobData } = partsOf(store);
+  const { jobData } = store;
   const found = await jobData.settle(PAGE);
   if (found === undefined) return "none";
   const { settled, hasNotices } = found;

@@ -4,28 +4,14 @@
 
 import { createHash } from "node:crypto";
 import type { Instant } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
-import { sweepsOf } from "../compat/sweeps.ts";
 import { isKept, readJob } from "../model/job-state.ts";
 import { isFinished } from "../model/phase.ts";
-import { type JobRecord, type JobWrite, keepsLatestRuns, keyText } from "../model/records.ts";
-import {
-  expiryOf,
-  keepSecondsOf,
-  keptJobsOf,
-  type Retention,
-  type ScopedRetention,
-} from "../model/writes.ts";
+import { type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { expiryOf, keepSecondsOf, keptJobsOf, type Retention } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
-import {
-  internalOf,
-  loadableBatches,
-  type SweepPage,
-  type SweepPosition,
-  type SweepStore,
-  unlockedOf,
-} from "../stores/internal.ts";
-import type { Store } from "../stores/store.ts";
+import { loadableBatches, unlockedOf } from "../stores/batches.ts";
+import type { InternalStore } from "../stores/store.ts";
+import type { SweepPage, SweepPosition } from "../stores/sweeps.ts";
 
 /** The most Jobs that one pass of the retention sweep examines. */
 const EXAMINED_JOBS = 2_000;
@@ -41,7 +27,7 @@ const RESTART_MS = 24 * 3_600_000;
 /** Whether pages are left, another process is doing the same work, or nothing is left. */
 export type RetentionProgress = "more" | "busy" | "done";
 
-const sweepers = new WeakMap<Runtime, { readonly sweeps: SweepStore; sweptAt: Instant }>();
+const sweptAt = new WeakMap<Runtime, Instant>();
 
 /**
  * Applies the current retention settings to one page of Jobs that were stored with a later expiry,
@@ -51,17 +37,15 @@ const sweepers = new WeakMap<Runtime, { readonly sweeps: SweepStore; sweptAt: In
 export async function sweepRetention(runtime: Runtime): Promise<RetentionProgress> {
   const { store, keep, retention } = runtime;
   const now = store.now();
-  const sweeper = sweepers.get(runtime) ?? { sweeps: sweepsOf(store), sweptAt: -Infinity };
-  sweepers.set(runtime, sweeper);
   const periods = [...Object.values(keptJobsOf(retention)), keep.ledgerMs, keep.evidenceMs];
   const intervalMs = Math.max(
     MIN_INTERVAL_MS,
     Math.min(Math.min(...periods) / 10, MAX_INTERVAL_MS),
   );
-  if (Math.abs(now - sweeper.sweptAt) < intervalMs) return "done";
+  if (Math.abs(now - (sweptAt.get(runtime) ?? -Infinity)) < intervalMs) return "done";
 
-  const { sweeps } = sweeper;
-  const settings = digestOf([periods, (retention as ScopedRetention).scope?.()]);
+  const { sweeps } = store;
+  const settings = digestOf([periods, retention.scope?.()]);
   const stored = await sweeps.positions(settings);
   const positionOf = (subject: string, maxAgeMs: number): SweepPosition | undefined =>
     stored.find((one) => one.subject === subject && Math.abs(now - one.startedAt) < maxAgeMs);
@@ -78,19 +62,19 @@ export async function sweepRetention(runtime: Runtime): Promise<RetentionProgres
     if (progress !== "done") return progress;
   }
   if (positionOf("history", intervalMs) === undefined) {
-    if (await partsOf(store).pruneHistory(keep, PAGE)) return "more";
+    if (await store.pruneHistory(keep, PAGE)) return "more";
     await save({ subject: "history", startedAt: now, throughAt: now });
   }
-  sweeper.sweptAt = now;
+  sweptAt.set(runtime, now);
   return "done";
 }
 
 /** The keys of those Jobs whose parent or dependent may still read their outcome. */
 export async function heldKeys(
-  store: Store,
+  store: InternalStore,
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
-  return new Set(jobs.length > 0 ? (await partsOf(store).waits.held(jobs)).map(keyText) : []);
+  return new Set(jobs.length > 0 ? (await store.waits.held(jobs)).map(keyText) : []);
 }
 
 /**
@@ -102,8 +86,8 @@ export async function latestRunKeys(
   jobs: readonly JobRecord[],
 ): Promise<ReadonlySet<string>> {
   const mayBeKept = (job: JobRecord): boolean => job.scheduleUid !== undefined || isKept(job);
-  const runs = keepsLatestRuns(keep) ? jobs.filter(mayBeKept) : [];
-  return new Set(runs.length > 0 ? (await internalOf(store).latestRuns?.(runs))?.map(keyText) : []);
+  const runs = keep.keepsLatestRuns ? jobs.filter(mayBeKept) : [];
+  return new Set(runs.length > 0 ? (await store.latestRuns(runs)).map(keyText) : []);
 }
 
 const digestOf = (value: unknown): string =>

@@ -7,7 +7,6 @@ import {
   type TransitionEvent,
 } from "@mesh/jobs";
 import type { Refusals } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent, jobEvents, withError } from "../model/events.ts";
 import { factsOf, readJob, taskAt, type WorkState } from "../model/job-state.ts";
@@ -26,7 +25,7 @@ import {
 } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isEncodingError, unstorableOutcome } from "../stores/encoding-errors.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { archiveAttempts, hasLongHistory } from "./attempts.ts";
 import { unblockDuringPause } from "./blocked-runs.ts";
 import { failsForGood, withFollowUp } from "./follow-up.ts";
@@ -138,8 +137,8 @@ function asFailed(events: readonly PendingEvent[], cause: unknown): readonly Pen
 }
 
 /** Deletes the dependency edges of Jobs that have ended while they were blocked. */
-async function forgetEdges(store: Store, writes: readonly JobWrite[]): Promise<void> {
-  const { jobData } = partsOf(store);
+async function forgetEdges(store: InternalStore, writes: readonly JobWrite[]): Promise<void> {
+  const { jobData } = store;
   await jobData.forget(await jobData.dependencies(writes.map(({ before }) => before)));
 }
 
@@ -199,7 +198,7 @@ function needsArchive({ items }: Advanced): boolean {
   return hasLongHistory(record, state);
 }
 
-async function archive(store: Store, job: Advanced): Promise<Advanced> {
+async function archive(store: InternalStore, job: Advanced): Promise<Advanced> {
   if (job.write === undefined || !needsArchive(job)) return job;
   return { ...job, write: await archiveAttempts(store, job.write) };
 }
@@ -300,7 +299,7 @@ const RESERVATION_POLLS_MS = [5, 10, 20, 40, 80, 160, 320, 365];
  * running although it is stored as pending.
  */
 export async function loadUnreserved(
-  store: Store,
+  store: InternalStore,
   keys: readonly JobKey[],
   transaction?: unknown,
 ): Promise<readonly JobRecord[]> {

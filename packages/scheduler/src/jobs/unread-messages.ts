@@ -4,13 +4,12 @@
 
 import { quote } from "@mesh/input";
 import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { mailboxOf } from "../compat/mailbox.ts";
 import { groupBy } from "../model/collections.ts";
 import { jobEvent } from "../model/events.ts";
 import { factsOf, storedState } from "../model/job-state.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { JobWithMail } from "../stores/internal.ts";
+import type { JobWithMail } from "../stores/waits.ts";
 
 const MAX_LISTED_NAMES = 10;
 
@@ -29,12 +28,12 @@ export async function followUnread(
     else if (!isWatched) unwatched.push(record);
   }
   if (unwatched.length === 0) return [];
-  const watched = new Set((await mailboxOf(runtime.store).watchEnds(unwatched)).map(keyText));
+  const watched = new Set((await runtime.store.mailbox.watchEnds(unwatched)).map(keyText));
   return unwatched.map(keyText).filter((key) => !watched.has(key));
 }
 
 async function reportUnread({ store, emit }: Runtime, job: JobRecord): Promise<void> {
-  const mailbox = mailboxOf(store);
+  const mailbox = store.mailbox;
   const unread = await mailbox.unread(job);
   if (unread.length === 0) return;
   // Store a marker in the mailbox, and report only if it is new, to avoid duplicates. Its name

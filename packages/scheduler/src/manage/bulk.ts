@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isStateError } from "@mesh/jobs";
 import type { BulkStep } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import type { DashboardFilter, JobsFilter, ResolvedFilter } from "../inspect/filter.ts";
 import { formatCursor, parseCursor, selectionOf } from "../inspect/filter.ts";
 import { findJobs } from "../inspect/list.ts";
@@ -14,10 +13,10 @@ import { isDue } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import { promotion } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { loadableBatches } from "../stores/batches.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
-import { loadableBatches } from "../stores/internal.ts";
 import { isCutBySize, type JobPosition, type JobScan } from "../stores/listing.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { planRetries, reloadJobs, retryJobs } from "./retry.ts";
 import {
   deletion,
@@ -131,7 +130,7 @@ export async function bulkStep(
   if (dryRun && isIndexed && !skipsSome) {
     const after = cursor === undefined ? undefined : parseCursor(cursor);
     const { scan } = selectionOf(runtime, query);
-    const { counts, next } = await partsOf(runtime.store).manage.tally({ ...scan, order, after });
+    const { counts, next } = await runtime.store.manage.tally({ ...scan, order, after });
     return step(sumOf(Object.values(counts), Number), next);
   }
   const limit = dryRun ? Infinity : BATCH;
@@ -151,7 +150,7 @@ async function changeMatching(
   const { scan } = selectionOf(runtime, filter);
   await convertAll(runtime);
   const last = { ...scan, hint: undefined, order: "desc", limit: 1 } as const;
-  const [newest] = (await partsOf(runtime.store).manage.scan(last)).records;
+  const [newest] = (await runtime.store.manage.scan(last)).records;
   if (newest === undefined) return 0;
   const bounds = { order, createdUntil: newest.createdAt, isBulk: true };
   // Nobody sees these Jobs first, so a search for "test" must not take the tenant "contest-hub".
@@ -211,11 +210,11 @@ function deleting(runtime: Runtime, filter: BulkFilter, allSpared: Map<string, S
 
 /** Leaves out the failed Jobs for whose retry others wait. */
 async function withoutAwaited(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   const failed = records.filter(({ status }) => status === "failed");
-  const edges = (failed.length > 0 && (await store.jobData?.dependents?.(failed, 1))) || [];
+  const edges = failed.length > 0 ? await store.jobData.dependents(failed, 1) : [];
   const awaited = new Set(edges.map(({ namespace, afterId: id }) => keyText({ namespace, id })));
   return records.filter((record) => !awaited.has(keyText(record)));
 }

@@ -24,7 +24,7 @@ export interface Canceller {
 }
 
 interface Cancellation extends Required<Advance> {
-  /** Identifies its transaction for `TransactionTracker.statuses`. */
+  /** Identifies its transaction for `CallerTransactions.statuses`. */
   readonly handle: unknown;
 }
 
@@ -38,9 +38,9 @@ export function createCanceller(): Canceller {
     const { store } = runtime;
     const all = [...pending.values()];
     if (all.length === 0) return;
-    const statuses = await store.transactions?.statuses(all.map((one) => one.handle));
+    const statuses = await store.transactions.statuses(all.map((one) => one.handle));
     const ended = all
-      .map((cancellation, i) => ({ cancellation, status: statuses?.[i] }))
+      .map((cancellation, i) => ({ cancellation, status: statuses[i] }))
       .filter(({ status }) => status !== "open");
     if (ended.length === 0) return;
     const jobs = byKeyText(await store.loadJobs(ended.map((one) => one.cancellation.write.before)));
@@ -70,12 +70,12 @@ export function createCanceller(): Canceller {
         const event = { type: "cancelRequested", at: store.now() } as const;
         const { step, write } = advanceJob(job, readJob(job), event, retention);
         if (write === undefined) return undefined;
-        const handle = cancellation?.handle ?? store.transactions?.track(target.transaction);
+        const handle = cancellation?.handle ?? store.transactions.track(target.transaction);
         cancellation = { step, write, handle };
         return write;
       });
       if (!isWritten || cancellation === undefined) return false;
-      if (store.ignoresTransactions) await finish(runtime, [cancellation]);
+      if (store.transactions.mode === "ignored") await finish(runtime, [cancellation]);
       else if (pending.size < MAX_PENDING) {
         pending.set(identityOf(cancellation.write.before), cancellation);
         if (polled === undefined) void inNeutralContext(() => poll(runtime));

@@ -1,8 +1,7 @@
-import { partsOf } from "../compat/fallbacks.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { StoreError, unknownJob } from "../model/errors.ts";
 import type { JobKey, JobRecord, JobWrite } from "../model/records.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { checkDeletable } from "./rewrite.ts";
 
 /** A round repeats only if the Job changed between the read and the write. */
@@ -15,20 +14,20 @@ export interface Target {
 
 /** Changes one Job in a caller's transaction. Returns false if `writeOf` has no write for it. */
 export async function writeWithin(
-  store: Store,
+  store: InternalStore,
   { key, transaction }: Target,
   writeOf: (record: JobRecord) => JobWrite | undefined,
 ): Promise<boolean> {
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
     // Where a transaction locks the whole database, no reservation can end while it is open.
-    const [record] = await (store.bindCall === undefined
-      ? loadUnreserved(store, [key], transaction)
-      : store.loadJobs([key], transaction));
+    const [record] = await (store.transactions.mode === "synchronous"
+      ? store.loadJobs([key], transaction)
+      : loadUnreserved(store, [key], transaction));
     if (record === undefined) throw unknownJob(key);
     const write = writeOf(record);
     if (write === undefined) return false;
     if (write.next === undefined) await checkDeletable(store, [record], transaction);
-    if (await partsOf(store).jobData.saveWithin(transaction, write)) return true;
+    if (await store.jobData.saveWithin(transaction, write)) return true;
   }
   throw new StoreError("failed", `the Job ${key.id} keeps changing`, "repeat the call");
 }

@@ -1,7 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
 import { awaitsFirstStart, rescheduleJob } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { loadUnreserved } from "../jobs/transitions.ts";
 import { rangeError, typeError, unknownJob } from "../model/errors.ts";
 import { factsOf, flowOf, readJob, refusalsOf } from "../model/job-state.ts";
@@ -9,14 +8,14 @@ import { dueAtOf, isBlocked, isDue, isQueued } from "../model/phase.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
 import { waitsOf } from "../model/waits.ts";
 import { historyText } from "../model/writes.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { oneStart, type StartOptions, startAtOf } from "../validation/durations.ts";
 import { check } from "../validation/input.ts";
 import { MAX_ROUNDS } from "./rewrite.ts";
 
 /** Changes the start or the priority of a waiting Job. Returns false for any other Job. */
 export async function reschedule(
-  store: Store,
+  store: InternalStore,
   key: JobKey,
   change: StartOptions & { readonly priority?: number | undefined },
 ): Promise<boolean> {
@@ -43,7 +42,7 @@ export async function reschedule(
     if (priority !== undefined) {
       next = { ...next, spec: specWith(next, { priority }), flow: { ...flowOf(next), priority } };
     }
-    const written = await partsOf(store).flow.transact((tx) => tx.replace([next]));
+    const written = await store.flow.transact((tx) => tx.replace([next]));
     if (written.length > 0) return true;
   }
   throw rangeError(

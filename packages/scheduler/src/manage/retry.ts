@@ -1,5 +1,4 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
-import { partsOf } from "../compat/fallbacks.ts";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
@@ -16,7 +15,7 @@ import { retryWrite } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { FlowTransaction } from "../stores/flow.ts";
 import type { Edge } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 /** A failed Job that can be reopened. */
 interface Retry {
@@ -41,7 +40,7 @@ export async function retryJobs(
   records: readonly JobRecord[],
 ): Promise<{ readonly count: number; readonly refusals: readonly string[] }> {
   // A Job that has just failed may have children that are still to be cancelled.
-  for (let pass = 0; runtime.store.waits && pass < MAX_NOTICE_PASSES; pass += 1) {
+  for (let pass = 0; pass < MAX_NOTICE_PASSES; pass += 1) {
     if (!(await followNotices(runtime))) break;
   }
   const refusals: string[] = [];
@@ -75,8 +74,7 @@ export async function planRetries(
   for (const job of await keyHolders(store, failed)) holders.set(keyOf(job) as string, job.id);
   const debounced = failed.filter(isDebounced);
   const superseded =
-    debounced.length > 0 &&
-    (await partsOf(store).flow.transact(async (tx) => tx.superseded?.(debounced)));
+    debounced.length > 0 && (await store.flow.transact((tx) => tx.superseded(debounced)));
   const laterIds = new Map((superseded || []).map((job) => [keyText(job), job.laterId]));
   const schedules = new Map<string | undefined, ScheduleRecord | undefined>();
   for (const uid of new Set(failed.flatMap(({ scheduleUid }) => scheduleUid ?? []))) {
@@ -108,7 +106,7 @@ export async function planRetries(
 
 /** The current records of the Jobs that still exist, once their reservations have ended. */
 export async function reloadJobs(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
 ): Promise<readonly JobRecord[]> {
   if (records.length === 0) return [];
@@ -133,7 +131,10 @@ function keyOf(record: JobRecord): string | undefined {
   return uniqueKey && `${record.work}\n${uniqueKey}`;
 }
 
-async function saveRetries(store: Store, retries: readonly Retry[]): Promise<readonly JobKey[]> {
+async function saveRetries(
+  store: InternalStore,
+  retries: readonly Retry[],
+): Promise<readonly JobKey[]> {
   const saved: JobKey[] = [];
   for (const schedule of new Set(retries.map((retry) => retry.schedule))) {
     const writes = retries.filter((retry) => retry.schedule === schedule).map(({ write }) => write);
@@ -143,7 +144,10 @@ async function saveRetries(store: Store, retries: readonly Retry[]): Promise<rea
 }
 
 /** An enqueue may take a key after the plan was made. The unique index then rejects the batch. */
-async function saveJobs(store: Store, planned: readonly JobWrite[]): Promise<readonly JobKey[]> {
+async function saveJobs(
+  store: InternalStore,
+  planned: readonly JobWrite[],
+): Promise<readonly JobKey[]> {
   const writes: JobWrite[] = [];
   const edges: Edge[] = [];
   for (const write of planned) {
@@ -152,10 +156,10 @@ async function saveJobs(store: Store, planned: readonly JobWrite[]): Promise<rea
     edges.push(...unmet);
   }
   try {
-    const { flow } = store;
-    const needsFlow = flow && (edges.length > 0 || writes.some(({ before }) => keyOf(before)));
-    const saved = needsFlow && (await flow.transact((tx) => saveWithKeys(tx, writes, edges)));
-    return saved || (await store.saveJobs(writes));
+    const needsFlow = edges.length > 0 || writes.some(({ before }) => keyOf(before));
+    return await (needsFlow
+      ? store.flow.transact((tx) => saveWithKeys(tx, writes, edges))
+      : store.saveJobs(writes));
   } catch (error) {
     const { code, message } = error as { code?: string; message: string };
     if (!isStoreError(error) && (code === "23505" || /UNIQUE constraint/.test(message))) return [];
@@ -168,11 +172,11 @@ async function saveWithKeys(
   tx: FlowTransaction,
   writes: readonly JobWrite[],
   edges: readonly Edge[],
-): Promise<readonly JobKey[] | undefined> {
+): Promise<readonly JobKey[]> {
   const debounced = writes.map(({ before }) => before).filter(isDebounced);
-  const superseded = debounced.length > 0 && (await tx.superseded?.(debounced, { locks: true }));
-  const saved = superseded && superseded.length > 0 ? [] : await tx.save?.(writes);
-  const keys = new Set(saved?.map(keyText));
+  const superseded = debounced.length > 0 && (await tx.superseded(debounced, { locks: true }));
+  const saved = superseded && superseded.length > 0 ? [] : await tx.save(writes);
+  const keys = new Set(saved.map(keyText));
   if (edges.length > 0) await tx.addEdges(edges.filter((edge) => keys.has(keyText(edge))));
   return saved;
 }
@@ -181,7 +185,7 @@ const isDebounced = (record: JobRecord): boolean => factsOf(record).debounce !==
 
 /** Makes runs active in their schedule again, blocked as far as its overlap policy requires. */
 function saveRuns(
-  store: Store,
+  store: InternalStore,
   schedule: ScheduleRecord,
   writes: readonly JobWrite[],
 ): Promise<readonly JobKey[]> {

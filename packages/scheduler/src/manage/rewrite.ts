@@ -12,9 +12,8 @@ import {
 import { callPrefixOf } from "../model/waits.ts";
 import { removal } from "../model/writes.ts";
 import { hasFailed } from "../stores/child-summaries.ts";
-import { internalOf } from "../stores/internal.ts";
 import { parentKeyOf, parentMayRun } from "../stores/needed-outcomes.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { reloadJobs } from "./retry.ts";
 
 /** The write that deletes or promotes a Job, or undefined if that does not apply to it. */
@@ -35,7 +34,7 @@ interface DeletionScope {
  * would take a deleted child for cancelled; `needed-outcomes.ts` has the rule for a retry.
  */
 export async function sparedChildren(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
   scope: DeletionScope = {},
 ): Promise<ReadonlyMap<JobRecord, string>> {
@@ -53,9 +52,8 @@ export async function sparedChildren(
     children.filter((one) => !spared.has(one) && hasFailed(one) && parentMayRun(one, find)),
   );
   if (reopenable.size === 0) return spared;
-  const { waits } = internalOf(store);
-  const links = await waits?.withChildren?.([...reopenable.values()], scope.transaction);
-  for (const child of (links ?? []).flatMap((key) => reopenable.get(keyText(key)) ?? [])) {
+  const links = await store.waits.withChildren([...reopenable.values()], scope.transaction);
+  for (const child of links.flatMap((key) => reopenable.get(keyText(key)) ?? [])) {
     const reason = "the retry of an ancestor would run its children again";
     spared.set(child, `${reason}: first delete its parent ${parentOf(child)?.id}`);
   }
@@ -64,7 +62,7 @@ export async function sparedChildren(
 
 /** Loads the parent of each Job, and goes on upwards from a cancelled one. */
 async function loadAncestors(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
   { transaction, counted }: DeletionScope,
 ): Promise<(key: JobKey) => JobRecord | undefined> {
@@ -82,7 +80,7 @@ async function loadAncestors(
 
 /** Throws for a finished child that cannot be deleted. */
 export async function checkDeletable(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
   transaction?: unknown,
 ): Promise<void> {
@@ -95,7 +93,7 @@ export const MAX_ROUNDS = 10;
 
 /** Returns how many Jobs were written. One whose status has changed meanwhile is left alone. */
 export async function rewriteJobs(
-  store: Store,
+  store: InternalStore,
   records: readonly JobRecord[],
   writeOf: WriteOf,
 ): Promise<number> {

@@ -170,21 +170,20 @@ export interface KeptJobs {
   /** These replace `keepMs` for the Jobs of one status. */
   readonly succeededMs?: number | undefined;
   readonly failedMs?: number | undefined;
+  /** See `KeptRecords`. */
+  readonly keepsLatestRuns?: boolean | undefined;
 }
 
 /** How long a schedule's records are kept, in milliseconds. */
 export interface KeptRecords {
   readonly ledgerMs: number;
   readonly evidenceMs: number;
+  /**
+   * Set by a control plane: each schedule's latest runs outlast retention.
+   * `stores/sql/latest-runs.ts` defines them.
+   */
+  readonly keepsLatestRuns?: boolean | undefined;
 }
-
-/**
- * What a control plane adds to the released `KeptJobs` and `KeptRecords`, so that each schedule's
- * latest runs outlast retention. `stores/sql/latest-runs.ts` defines them.
- */
-export const KEEPS_LATEST_RUNS = { keepsLatestRuns: true } as const;
-
-export const keepsLatestRuns = (kept: KeptJobs | KeptRecords): boolean => "keepsLatestRuns" in kept;
 
 export interface EditResult<T> {
   readonly answer: T;

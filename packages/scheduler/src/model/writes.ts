@@ -29,10 +29,6 @@ export interface Retention {
   readonly failedSeconds?: number | undefined;
   /** Whether this process may shorten the stored retention of a handler's Jobs; true if absent. */
   readonly mayShorten?: ((work: string) => boolean) | undefined;
-}
-
-/** The part that the released `Retention` lacks. */
-export interface ScopedRetention extends Retention {
   /** The same in all processes whose `mayShorten` gives the same results. */
   readonly scope?: (() => string) | undefined;
 }
@@ -303,7 +299,7 @@ export function historyText(
   { job: { spec: _, snooze, ...job }, tasks }: WorkState,
   refusals?: Refusals,
 ): string {
-  // Both are stored beside the Job, where released code reads `snooze` and ignores other fields.
+  // The stored format has `refusals` and `snooze` beside the Job, not in it.
   return JSON.stringify({ refusals, snooze, job, tasks: withoutOldMessages(tasks) });
 }
 

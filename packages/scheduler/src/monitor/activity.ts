@@ -1,17 +1,16 @@
 import type { Activity, ActivitySeries, ChartRange } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import { ALL_HANDLERS, activityOf, RANGES, spanOf, type Tally } from "../model/tally.ts";
 import type { Rollup } from "../stores/monitor.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 export async function readSeries(
-  store: Store,
+  store: InternalStore,
   range: ChartRange,
   work: string = ALL_HANDLERS,
 ): Promise<ActivitySeries> {
   const { stepMs, since } = spanOf(RANGES[range], store.now());
-  const rows = await partsOf(store).monitor.rollups({ stepMs, since }, work);
+  const rows = await store.monitor.rollups({ stepMs, since }, work);
   const tallies = new Map(rows.map((row) => [row.at, [tallyOf(row)]]));
   const starts = Array.from({ length: RANGES[range].count }, (_, i) => since + i * stepMs);
   return {
@@ -23,11 +22,11 @@ export async function readSeries(
 
 /** By handler, for the current minute and those before it. */
 export async function readRecent(
-  store: Store,
+  store: InternalStore,
   minutes: number,
 ): Promise<ReadonlyMap<string, Activity>> {
   const now = store.now();
-  const { monitor } = partsOf(store);
+  const { monitor } = store;
   const { stepMs, since } = spanOf({ ...RANGES.hour, count: minutes }, now);
   // Every handler has a row for each step, so longer steps are read wherever they fit.
   const longMs = RANGES.day.stepMs;

@@ -2,12 +2,11 @@ import type { Instant } from "@mesh/input";
 import type { WokenJob } from "../inspect/woken.ts";
 import { earliest, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
-import type { TimedQueuedCount } from "../stores/internal.ts";
 import type { MonitorStore, QueuedCount } from "../stores/monitor.ts";
 
 /** A handler's queued Jobs by group and state. */
 export interface Census {
-  readonly rows: readonly TimedQueuedCount[];
+  readonly rows: readonly QueuedCount[];
   /** The queued Jobs that are in no row: due ones filled the read, and the sample has none. */
   readonly unexamined: number;
   /** The counts are scaled up from a sample. */
@@ -28,9 +27,8 @@ const MIN_SAMPLE = 50;
  * set for a store in which some of them can still be requests from SQL.
  */
 export async function takeCensus(
-  monitor: MonitorStore,
+  monitor: Pick<MonitorStore, "countQueued" | "sampleQueued">,
   queued: ReadonlyMap<string, number>,
-  hasRequests = false,
 ): Promise<ReadonlyMap<string, Census>> {
   const sizeOf = (work: string): number => queued.get(work) ?? 0;
   const works = [...queued.keys()].filter(sizeOf).sort((a, b) => sizeOf(a) - sizeOf(b));
@@ -41,12 +39,12 @@ export async function takeCensus(
     sizeOf(work) > exactSize && totalOf(sample.get(work) ?? []) >= MIN_SAMPLE;
   const others = works.filter((work) => !isSampled(work));
   const limit = isSmall ? MAX_EXACT : fairShare(others.map(sizeOf), BESIDE_SAMPLE);
-  const count = async (names: readonly string[], most: number): Promise<TimedQueuedCount[]> =>
+  const count = async (names: readonly string[], most: number): Promise<QueuedCount[]> =>
     names.length === 0 ? [] : [...(await monitor.countQueued(names, most))];
   const counted = await count(others, limit);
   const direct = byHandler(counted.filter((row) => !row.requested));
   // The sample has no requests from SQL, and a limit of 0 reads nothing else.
-  const ofSampled = hasRequests ? await count(works.filter(isSampled), 0) : [];
+  const ofSampled = await count(works.filter(isSampled), 0);
   const requested = byHandler([...counted, ...ofSampled].filter((row) => row.requested));
   // A store may share one bound among the blocked Jobs of all handlers.
   const hasManyBlocked =
@@ -80,7 +78,7 @@ export async function takeCensus(
 export function withWoken(census: Census, woken: readonly WokenJob[]): Census {
   if (woken.length === 0) return census;
   const byGroup = groupBy(woken, ({ groupKey }) => groupKey);
-  const rows = census.rows.flatMap((row): readonly TimedQueuedCount[] => {
+  const rows = census.rows.flatMap((row): readonly QueuedCount[] => {
     const own = row.state === "snoozed" ? byGroup.get(row.groupKey) : undefined;
     if (own === undefined) return [row];
     const count = Math.min(row.count, own.length);
@@ -140,7 +138,7 @@ function weighUnread(
 }
 
 /** One row for each group and state, because a group's limit is applied to each row. */
-function merged(rows: readonly TimedQueuedCount[]): readonly TimedQueuedCount[] {
+function merged(rows: readonly QueuedCount[]): readonly QueuedCount[] {
   const alike = groupBy(
     rows.filter(({ count }) => count > 0),
     ({ state, hasFailedDependency = false, groupKey }) =>

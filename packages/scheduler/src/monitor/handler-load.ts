@@ -2,12 +2,11 @@ import type { FlowLimits, FlowUsage } from "@mesh/concurrency";
 import { decideBacklog, type WaitFacts } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import type { GroupLoad, LimitUse } from "@mesh/views";
-import { findStalledGroups, findStarts, partsOf } from "../compat/fallbacks.ts";
 import { groupBy, sumOf } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import type { LeasedJob, RateStarts, Scope } from "../stores/flow.ts";
 import type { QueueEntry } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { Waiting } from "./backlog.ts";
 import type { Census } from "./census.ts";
 
@@ -43,12 +42,12 @@ const CHECKED_GROUPS = 1_000;
  * use. Only rate limits and ordering need more than the facts, and all handlers share those reads.
  */
 export async function readLoads(
-  store: Store,
+  store: InternalStore,
   all: readonly HandlerFacts[],
 ): Promise<readonly HandlerLoad[]> {
-  const { flow } = partsOf(store);
+  const { flow } = store;
   const metered = all.flatMap(({ queue }) => (limitsOf(queue).rateLimit ? queue.name : []));
-  const starts = groupBy(await findStarts(flow, [...new Set(metered)]), ({ work }) => work);
+  const starts = groupBy(await flow.starts([...new Set(metered)]), ({ work }) => work);
   const handlers = all.map((facts) => ({
     facts,
     usages: usagesOf(facts, starts.get(facts.queue.name) ?? []),
@@ -58,7 +57,7 @@ export async function readLoads(
     const groups = handlers
       .filter(({ facts }) => facts.queue.isShared === isShared)
       .flatMap(({ facts, usages }) => groupsToCheck(facts, usages));
-    found.push(await findStalledGroups(flow, groups, isShared));
+    found.push(await flow.stalledGroups(groups, isShared));
   }
   const stalled = groupBy(found.flat(), ({ work }) => work);
   const now = store.now();

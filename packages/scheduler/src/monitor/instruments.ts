@@ -1,5 +1,4 @@
 import type { BatchObservableResult, Meter, ObservableGauge } from "@opentelemetry/api";
-import { partsOf } from "../compat/fallbacks.ts";
 import { groupBy } from "../model/collections.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { GAUGES, readGauges, type Sample } from "./gauges.ts";
@@ -93,11 +92,7 @@ const attributesOf = ({ labels }: Sample): Labels =>
 async function distinctStores(runtimes: readonly Runtime[]): Promise<readonly Runtime[]> {
   if (runtimes.length < 2) return runtimes;
   const workers = await Promise.all(
-    runtimes.map(({ store }) =>
-      partsOf(store)
-        .flow.workers()
-        .catch(() => []),
-    ),
+    runtimes.map(({ store }) => store.flow.workers().catch(() => [])),
   );
   const seen = new Set<unknown>();
   return runtimes.filter(({ store }, i) => {

@@ -5,7 +5,6 @@ import {
   type HandlerQueue,
   type Overview,
 } from "@mesh/views";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { countJobs, NO_JOBS, sumCounts } from "../inspect/list.ts";
 import { slotsFor } from "../inspect/why-job.ts";
@@ -14,9 +13,8 @@ import { earliest, groupBy } from "../model/collections.ts";
 import { groupOfKey, NO_GROUP } from "../model/flow-keys.ts";
 import { activityOf, RANGES } from "../model/tally.ts";
 import type { Scope, WorkPause } from "../stores/flow.ts";
-import { internalOf } from "../stores/internal.ts";
 import { ofQueue, type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { backlogOf } from "./backlog.ts";
 import { NOTHING_QUEUED, oldestOf, takeCensus, withWoken } from "./census.ts";
@@ -26,12 +24,11 @@ import { type HandlerFacts, type HandlerLoad, readLoads } from "./handler-load.t
 const LISTED_HANDLERS = 10;
 
 /** The state of every handler. It sends one statement at a time, to leave workers their clients. */
-export async function readOverview(store: Store): Promise<Overview> {
-  checkPart(store, "flow");
-  const { flow, monitor } = partsOf(store);
+export async function readOverview(store: InternalStore): Promise<Overview> {
+  const { flow, monitor } = store;
   const counts = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map([...counts].map(([work, { pending }]) => [work, pending]));
-  const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
+  const censuses = await takeCensus(monitor, queued);
   const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const leases = await flow.leases();
   const leasesByHandler = groupBy(leases, ({ work }) => work);

@@ -1,15 +1,13 @@
 import type { FlowLimits } from "@mesh/concurrency";
 import { FOREVER } from "@mesh/views";
-import { checkPart, partsOf } from "../compat/fallbacks.ts";
 import { countJobs } from "../inspect/list.ts";
 import { findWoken } from "../inspect/woken.ts";
 import { compare, groupBy, sumOf } from "../model/collections.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import type { HandlerRecord, WorkPause } from "../stores/flow.ts";
-import { internalOf } from "../stores/internal.ts";
 import type { QueuedCount } from "../stores/monitor.ts";
 import { ofQueue, queueDirectory } from "../stores/queue-directory.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { NOTHING_QUEUED, takeCensus, withWoken } from "./census.ts";
 
 /** An entry of `queues()`. */
@@ -50,14 +48,13 @@ const COUNTED_AS: Readonly<Record<QueuedCount["state"], keyof QueueView["counts"
 
 /** The queues of these records, and one for each other handler that has unfinished Jobs. */
 export async function readQueues(
-  store: Store,
+  store: InternalStore,
   records: readonly HandlerRecord[],
 ): Promise<readonly QueueView[]> {
-  checkPart(store, "flow");
-  const { flow, monitor } = partsOf(store);
+  const { flow, monitor } = store;
   const totals = new Map(Object.entries(await countJobs(store, undefined)));
   const queued = new Map(Array.from(totals, ([work, { pending }]) => [work, pending]));
-  const censuses = await takeCensus(monitor, queued, internalOf(store).requests !== undefined);
+  const censuses = await takeCensus(monitor, queued);
   const woken = groupBy([...(await findWoken(store)).values()], ({ work }) => work);
   const whole = (await flow.pauses()).filter(({ groupKey }) => groupKey === NO_GROUP);
   const pauses = groupBy(whole, ({ work }) => work);

@@ -1,5 +1,4 @@
 import type { RetryGroup, RetryGroups } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { MAX_GROUPS } from "../inspect/list-page.ts";
 import { countRequeued, type Requeued } from "../inspect/requeued.ts";
@@ -35,7 +34,7 @@ export async function readRetryGroups(
   maxJobs: number,
 ): Promise<RetryGroups> {
   const { store } = runtime;
-  const { monitor } = partsOf(store);
+  const { monitor } = store;
   const works = only === undefined ? (await store.waitingWorks()).map(({ work }) => work) : [only];
   const found = (await countRequeued(monitor, works, MAX_EXAMINED)).filter(
     ({ count }) => count > 0,
@@ -62,7 +61,7 @@ async function readSamples(
   maxJobs: number,
 ): Promise<readonly Sample[]> {
   const read = async (some: readonly Requeued[], limit: number): Promise<readonly Sample[]> => {
-    const all = some.length === 0 ? [] : ((await monitor.listRetries?.(some, limit)) ?? []);
+    const all = some.length === 0 ? [] : await monitor.listRetries(some, limit);
     const byHandler = groupBy(all, ({ work }) => work);
     return some.map(({ work, count, window }) => {
       const records = byHandler.get(work) ?? [];

@@ -1,6 +1,5 @@
 import type { Instant } from "@mesh/input";
 import { type Attention, formatCount, type HandlerOverview } from "@mesh/views";
-import { partsOf } from "../compat/fallbacks.ts";
 import { cached } from "../inspect/cache.ts";
 import { isoText } from "../inspect/job-page.ts";
 import { GRACE_MS } from "../inspect/overdue.ts";
@@ -11,8 +10,7 @@ import { leaseExpiredAt } from "../model/phase.ts";
 import type { WaitingWork } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { LeasedJob } from "../stores/flow.ts";
-import type { TimedQueuedCount } from "../stores/internal.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import { readRecent } from "./activity.ts";
 import { readOverview } from "./overview.ts";
 
@@ -45,7 +43,6 @@ export async function findUnserved(
   waiting: readonly WaitingWork[],
 ): Promise<readonly Attention[]> {
   const { store } = runtime;
-  if (store.flow === undefined) return [];
   const leases = await store.flow.leases();
   const oldest = [...waiting, ...(await findWoken(store)).values()];
   const isOld = ({ since = Infinity }: Oldest): boolean => since <= store.now() - GRACE_MS;
@@ -78,7 +75,10 @@ export async function findUnserved(
 }
 
 /** A worker renews all its leases together, so one Job of each worker and handler is read. */
-async function findLost(store: Store, leases: readonly LeasedJob[]): Promise<readonly Unserved[]> {
+async function findLost(
+  store: InternalStore,
+  leases: readonly LeasedJob[],
+): Promise<readonly Unserved[]> {
   const orphaned = leases.filter(({ worker }) => worker !== "");
   const lost: Unserved[] = [];
   for (const own of groupBy(orphaned, ({ work, worker }) => `${worker} ${work}`).values()) {
@@ -121,15 +121,12 @@ async function findDue(
 
 /** Since when the oldest Job has been due, apart from the groups that are paused or stalled. */
 async function oldestStartable(
-  store: Store,
+  store: InternalStore,
   handler: HandlerOverview,
 ): Promise<Instant | undefined> {
   const { work, pauses, queue } = handler;
   if (pauses.length === 0 && !queue.limits.ordered) return oldestOf(handler);
-  const rows: readonly TimedQueuedCount[] = await partsOf(store).monitor.countQueued(
-    [work],
-    MAX_EXAMINED,
-  );
+  const rows = await store.monitor.countQueued([work], MAX_EXAMINED);
   const stalled = queue.limits.ordered ? rows.filter(({ state }) => state !== "due") : [];
   const held = new Set([
     ...pauses.flatMap(({ group }) => (group ? groupKeyOf(group.namespace, group.name) : [])),

@@ -83,13 +83,6 @@ export function batched<Item, Result>(
   return Object.assign(add, { flush: queue.flush });
 }
 
-/** Lets concurrent calls share a statement. `send` returns one result per item, in order. */
-export function gather<Item, Result>(
-  send: (items: readonly Item[]) => Promise<readonly Result[]>,
-): (item: Item) => Promise<Result> {
-  return batched((items) => send(items));
-}
-
 /** The calls of one lock stay together. */
 function halves<Call extends { readonly lock: string | undefined }>(
   calls: readonly Call[],

@@ -15,12 +15,12 @@ import type { Retention } from "../model/writes.ts";
 import type { ServedQueue } from "../stores/exchange.ts";
 import type { HandlerRecord } from "../stores/flow.ts";
 import type { JobDataEntry } from "../stores/job-data.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { EventListener } from "./listener.ts";
 
 /** What all parts of a scheduler share. */
 export interface Runtime {
-  readonly store: Store;
+  readonly store: InternalStore;
   /** Where time zones are looked up; the data of the JavaScript engine if absent. */
   readonly zones?: ZoneSource | undefined;
   /** Absent in a control plane, whose Jobs have no handlers. */

@@ -24,7 +24,7 @@ export function startLoop(
   clock: Clock = systemClock,
   idleMs = IDLE_MS,
 ): Loop {
-  const { now, remoteClock } = runtime.store;
+  const { now, clock: storeClock } = runtime.store;
   let isWanted = false;
   let isStopped = false;
   let running: Promise<void> | undefined;
@@ -32,7 +32,7 @@ export function startLoop(
 
   const once = async (): Promise<Instant | undefined> => {
     try {
-      if (remoteClock?.isStale()) await remoteClock.refresh();
+      if (storeClock.isStale()) await storeClock.refresh();
       const next = await pass();
       noteSuccess(runtime, pass);
       return next;

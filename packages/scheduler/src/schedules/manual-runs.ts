@@ -10,7 +10,6 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { partsOf } from "../compat/fallbacks.ts";
 import { blockRuns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { keyHolders } from "../jobs/insert.ts";
@@ -253,7 +252,7 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
     // Only a flow transaction makes a unique Job wait for a stopping one with its key.
     const added = await (unique === undefined
       ? store.insertJobs([next])
-      : partsOf(store).flow.transact((tx) => tx.insert([next])));
+      : store.flow.transact((tx) => tx.insert([next])));
     if (added.length > 0) return again;
     if (unique !== undefined && (await store.loadJobs([next])).length === 0) {
       throw rangeError(

@@ -1,7 +1,6 @@
 // The rules for schedules that have an owner, which `sync` and the control plane share.
 
 import { quote } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import { typeError } from "../model/errors.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
 import { scheduleLabel } from "../model/schedule.ts";
@@ -25,13 +24,10 @@ export async function applyOwned(
     passedOver,
     change,
     warnings = [],
-  } = await partsOf(runtime.store).editSchedules(
-    { namespace, owner, names: [identity.name] },
-    (stored) => {
-      const step = planStep(runtime, schedule, latestByName(stored).get(identity.name), owner);
-      return { answer: step, changes: dryRun || step.change === undefined ? [] : [step.change] };
-    },
-  );
+  } = await runtime.store.editSchedules({ namespace, owner, names: [identity.name] }, (stored) => {
+    const step = planStep(runtime, schedule, latestByName(stored).get(identity.name), owner);
+    return { answer: step, changes: dryRun || step.change === undefined ? [] : [step.change] };
+  });
   if (!dryRun) emitPassedOver(runtime, identity, passedOver);
   const all = [...warnings, ...warningsOf(runtime, spec)];
   const edited = { after, passedOver, record: change?.record, warnings: all };
@@ -46,7 +42,7 @@ export function pruneOwned(
   namespace: string,
   { owner, keep }: { readonly owner: string; readonly keep: readonly string[] },
 ): Promise<readonly string[]> {
-  return partsOf(runtime.store).editSchedules({ namespace, owner, names: [] }, (stored) => {
+  return runtime.store.editSchedules({ namespace, owner, names: [] }, (stored) => {
     const removals = planRemovals(runtime, stored, new Set(keep));
     const answer = removals.map(({ record }) => record.name).sort();
     return { answer, changes: removals };

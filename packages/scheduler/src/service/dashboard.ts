@@ -7,9 +7,9 @@ import { LIST_ROUTES, queueRoutes } from "../http/queue-routes.ts";
 import type { ApiParts } from "../http/routes.ts";
 import { PLAIN } from "../inspect/job-page.ts";
 import { createRedactor } from "../inspect/redactor.ts";
-import type { JobRecord } from "../model/records.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
 import type { Redactor, Runtime } from "../runtime/context.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { SchedulerOptions } from "./options.ts";
 
 /** What the handler needs from its scheduler. */
@@ -23,15 +23,15 @@ interface Service {
 /** The dashboard of `createScheduler`. */
 export function serviceHandler(
   { open, works, cancel, onCancelled }: Service,
+  store: InternalStore,
   {
-    store,
     title = "Mesh",
     authorize,
     loginUrl,
     redact = [],
-  }: Pick<SchedulerOptions, "store" | "title" | "authorize" | "loginUrl" | "redact">,
+  }: Pick<SchedulerOptions, "title" | "authorize" | "loginUrl" | "redact">,
 ): PageHandler {
-  const partsOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
+  const apiOf = (adapt: (runtime: Runtime) => Runtime): ApiParts => {
     let adapted: Runtime | undefined;
     const ready = async (): Promise<Runtime> => {
       const runtime = await open();
@@ -50,23 +50,27 @@ export function serviceHandler(
   };
   if (redact.length === 0)
     return pageHandler(
-      partsOf((runtime) => runtime),
+      apiOf((runtime) => runtime),
       authorize,
     );
   // A GET route sees only redacted data. A POST route needs the real Job to retry or rerun it.
   const redactor = createRedactor(redact, store);
-  const reader = partsOf((runtime) => ({
+  const reader = apiOf((runtime) => ({
     ...runtime,
     redactor,
     store: redactedStore(store, redactor),
   }));
-  const writer = partsOf((runtime) => ({ ...runtime, redactor }));
+  const writer = apiOf((runtime) => ({ ...runtime, redactor }));
   return pageHandler(reader, authorize, writer);
 }
 
 /** `manage.scan` is left out: its callers discard most Jobs, and redact only the rest. */
-function redactedStore(store: Store, redactor: Redactor): Store {
-  const { jobData } = store;
+function redactedStore(store: InternalStore, redactor: Redactor): InternalStore {
+  const { jobData, mailbox } = store;
+  const read: InternalStore["jobData"]["read"] = async (job) => {
+    const [stored] = await store.loadJobs([job]);
+    return stored ? redactor.entries(stored, await jobData.read(stored)) : [];
+  };
   const redactAll = async (records: readonly JobRecord[]): Promise<readonly JobRecord[]> => {
     await redactor.prepare(records);
     return records.map(redactor.job);
@@ -85,11 +89,24 @@ function redactedStore(store: Store, redactor: Redactor): Store {
         ...one,
         template: redactor.template(one.template),
       })),
-    jobData: jobData && {
+    mailbox: {
+      ...mailbox,
+      async loadJobs(...query) {
+        const jobs = await mailbox.loadJobs(...query);
+        await redactor.prepare(jobs.map(({ record }) => record));
+        return jobs.map((job) => ({ ...job, record: redactor.job(job.record) }));
+      },
+    },
+    jobData: {
       ...jobData,
-      async read(job) {
-        const [stored] = await store.loadJobs([job]);
-        return stored ? redactor.entries(stored, await jobData.read(stored)) : [];
+      read,
+      async progress(jobs) {
+        const found = new Map<string, string>();
+        for (const job of jobs) {
+          const entry = (await read(job)).find(({ kind }) => kind === "progress");
+          if (entry !== undefined) found.set(keyText(job), entry.value);
+        }
+        return found;
       },
     },
   };

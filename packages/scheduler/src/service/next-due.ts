@@ -3,8 +3,7 @@ import { earliest } from "../model/collections.ts";
 import { isRealTime } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { QueueReport } from "../stores/exchange.ts";
-import { claimableAt } from "../stores/exchange.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 // When a host must call `runDue` again. A time that is too early costs one idle call, and one that
 // is too late delays work, so every doubt is resolved towards the earlier time.
@@ -32,7 +31,7 @@ export async function nextWorkAt(
     await withoutRemovedSchedules(store, schedulesAt),
     await store.nextWakeAt("deadlines"),
     // The lease of another handler's Job can hold a slot of a shared queue, or block a dependent.
-    await store.nextDueAt(definitions?.names() ?? [], "claimed"),
+    await store.nextLeaseEnd(definitions?.names() ?? []),
   ]);
   return at === undefined || !isRealTime(at) ? undefined : Math.max(Math.ceil(at), store.now());
 }
@@ -41,7 +40,7 @@ export async function nextWorkAt(
  * When a Job can next start, given each handler's report of a claim that began at `at` or later.
  */
 export async function nextStartAt(
-  store: Store,
+  store: InternalStore,
   reports: ReadonlyMap<string, QueueReport | undefined>,
   at: Instant,
 ): Promise<Instant | undefined> {
@@ -49,14 +48,18 @@ export async function nextStartAt(
   return earliest(
     waiting.map(({ work, since }) => {
       const report = reports.get(work);
-      return claimableAt(since, report && { report, at });
+      // A Job that was already due at the claim was held back, until the time that it reported.
+      return report && since <= at && isSettled(report) ? report.nextAt : since;
     }),
   );
 }
 
+const isSettled = ({ state }: QueueReport): boolean =>
+  state !== "skipped" && state !== "backlog" && state !== "locked";
+
 /** A removed schedule wakes only to be deleted, unless a suspension holds back its last runs. */
 async function withoutRemovedSchedules(
-  store: Store,
+  store: InternalStore,
   at: Instant | undefined,
 ): Promise<Instant | undefined> {
   if (at === undefined || (await store.pause()) !== undefined) return at;

@@ -9,7 +9,7 @@ import type { WorkByName } from "../model/handler-context.ts";
 import { DEFAULT_INPUT_BYTES, MAX_INPUT_BYTES } from "../model/input.ts";
 import type { Store } from "../stores/store.ts";
 import { duration, durationMs } from "../validation/durations.ts";
-import { callable, handlers, hasCall } from "../validation/handlers.ts";
+import { callable, handlers } from "../validation/handlers.ts";
 import { check, checkNames, nameUpTo, satisfying } from "../validation/input.ts";
 import { queueLimits, queueMembers } from "../validation/queues.ts";
 import { MAX_PREFETCH } from "../worker/pace.ts";
@@ -95,8 +95,8 @@ const loginUrl = satisfying(
 const optionsShape = mapOf(
   {
     store: satisfying(
-      hasCall("claimJobs"),
-      "what postgresStore(pool) or sqliteStore(file) returns",
+      (value) => Object(value)["~isStore"] === true,
+      "what postgresStore(pool) or sqliteStore(file) of this version returns",
     ),
   },
   {

@@ -26,20 +26,13 @@ export interface RunDueResult {
   readonly timedOut: boolean;
   /**
    * When to call `runDue` again: now if the call was cut short, and absent if nothing waits for a
-   * time. It is not enumerable, so `{ ...result }` does not copy it.
+   * time.
    */
   readonly nextDueAt?: Date | undefined;
 }
 
-/** Adds `nextDueAt` so that the result stays deeply equal to what released programs expect. */
-export function withNextDueAt(result: RunDueResult, at: Instant | undefined): RunDueResult {
-  if (at === undefined) return result;
-  const nextDueAt = new Date(at);
-  return Object.defineProperties(result, {
-    nextDueAt: { value: nextDueAt },
-    toJSON: { value: () => ({ ...result, nextDueAt }) },
-  });
-}
+export const withNextDueAt = (result: RunDueResult, at: Instant | undefined): RunDueResult =>
+  at === undefined ? result : { ...result, nextDueAt: new Date(at) };
 
 const PASS_MS = 1_000;
 /** A deadline or a lost lease ends an attempt or a Job without this worker starting anything. */

@@ -3,13 +3,13 @@ import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
 import type { WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
-import type { ScopedRetention } from "../model/writes.ts";
+import type { Retention } from "../model/writes.ts";
 import { withTelemetry } from "../monitor/telemetry.ts";
 import { waitAtMost } from "../runtime/clock.ts";
 import type { Definitions, Runtime } from "../runtime/context.ts";
 import { timedId } from "../runtime/ids.ts";
 import { eventListener } from "../runtime/listener.ts";
-import type { Store } from "../stores/store.ts";
+import { type InternalStore, internalOf } from "../stores/store.ts";
 import { createRecorder } from "../worker/recorder.ts";
 import type { SchedulerOptions } from "./options.ts";
 
@@ -23,7 +23,8 @@ export function runtimeOf(
   >,
   definitions?: Definitions,
 ): Runtime {
-  const { store, onEvent, keepDays = {}, zones, work = {} } = options;
+  const store = internalOf(options.store);
+  const { onEvent, keepDays = {}, zones, work = {} } = options;
   const { jobs = 7, succeeded = jobs, failed = jobs, evidence = 30 } = keepDays;
   // Evidence is found through its ledger row.
   const { ledger = Math.max(90, evidence) } = keepDays;
@@ -31,7 +32,7 @@ export function runtimeOf(
   const setsRetention = (keepDays.jobs ?? keepDays.succeeded ?? keepDays.failed) !== undefined;
   const watchers = new Set<(event: SchedulerEvent) => void>();
   const listener = onEvent && eventListener(onEvent);
-  const retention: ScopedRetention = {
+  const retention: Retention = {
     jobSeconds: Math.round(jobs * DAY),
     succeededSeconds: Math.round(succeeded * DAY),
     failedSeconds: Math.round(failed * DAY),
@@ -110,7 +111,7 @@ export function storeOpener(runtime: Runtime): {
       return loaded;
     });
     if (opened !== undefined) return observed;
-    endWarnings ??= store.onWarning?.((warning) => {
+    endWarnings ??= store.onWarning((warning) => {
       const event = { type: "store.warning", at: store.now(), ...warning } as const;
       void observed?.then(({ emit }) => emit(event));
     });
@@ -130,14 +131,14 @@ export function storeOpener(runtime: Runtime): {
   const open = async (transaction?: unknown): Promise<Runtime> => {
     const ready = begin();
     await (transaction === undefined ? opened : store.openWithin(transaction));
-    if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
+    if (store.clock.isStale()) await store.clock.refresh(transaction);
     return ready;
   };
   const openNow = (transaction: unknown): Runtime | undefined => {
-    if (transaction === undefined || store.remoteClock?.isStale()) return undefined;
+    if (transaction === undefined || store.clock.isStale()) return undefined;
     const isOpen = opened !== undefined && opened === finished && isObserved;
-    // `bindCall` has made the tables.
-    if (store.bindCall === undefined && !(isOpen && store.guardCall)) return undefined;
+    // For a synchronous transaction, `bind` has made the tables.
+    if (store.transactions.mode !== "synchronous" && !isOpen) return undefined;
     void begin();
     return current;
   };
@@ -167,15 +168,16 @@ export function storeOpener(runtime: Runtime): {
 
 /** The same method, bound to the transaction that is open when it is called. */
 export function boundToTransaction<Method extends (subject: never, options?: never) => unknown>(
-  { guardCall, bindCall = guardCall }: Store,
+  { transactions }: InternalStore,
   method: Method,
 ): Method {
-  if (bindCall === undefined) return method;
   const call = method as unknown as (subject: unknown, options: unknown) => Promise<unknown>;
   const bound = (subject: unknown, options?: { readonly transaction?: unknown }): unknown =>
     // The method itself explains what is wrong with anything else. Knex passes a function.
     typeof options?.transaction === "object" || typeof options?.transaction === "function"
-      ? bindCall(options.transaction, (transaction) => call(subject, { ...options, transaction }))
+      ? transactions.bind(options.transaction, (transaction) =>
+          call(subject, { ...options, transaction }),
+        )
       : call(subject, options);
   return bound as unknown as Method;
 }

@@ -5,7 +5,7 @@ import type { Handlers } from "../api/jobs.ts";
 import { jobCalls, manageCalls } from "../api/jobs.ts";
 import { queueCalls } from "../api/queues.ts";
 import { scheduleCalls } from "../api/schedules.ts";
-import { sender } from "../api/send.ts";
+import { type SendOptions, sender } from "../api/send.ts";
 import { syncCalls } from "../api/sync.ts";
 import { jobWaiter } from "../api/wait-for.ts";
 import { definitionsOf } from "../handlers/definitions.ts";
@@ -15,6 +15,7 @@ import type { JobHandlers, WorkByName } from "../model/handler-context.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
 import { systemClock } from "../runtime/clock.ts";
 import { turns } from "../runtime/turns.ts";
+import { internalOf } from "../stores/store.ts";
 import { enlist } from "../worker/presence.ts";
 import {
   type Background,
@@ -67,12 +68,8 @@ export function createScheduler<W extends WorkByName = JobHandlers, Q extends st
 ): Scheduler<W> & QueuePauses<Q>;
 export function createScheduler<W extends WorkByName>(options: SchedulerOptions<W>): Scheduler<W> {
   checkOptions(options);
-  const definitions = definitionsOf(
-    options.store,
-    options.work,
-    options.middleware,
-    options.queues,
-  );
+  const store = internalOf(options.store);
+  const definitions = definitionsOf(store, options.work, options.middleware, options.queues);
   const { handlers } = definitions;
   let running: Background | undefined;
   let stops = 0;
@@ -94,7 +91,7 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
   const inserts = sharedInserts();
   const jobs = jobCalls<W>(open, () => running?.worker, openNow, canceller, inserts);
   const manage = manageCalls(open, onCancelled);
-  const send = boundToTransaction(options.store, sender(open));
+  const send = boundToTransaction(store, sender(open));
   const calls = {
     waitFor: waiter.waitFor,
     ...schedules,
@@ -103,17 +100,22 @@ export function createScheduler<W extends WorkByName>(options: SchedulerOptions<
     ...flowCalls<W>(open),
     ...queueCalls(open),
     ...jobs,
-    apply: boundToTransaction(options.store, schedules.apply),
-    cancel: boundToTransaction(options.store, jobs.cancel),
-    delete: boundToTransaction(options.store, manage.delete),
-    remove: boundToTransaction(options.store, schedules.remove),
-    enqueue: boundToTransaction(options.store, jobs.enqueue),
-    enqueueMany: boundToTransaction(options.store, jobs.enqueueMany),
+    apply: boundToTransaction(store, schedules.apply),
+    cancel: boundToTransaction(store, jobs.cancel),
+    delete: boundToTransaction(store, manage.delete),
+    remove: boundToTransaction(store, schedules.remove),
+    enqueue: boundToTransaction(store, jobs.enqueue),
+    enqueueMany: boundToTransaction(store, jobs.enqueueMany),
   };
-  const handler = serviceHandler({ open, works, cancel: calls.cancel, onCancelled }, options);
+  const handler = serviceHandler(
+    { open, works, cancel: calls.cancel, onCancelled },
+    store,
+    options,
+  );
   const scheduler: Scheduler<W> = {
     ...acceptingDefinitions(definitions, calls),
-    send: (id, name, value, settings) => send([id, name, value], settings),
+    send: (id: string, name: string, value: unknown, settings?: SendOptions) =>
+      send([id, name, value], settings),
     handler,
     register(work, settings) {
       definitions.register(work, settings);

@@ -5,14 +5,16 @@ import type { Instant } from "@mesh/input";
 import { explainJobReason, type JobReason } from "@mesh/jobs";
 import { factsOf, storedState } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
-import type { ChildRow } from "./waits.ts";
+
+/** What a parent reads of a child. `history` is left out for one that has succeeded. */
+export type ChildRow = Pick<JobRecord, "id" | "status" | "run" | "result" | "history" | "endedAt">;
 
 export interface ChildSummary {
   /** The child's position in the list that was passed to `children`. */
   readonly index: number;
   readonly id: string;
   readonly status: string;
-  /** Undefined while the child is unfinished, or if a caller's own store does not return it. */
+  /** Undefined while the child is unfinished. */
   readonly endedAt: Instant | undefined;
   /** The JSON of an `Outcome`. */
   readonly result: string | undefined;
@@ -31,27 +33,16 @@ const MAX_ERROR_LENGTH = 1_000;
 export const hasFailed = ({ status }: Pick<ChildSummary, "status">): boolean =>
   status === "failed" || status === "cancelled";
 
-/** Summarizes the result of `WaitStore.children`. */
-export function summarizeChildren(
-  found: {
-    readonly rows: readonly (ChildRow & Pick<JobRecord, "endedAt">)[];
-    readonly bytes: number;
-  },
-  maxBytes: number,
-): ChildSummaries {
-  const { bytes } = found;
-  const rows = found.rows.map((child): ChildSummary => {
-    const { job, tasks } = storedState(child);
-    return {
-      index: factsOf(child).parent?.index as number,
-      id: child.id,
-      status: child.status,
-      endedAt: child.endedAt ?? job?.completedAt,
-      result: bytes <= maxBytes ? child.result : undefined,
-      error: hasFailed(child) ? childErrorOf(job?.reason, tasks?.at(-1)?.message) : undefined,
-    };
-  });
-  return { rows, bytes };
+export function summarizeChild(child: ChildRow): ChildSummary {
+  const { job, tasks } = storedState(child);
+  return {
+    index: factsOf(child).parent?.index as number,
+    id: child.id,
+    status: child.status,
+    endedAt: child.endedAt ?? job?.completedAt,
+    result: child.result,
+    error: hasFailed(child) ? childErrorOf(job?.reason, tasks?.at(-1)?.message) : undefined,
+  };
 }
 
 /** The `error` of a child, from the reason of its end and the message of its last attempt. */

@@ -1,6 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { isCallError, typeError } from "../model/errors.ts";
-import type { News, NewsListener, StoreWarning } from "./notifications.ts";
+import type { NewsListener, StoreWarning, Topic } from "./notifications.ts";
 
 /** Runs one SQL statement and returns its rows, in a transaction or with its own commit. */
 export type Run = (text: string, values: readonly unknown[]) => Promise<readonly Row[]>;
@@ -33,7 +33,7 @@ export interface Database extends Dialect {
    */
   forEnqueue?(isOneCall: boolean): Pick<Database, "run" | "transact">;
   /** Sends independent statements and then notifications, in a transaction. */
-  sendAll(run: Run, statements: readonly Statement[], news: readonly News[]): Promise<void>;
+  sendAll(run: Run, statements: readonly Statement[], topics: readonly Topic[]): Promise<void>;
   /** Returns a `Run` that sends its statements in the caller's transaction. */
   within(transaction: unknown): Run;
   onNews(listener: NewsListener): () => void;
@@ -46,7 +46,7 @@ export interface Database extends Dialect {
    * Notifies every process, once what was written with `run` is committed. It rejects only within a
    * transaction, because a failed statement has then aborted that transaction.
    */
-  notify(news: News, run?: Run, works?: readonly string[]): Promise<void>;
+  notify(topic: Topic, run?: Run, works?: readonly string[]): Promise<void>;
 }
 
 /** Maps each field of a record to the name and SQL type of its column. */
@@ -72,8 +72,6 @@ export interface Dialect {
   /** The clauses that lock a query's rows: one skips locked rows, the other waits for them. */
   readonly skipLocked: string;
   readonly locked: string;
-  /** @deprecated SQL that shortens the lock timeout when it is appended to a `from` clause. */
-  readonly impatient: string;
 }
 
 export type Row = Readonly<Record<string, unknown>>;

@@ -1,27 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
-import type { Scope } from "./flow.ts";
-import type { PeerChannel } from "./notifications.ts";
 
 // The exchange is a worker's one request to its store: it sends the results of ended attempts and
 // its number of free slots, and gets Jobs back. Limits belong to a queue, which is one handler or
 // several that share it. See docs/internals/exchange.md.
-
-export interface QueueStore {
-  readonly exchange: Exchange;
-  /**
-   * The original `Store` methods that `exchange` bypasses. If a wrapper has overridden one of them,
-   * the worker calls the store's methods instead of `exchange`.
-   */
-  readonly replaces: Readonly<Partial<Record<"claimJobs" | "reserveJobs" | "saveJobs", unknown>>>;
-  /** Lets workers agree on which of them claims. Without it, a notification wakes every worker. */
-  readonly peers?: PeerChannel | undefined;
-  /**
-   * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
-   * any of these groups that could start a Job but is missing from its queue's round-robin.
-   */
-  wakeGroups?(after: Scope, limit: number): Promise<readonly Scope[]>;
-}
 
 /** Stores results and claims Jobs, normally in one transaction and one round trip. */
 export type Exchange = (request: ExchangeRequest) => Promise<ExchangeResult>;
@@ -66,13 +48,6 @@ export interface ServedQueue {
   readonly name: string;
   /** Set only for a shared queue: the handlers of the queue that this worker has. */
   readonly works?: readonly string[] | undefined;
-}
-
-/** Returns a function that maps a handler to the name of its queue. */
-export function queueNames(queues: readonly ServedQueue[]): (work: string) => string {
-  const names = new Map<string, string>();
-  for (const { name, works = [] } of queues) for (const work of works) names.set(work, name);
-  return (work) => names.get(work) ?? work;
 }
 
 export interface QueueRequest extends ServedQueue {
@@ -167,29 +142,6 @@ export function withoutBookmark(report: QueueReport): QueueReport {
   const { bookmark, ...cursor } = (report.cursor ?? {}) as { readonly bookmark?: unknown };
   return bookmark === undefined ? report : { ...report, cursor };
 }
-
-/** A queue's report, and when its claim began. */
-export interface LastClaim {
-  readonly report: QueueReport;
-  readonly at: Instant;
-}
-
-/**
- * When to claim again for a handler whose first waiting Job is due at `since`. If that Job was
- * already due at the last claim and was held back, the result is the report's `nextAt` or the next
- * poll.
- */
-export function claimableAt(
-  since: Instant,
-  last: LastClaim | undefined,
-  pollMs = Infinity,
-): Instant {
-  const isBlocked = last !== undefined && since <= last.at && isSettled(last.report);
-  return isBlocked ? Math.min(last.report.nextAt, last.at + pollMs) : since;
-}
-
-const isSettled = ({ state }: QueueReport): boolean =>
-  state !== "skipped" && state !== "backlog" && state !== "locked";
 
 /** Whether the write changes nothing but the Job's own row, so that an exchange can carry it. */
 export const isSimpleUpdate = ({ before, next, final, endsRun }: JobWrite): boolean =>

@@ -65,8 +65,6 @@ export interface HandlerState extends Pick<HandlerRecord, "limits"> {
   readonly hasDebouncedJobs?: boolean | undefined;
   /** The earliest due time among Jobs that `promote` has yet to add to their groups. */
   readonly nextDelayedAt?: Instant | undefined;
-  /** @deprecated The store keeps the order of turns itself. */
-  readonly lastGroup?: string | undefined;
 }
 
 /** A Job's group and worker, while it holds a lease. */
@@ -76,21 +74,9 @@ export interface LeasedJob extends JobKey, Scope {
 
 /** Reads and writes that commit together. */
 export interface FlowTransaction {
-  /**
-   * Takes the lock that excludes other claims for the handler. False if another claim has it.
-   *
-   * @deprecated Claim with `Store.claimJobs`.
-   */
-  tryLock(work: string): Promise<boolean>;
   handler(work: string): Promise<HandlerState>;
   /** Adds delayed Jobs that are now due to their groups. */
   promote(work: string, limit: number): Promise<void>;
-  /**
-   * The keys of groups with waiting Jobs, ascending.
-   *
-   * @deprecated Claim with `Store.claimJobs`.
-   */
-  groups(work: string, after: string, limit: number): Promise<readonly string[]>;
   /** The number of leases by group key. A store may count only those of `groupKeys`. */
   countLeases(work: string, groupKeys?: readonly string[]): Promise<ReadonlyMap<string, number>>;
   pauses(work: string, groupKeys: readonly string[]): Promise<ReadonlyMap<string, WorkPause>>;
@@ -103,18 +89,7 @@ export interface FlowTransaction {
     groupKeys: readonly string[],
     expiry: { readonly after: Instant; readonly through: Instant },
   ): Promise<readonly RateStarts[]>;
-  /** The keys in `groupKeys` whose group's first waiting Job, in enqueue order, is not due yet. */
-  stalledGroups(work: string, groupKeys: readonly string[]): Promise<readonly string[]>;
-  /**
-   * Leases up to a quota of Jobs from each group, and returns them by group in start order. It
-   * skips Jobs that have a predecessor, as `predecessors` finds them.
-   *
-   * @deprecated Claim with `Store.claimJobs`.
-   */
-  claim(request: GroupClaim): Promise<ReadonlyMap<string, readonly JobRecord[]>>;
   addStarts(work: string, starts: readonly RateStarts[]): Promise<void>;
-  /** @deprecated The store keeps the order of turns itself. */
-  saveTurn(scope: Scope): Promise<void>;
   /**
    * The ids of the Jobs that `job` may have to wait for: the first waiting Job of its group
    * (`inGroup`), and an earlier or running Job with the same debounce key (`sameKey`).
@@ -129,20 +104,20 @@ export interface FlowTransaction {
   /**
    * Returns the reads for a shared queue: `work` names the queue, and they cover all its handlers.
    */
-  ofSharedQueue?(): QueueReads;
+  ofSharedQueue(): QueueReads;
 
   /**
    * Waits for other transactions that have locked one of these names, and holds them until commit.
-   * Absent where only one transaction runs at a time.
+   * It does nothing where only one transaction runs at a time.
    */
-  lockKeys?(names: readonly string[]): Promise<void>;
+  lockKeys(names: readonly string[]): Promise<void>;
   /**
    * Until the commit, keeps retention from deleting Jobs that end from now on, so that a new
-   * dependent can read their outcomes. Absent where only one transaction runs at a time.
+   * dependent can read their outcomes. It does nothing where only one transaction runs at a time.
    */
-  holdOutcomes?(): Promise<void>;
-  /** Like `Store.saveJobs`, but only for finished Jobs that no schedule has created. */
-  save?(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
+  holdOutcomes(): Promise<void>;
+  /** Like `store.saveJobs`, but only for finished Jobs that no schedule has created. */
+  save(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /**
    * Inserts Jobs, and returns the keys of those whose id and unique key were both free. If all were
    * inserted, the store may write the dependency `edges` in the same statement, and then skips them
@@ -161,7 +136,7 @@ export interface FlowTransaction {
    * later Job that was cancelled before it started does not count. With `locks`, no Job of their
    * handlers is claimed until commit.
    */
-  superseded?(
+  superseded(
     jobs: readonly JobRecord[],
     options?: { readonly locks: boolean },
   ): Promise<readonly (JobKey & { readonly laterId: string })[]>;
@@ -172,30 +147,22 @@ export interface FlowTransaction {
   replace(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
   /**
    * Frees the unique keys of those debounced Jobs that could start now, and returns them: they are
-   * due, have no predecessor with their key, are not paused, and have a live worker. Absent where
-   * claims skip no locked Job.
+   * due, have no predecessor with their key, are not paused, and have a live worker. It frees none
+   * where claims skip no locked Job.
    */
-  releaseKeys?(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
+  releaseKeys(jobs: readonly JobKey[]): Promise<readonly JobKey[]>;
 }
 
 /** The reads that are needed to decide whether a Job of a queue may start. */
 export type QueueReads = Pick<
   FlowTransaction,
-  "handler" | "countLeases" | "pauses" | "starts" | "stalledGroups" | "predecessors"
+  "handler" | "countLeases" | "pauses" | "starts" | "predecessors"
 >;
-
-export interface GroupClaim {
-  readonly work: string;
-  readonly quotas: ReadonlyMap<string, number>;
-  readonly isOrdered: boolean;
-  readonly worker: string;
-  readonly leaseMs: number;
-}
 
 export interface FlowStore {
   /**
    * Runs `work` in the caller's transaction if there is one, or else in a new one. `insert` marks
-   * an enqueue, which waits for locks as `Store.insertJobs` does with that option.
+   * an enqueue, which waits for locks as `store.insertJobs` does with that option.
    */
   transact<T>(
     work: (tx: FlowTransaction) => Promise<T>,
@@ -203,36 +170,36 @@ export interface FlowStore {
     insert?: { readonly isOneCall: boolean; readonly kept?: KeptJobs | undefined },
   ): Promise<T>;
   /** `FlowTransaction.findByKey` without a transaction, which on SQLite needs the write lock. */
-  findByKey?(keys: Parameters<FlowTransaction["findByKey"]>[0]): Promise<readonly JobRecord[]>;
+  findByKey(keys: Parameters<FlowTransaction["findByKey"]>[0]): Promise<readonly JobRecord[]>;
   handlers(transaction?: unknown): Promise<readonly HandlerRecord[]>;
   /** The synchronous form of `handlers`. Returns undefined if the driver is asynchronous. */
-  handlersSync?(transaction: unknown): readonly HandlerRecord[] | undefined;
+  handlersSync(transaction: unknown): readonly HandlerRecord[] | undefined;
   /**
    * Stores the records, and atomically converts the counted starts if a rate limit has changed. It
    * notifies "changes", so that a worker notices if its record was overwritten.
    */
   saveHandlers(handlers: readonly HandlerRecord[]): Promise<void>;
-  /**
-   * Like `saveHandlers`, but sets or clears the override of a queue's limits. A store without this
-   * method supports no shared queues.
-   */
-  saveOverride?(queue: string, limits: string | undefined): Promise<void>;
+  /** Like `saveHandlers`, but sets or clears the override of a queue's limits. */
+  saveOverride(queue: string, limits: string | undefined): Promise<void>;
   /**
    * Stores a pause, unless the scope's current one lasts longer. With `undefined`, it ends the
    * scope's pause for every handler of the queue.
    */
   setPause(scope: Scope, pause: WorkPause | undefined): Promise<void>;
+  /**
+   * Stores the pause unless the scope has one that lasts as long, and notifies with `pauseNotice`.
+   * Returns true if the scope was not paused before. Of concurrent calls, only one gets true.
+   */
+  extendPause(scope: Scope, pause: WorkPause): Promise<boolean>;
   /** The pauses that have not ended. */
   pauses(): Promise<readonly (Scope & WorkPause)[]>;
-  /** The starts that count against the handler's rate limit now. */
-  starts(work: string): Promise<readonly RateStarts[]>;
-  /** Like `starts`, for many queues in one statement. */
-  startsOfQueues?(queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]>;
+  /** The starts that count against the rate limits of these queues now. */
+  starts(queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]>;
   /**
-   * `FlowTransaction.stalledGroups` outside a transaction, for many queues at once. They must be
-   * all shared or all unshared.
+   * The `groups` whose first waiting Job, in enqueue order, is not due yet. Each `work` is the name
+   * of a queue, and these must be all shared or all unshared.
    */
-  stalledGroups?(groups: readonly Scope[], isShared: boolean): Promise<readonly Scope[]>;
+  stalledGroups(groups: readonly Scope[], isShared: boolean): Promise<readonly Scope[]>;
   leases(): Promise<readonly LeasedJob[]>;
   /** The workers whose heartbeat has not expired, the oldest first. */
   workers(): Promise<readonly WorkerRecord[]>;

@@ -69,6 +69,8 @@ export interface JobDataStore {
    * A Job's entries in the order of their first writes, without outcomes, messages and dependents.
    */
   read(job: JobRecord, kind?: JobDataEntry["kind"]): Promise<readonly JobDataEntry[]>;
+  /** The progress of many Jobs, by `keyText`. Jobs without any are omitted. */
+  progress(jobs: readonly JobRecord[]): Promise<ReadonlyMap<string, string>>;
   /** The steps and progress of many Jobs. */
   values(jobs: readonly JobKey[]): Promise<readonly (JobKey & Pick<JobDataEntry, "value">)[]>;
   /**
@@ -88,7 +90,7 @@ export interface JobDataStore {
 
   dependencies(jobs: readonly JobKey[]): Promise<readonly EdgeState[]>;
   /** For each of the `jobs`, up to `limit` edges from the Jobs that still wait for it. */
-  dependents?(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
+  dependents(jobs: readonly JobKey[], limit: number): Promise<readonly Edge[]>;
   /**
    * Finds up to `limit` edges whose dependency has succeeded or never will, and says whether any
    * `Notice` is stored. Returns undefined if there is neither an edge to process nor a notice.

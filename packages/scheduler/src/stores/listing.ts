@@ -5,7 +5,7 @@ import { groupKeyOf } from "../model/flow-keys.ts";
 import { DEFAULT_INPUT_BYTES } from "../model/input.ts";
 import { parentOf } from "../model/job-state.ts";
 import { isDue } from "../model/phase.ts";
-import type { JobRecord, LedgerRecord, ScheduleKey } from "../model/records.ts";
+import type { JobRecord, LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
 import { bytesOf } from "../model/sizes.ts";
 
 // The filters and results of a store's list queries.
@@ -36,6 +36,18 @@ export interface JobFilter {
  */
 export const failureGroupOf = ({ scheduleUid, namespace, work }: JobRecord): string =>
   scheduleUid ?? `${namespace} ${work}`;
+
+/**
+ * A group of failed Jobs: those of one schedule, or a handler's unscheduled ones in a namespace.
+ */
+export interface IndexedFailureGroup {
+  /** What `failureGroupOf` returns for the Jobs of this group. */
+  readonly storeKey: string;
+  /** The group's key in the store's index. It is opaque to callers. */
+  readonly indexKey: string;
+}
+
+export type DueSchedule = Omit<ScheduleRecord, "template" | "runs" | "baseAt" | "owner">;
 
 /** An occurrence of a schedule. */
 export interface Occurrence extends Pick<LedgerRecord, "scheduleUid" | "lastAt"> {
@@ -159,12 +171,6 @@ export interface JobScan {
   readonly order: "asc" | "desc";
   readonly after?: JobPosition | undefined;
   readonly limit: number;
-}
-
-/**
- * A scan with extra conditions. Only built-in stores apply them, so the caller checks them again.
- */
-export interface FilterScan extends JobScan {
   /** Only the Jobs of these handlers. */
   readonly works?: readonly string[] | undefined;
   /** Only the Jobs that were, or were not, queued and due at that time. */
@@ -202,7 +208,7 @@ export function oversizeOf({ spec }: JobRecord): number {
 }
 
 /** Whether the Job meets the conditions of a scan, apart from its hint and position. */
-export function isInScan(job: JobRecord, query: Partial<FilterScan>): boolean {
+export function isInScan(job: JobRecord, query: Partial<JobScan>): boolean {
   const { groupKey, createdSince = -Infinity, createdUntil = Infinity } = query;
   const fields = ["namespace", "work", "status"] as const;
   return (
@@ -214,10 +220,10 @@ export function isInScan(job: JobRecord, query: Partial<FilterScan>): boolean {
   );
 }
 
-/** Whether the Job meets those conditions of a scan that a caller's own store may ignore. */
+/** Whether the Job meets a scan's conditions on its parent, its handlers and being due. */
 export const matchesOptional = (
   job: JobRecord,
-  { parent, works, due }: Partial<FilterScan>,
+  { parent, works, due }: Partial<JobScan>,
 ): boolean =>
   matchesParent(job, parent) &&
   (works?.includes(job.work) ?? true) &&

@@ -14,12 +14,17 @@ export interface MonitorStore {
    * may count only a window of them: the `window` Jobs that are due next, and the `window` Jobs
    * that became due last.
    */
-  countRequeued?(works: readonly string[], window: number): Promise<readonly RequeuedCount[]>;
+  countRequeued(works: readonly string[], window: number): Promise<readonly RequeuedCount[]>;
   /**
    * The Jobs that await a retry, within each handler's window (see `countRequeued`). If a handler
    * has more than `limit`, it gets an even sample of that size.
    */
-  listRetries?(handlers: readonly RetryWindow[], limit: number): Promise<readonly JobRecord[]>;
+  listRetries(handlers: readonly RetryWindow[], limit: number): Promise<readonly JobRecord[]>;
+  /**
+   * The queued Jobs whose last attempts were refused with a `RateLimitError`, within each handler's
+   * window (see `countRequeued`).
+   */
+  listRefused(handlers: readonly RetryWindow[]): Promise<readonly RefusedJob[]>;
   /**
    * Reads the roll-ups (statistics per time bucket) of a span, for all handlers unless `work` is
    * given. A store may omit those from `until` on.
@@ -58,7 +63,16 @@ export interface QueuedCount extends Scope {
   /** The Jobs depend on a failed Job. A store may check only a few dependencies of each. */
   readonly hasFailedDependency?: boolean | undefined;
   readonly count: number;
+  /** The earliest `dueSince` of these Jobs, if they are due. */
+  readonly dueSince?: Instant | undefined;
+  /**
+   * Set if these Jobs were enqueued from SQL and are not converted yet, and says whether their
+   * count is exact. They do not count against the `limit` of `countQueued`.
+   */
+  readonly requested?: "counted" | "estimated" | undefined;
 }
+
+export type RefusedJob = Pick<JobRecord, "namespace" | "id" | "work" | "history">;
 
 export interface RetryWindow {
   readonly work: string;

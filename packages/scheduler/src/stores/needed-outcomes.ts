@@ -5,8 +5,8 @@
 import type { Instant } from "@mesh/input";
 import { parentOf, storedState } from "../model/job-state.ts";
 import type { JobKey, JobRecord } from "../model/records.ts";
+import type { ChildRow } from "./child-summaries.ts";
 import type { JobDataEntry } from "./job-data.ts";
-import type { ChildRow } from "./waits.ts";
 
 /** The most ancestors of a Job that are followed. It also ends a cycle that reused ids can form. */
 export const MAX_ANCESTORS = 33;

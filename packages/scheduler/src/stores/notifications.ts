@@ -3,17 +3,14 @@ import { isLeased, isQueued, phaseOf } from "../model/phase.ts";
 import type { JobRecord, JobWrite } from "../model/records.ts";
 import type { Scope } from "./flow.ts";
 
-/**
- * The topic of a notification; `Topic` is the same type under its internal name. `changes` says
- * that a claimed Job or a worker's definitions have changed.
- */
-export type News = "jobs" | "schedules" | "changes" | "events" | "output";
+/** The topic of a notification. `changes` concerns a claimed Job or a worker's definitions. */
+export type Topic = "jobs" | "schedules" | "changes" | "events" | "output";
 
 /**
  * Receives a notification. `works` are the handlers whose Jobs are concerned, if the sender knows
  * them. All listeners get the same `ticket`, a number from which workers compute which one claims.
  */
-export type NewsListener = (news: News, works?: readonly string[], ticket?: number) => void;
+export type NewsListener = (topic: Topic, works?: readonly string[], ticket?: number) => void;
 
 /** A flag in a notification's list of handlers: one of the Jobs has dependencies. */
 export const HAS_DEPENDENCIES = "";
@@ -87,9 +84,6 @@ export interface StoreWarning {
   readonly code: string;
   readonly message: string;
 }
-
-/** A channel for notifications between the processes of one database. */
-export type Topic = News;
 
 /** A set of listeners. `listen` returns the function that removes one. */
 export function emitter<T extends unknown[]>() {

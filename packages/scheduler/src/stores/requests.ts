@@ -49,10 +49,10 @@ export interface Converter {
   convertAll(): Promise<void>;
 }
 
-/** Holds the requests from SQL. A store of release 531be66c lacks the optional methods. */
+/** Holds the requests from SQL. */
 export interface RequestStore {
   /** Registers the converter with which the store's lookups convert the requests that they find. */
-  convertWith?(converter: Converter): void;
+  convertWith(converter: Converter): void;
   /** Whether the last `JobDataStore.settle` found a request from SQL. This runs no statement. */
   wereSeen(): boolean;
   /**
@@ -63,23 +63,36 @@ export interface RequestStore {
   /** Makes `take` skip this Job's requests for `delayMs`. False if that is not possible now. */
   postpone(job: JobKey, delayMs: number): Promise<boolean>;
   /** The lowest and highest `seq` of the requests that were never postponed, if there are any. */
-  range?(): Promise<{ readonly first: number; readonly last: number } | undefined>;
+  range(): Promise<{ readonly first: number; readonly last: number } | undefined>;
   /** Adds a line about a refused message to the Job's log. */
-  logRefusal?(
+  logRefusal(
     job: JobRecord,
     line: { readonly at: Instant; readonly attempt: number; readonly text: string },
     transaction: unknown,
   ): Promise<void>;
   /** The `jobs` that exist as a Job or as a request from SQL, read from one snapshot. */
   find(jobs: readonly JobKey[]): Promise<readonly (JobKey & { readonly hasRequest: boolean })[]>;
+  /** Marks a new Job so that the store skips it while a request has its id or unique key. */
+  yieldTo(job: JobRecord): JobRecord;
 }
+
+/** The requests of a database in which SQL cannot enqueue. */
+export const NO_REQUESTS: RequestStore = {
+  convertWith() {},
+  wereSeen: () => false,
+  take: async () => ({ outcome: "none" }),
+  postpone: async () => false,
+  range: async () => undefined,
+  logRefusal: async () => {},
+  find: async () => [],
+  yieldTo: (job) => job,
+};
 
 /**
  * The symbol is global, because each entry point of the CommonJS build has a copy of this module.
  */
 const YIELDS = /* @__PURE__ */ Symbol.for("@mesh/scheduler/yieldsToRequests");
 
-/** Marks a new Job so that the store skips it while a request from SQL has its id or unique key. */
 export const yieldToRequests = (job: JobRecord): JobRecord =>
   Object.assign(job, { [YIELDS]: true });
 

@@ -14,11 +14,12 @@ import type {
   ScheduleRecord,
   WaitingWork,
 } from "../model/records.ts";
-import type { Database } from "./database.ts";
-import type { QueueStore, ReservedJob, ServedQueue } from "./exchange.ts";
-import type { FlowStore } from "./flow.ts";
+import type { Exchange } from "./exchange.ts";
+import type { FlowStore, Scope } from "./flow.ts";
 import type { JobDataStore } from "./job-data.ts";
 import type {
+  DueSchedule,
+  IndexedFailureGroup,
   JobFilter,
   ListedRun,
   ManageStore,
@@ -30,24 +31,22 @@ import type {
   Steps,
 } from "./listing.ts";
 import type { MonitorStore } from "./monitor.ts";
-import type { NewsListener, StoreWarning } from "./notifications.ts";
-import type { WaitStore } from "./waits.ts";
+import type { NewsListener, PeerChannel, StoreWarning } from "./notifications.ts";
+import type { RequestStore } from "./requests.ts";
+import type { SweepStore } from "./sweeps.ts";
+import type { Mailbox, WaitStore } from "./waits.ts";
 
-export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
-
-/** Finds out how the transactions of callers have ended. */
-export interface TransactionTracker<Handle = unknown> {
-  /** Returns a handle for `statuses`. Call it inside the transaction, before the first write. */
-  track(transaction: unknown): Handle;
-  statuses(handles: readonly Handle[]): Promise<readonly TransactionStatus[]>;
+/**
+ * Where a scheduler keeps its Jobs and schedules: what `postgresStore`, `sqliteStore` or
+ * `memoryStore` returns. It has no methods of its own, and cannot be implemented or wrapped.
+ */
+export interface Store {
+  /** Marks a store. It is a string key, so that the types for ESM and CommonJS are compatible. */
+  readonly "~isStore": true;
 }
 
-export interface RemoteClock {
-  /** Whether `now` may be behind, because this process was suspended. */
-  isStale(): boolean;
-  /** Reads the clock again if it is stale, on the caller's connection if there is one. */
-  refresh(transaction?: unknown): Promise<void>;
-}
+/** The operations of a store. */
+export const internalOf = (store: Store): InternalStore => store as InternalStore;
 
 /**
  * The durable storage of Jobs and schedules. Methods for Jobs take many at once, and need no round
@@ -55,25 +54,22 @@ export interface RemoteClock {
  * after the commit; but a very large batch of writes is committed in parts. Locks are taken in one
  * order: schedules by uid, then Jobs by key.
  */
-export interface Store {
+export interface InternalStore extends Store {
+  readonly flow: FlowStore;
+  readonly manage: ManageStore;
+  readonly monitor: MonitorStore;
+  readonly jobData: JobDataStore;
+  readonly waits: WaitStore;
+  readonly mailbox: Mailbox;
+  readonly requests: RequestStore;
+  readonly sweeps: SweepStore;
+  readonly transactions: CallerTransactions;
+  readonly clock: StoreClock;
   /**
-   * The SQL database, for tables of your own that commit with Mesh's. Absent in the memory store.
+   * Lets workers agree on which of them claims. It is undefined where they share no channel or no
+   * clock, and a notification then wakes every worker.
    */
-  readonly database?: Database | undefined;
-  readonly flow?: FlowStore | undefined;
-  /**
-   * Stores results and claims Jobs in one request. Without it, a worker calls `saveJobs`,
-   * `reserveJobs` and `claimJobs` one after another.
-   */
-  readonly queues?: QueueStore | undefined;
-  /** Needed by `jobs`, `counts`, `retryMany` and `cancelMany`. */
-  readonly manage?: ManageStore | undefined;
-  readonly monitor?: MonitorStore | undefined;
-  readonly jobData?: JobDataStore | undefined;
-  /** Stores child Jobs and messages. A store that has it must have `jobData` too. */
-  readonly waits?: WaitStore | undefined;
-  /** Whether `saveJobs` stores `JobWrite.followUp`, which `onFailed` needs. */
-  readonly storesFollowUps?: boolean | undefined;
+  readonly peers: PeerChannel | undefined;
   /**
    * Creates or migrates the tables. It rejects if a newer release has applied a migration that is
    * not backward compatible.
@@ -84,20 +80,6 @@ export interface Store {
    * nothing if the store is already open.
    */
   openWithin(transaction: unknown): Promise<void>;
-  /**
-   * For a synchronous driver, whose `transaction` is a connection that can commit at any moment.
-   * Prepares the tables and runs `call` at once. `call` gets a `transaction` that refuses writes
-   * once the caller's current transaction has ended.
-   */
-  bindCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
-  /** Like `bindCall`, for an asynchronous connection. `call` must await `openWithin` itself. */
-  guardCall?<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
-  /** Needed to emit the event of a cancellation in a caller's transaction only after its commit. */
-  readonly transactions?: TransactionTracker | undefined;
-  /** Whether writes take effect at once, even if a call is given a transaction. */
-  readonly ignoresTransactions?: boolean | undefined;
-  /** Present if `now` extrapolates the clock of another machine. */
-  readonly remoteClock?: RemoteClock | undefined;
   close(): Promise<void>;
   /** The time by which the scheduler decides: the database's clock, if it has one. */
   now(): Instant;
@@ -109,7 +91,7 @@ export interface Store {
    */
   onNews(listener: NewsListener): () => void;
   /** Calls back when the store works with a limitation that an operator should know of. */
-  onWarning?(listener: (warning: StoreWarning) => void): () => void;
+  onWarning(listener: (warning: StoreWarning) => void): () => void;
 
   /**
    * Stores new Jobs, in the caller's transaction if there is one, and returns which were new. It
@@ -122,47 +104,42 @@ export interface Store {
     options?: InsertOptions,
   ): Promise<readonly JobKey[]>;
   loadJobs(keys: readonly JobKey[], transaction?: unknown): Promise<readonly JobRecord[]>;
+  /** The `keys` whose row an open transaction has locked. */
+  lockedJobs(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
+  /** The `keys` whose Job is too large to be returned by a list query, each with its size. */
+  largeSizes(keys: readonly JobKey[]): Promise<readonly (JobKey & { readonly bytes: number })[]>;
+  readonly exchange: Exchange;
+  /** Whether an exchange can reserve (prefetch) Jobs. */
+  readonly canReserve: boolean;
   /**
-   * Claims due Jobs, round-robin across queues. Within a queue without groups or priorities, the
-   * Job that was due first is claimed first.
+   * Returns up to `limit` groups with due Jobs that sort after `after`. As a repair, it puts back
+   * any of these groups that could start a Job but is missing from its queue's round-robin.
    */
-  claimJobs(request: ClaimRequest): Promise<readonly JobRecord[]>;
-  /**
-   * Prefetches Jobs of handlers that are fast and have no limits, in the order of `claimJobs`. The
-   * Jobs stay pending, and other workers skip them for `leaseMs`. `keepJobs` turns such a
-   * reservation into a lease.
-   */
-  reserveJobs?(
-    request: ClaimRequest,
-    isShort: (work: string) => boolean,
-  ): Promise<readonly ReservedJob[]>;
+  wakeGroups(after: Scope, limit: number): Promise<readonly Scope[]>;
   /** Returns claimed Jobs whose lease has expired. */
   lapsedJobs(
     works: readonly string[],
     limit: number,
     options?: { readonly ofAllHandlers?: boolean | undefined },
   ): Promise<readonly JobRecord[]>;
-  /** When the next `waiting` Job of these handlers is due, or a `claimed` one's lease ends. */
-  nextDueAt(works: readonly string[], of: "waiting" | "claimed"): Promise<Instant | undefined>;
+  /** When the first lease on a Job of these handlers ends. */
+  nextLeaseEnd(works: readonly string[]): Promise<Instant | undefined>;
   /**
    * Updates Jobs, and returns those without a version conflict. A requeued Job notifies workers.
    */
   saveJobs(writes: readonly JobWrite[]): Promise<readonly JobKey[]>;
   /** Renews the leases of unchanged Jobs that are not locked, and returns their keys. */
   keepJobs(jobs: readonly JobRecord[], leaseMs: number): Promise<readonly JobKey[]>;
-  /**
-   * The Jobs whose `wakeAt` has passed, the earliest first. `deadlines` asks only for unfinished
-   * Jobs, and `expiries` only for finished ones. A store may ignore `only`, here and in
-   * `nextWakeAt`.
-   */
-  wakingJobs(limit: number, only?: "deadlines" | "expiries"): Promise<readonly JobRecord[]>;
+  /** The unfinished Jobs whose `wakeAt`, a deadline, has passed; the earliest first. */
+  overdueJobs(limit: number): Promise<readonly JobRecord[]>;
+  /** The earliest `wakeAt` of all Jobs, or of the unfinished ones. */
   nextWakeAt(only?: "deadlines"): Promise<Instant | undefined>;
   /**
    * Deletes up to `limit` finished Jobs whose `wakeAt` has passed, as `saveJobs` would. If a Job's
    * own TTL, or else the query's retention, keeps it longer, its `wakeAt` is postponed instead.
    * With `lagMs`, the store acts as if the time were that much earlier.
    */
-  deleteExpired?(
+  deleteExpired(
     query: KeptJobs & { readonly limit: number; readonly lagMs?: number | undefined },
   ): Promise<{
     /** Another process is deleting, so nothing was done. */
@@ -171,34 +148,25 @@ export interface Store {
     /** Jobs that were left unchanged for the caller, such as those that a worker still has. */
     readonly undecided: readonly JobRecord[];
   }>;
-  /** Finished Jobs older than `keepMs` that may be stored with a longer retention, oldest first. */
-  longKeptJobs?(query: {
-    readonly keepMs: number;
-    readonly after: JobRecord | undefined;
-    readonly limit: number;
-  }): Promise<readonly JobRecord[]>;
+  /** The `keys` whose Job is a latest run of its schedule, which a control plane keeps. */
+  latestRuns(keys: readonly JobKey[]): Promise<readonly JobKey[]>;
   /** Deletes a page of expired ledger rows and evidence. Returns true if more may be left. */
-  pruneHistory?(keep: KeptRecords, limit: number): Promise<boolean>;
+  pruneHistory(keep: KeptRecords, limit: number): Promise<boolean>;
   /** Lists the handler names that have waiting Jobs. A store may leave out those in `except`. */
   waitingWorks(except?: readonly string[]): Promise<readonly WaitingWork[]>;
-  /**
-   * Locks due Jobs of these handlers, and assigns them to the remote workers that `choose` picks.
-   */
-  placeJobs(
-    request: { readonly works: readonly string[]; readonly limit: number },
-    choose: (waiting: readonly JobRecord[]) => readonly Placement[],
-  ): Promise<readonly JobRecord[]>;
-  /** Lists the Jobs assigned to these remote workers, or only those that must stop. */
-  placedJobs(
-    workers: readonly string[],
-    options?: { readonly isToStop?: boolean | undefined },
-  ): Promise<readonly JobRecord[]>;
-  /** Counts the Jobs assigned to these remote workers, by worker and handler. */
-  placedWorks(workers: readonly string[]): Promise<readonly PlacedWork[]>;
-  /** Renames the finished Job `before` to `id`, and stores the new `job`. False on a conflict. */
-  replaceJob(before: JobRecord, id: string, job: JobRecord): Promise<boolean>;
   /** Lists the Jobs that match the filter, the newest first. */
   listJobs(filter: JobFilter): Promise<readonly JobRecord[]>;
+  /**
+   * The schedules and handlers that have a failed Job created at or after `since`, the most recent
+   * first. It examines at most `limit` of these groups.
+   */
+  failureGroups(since: Instant, limit: number): Promise<readonly IndexedFailureGroup[]>;
+  /** Up to `limit` failed Jobs before each cursor, newest first. Their attempts may be omitted. */
+  failuresOfGroups(
+    cursors: readonly (IndexedFailureGroup & Pick<JobRecord, "createdAt" | "id">)[],
+    since: Instant,
+    limit: number,
+  ): Promise<readonly JobRecord[]>;
 
   /**
    * Locks due schedules and stores the changes that `decide` returns, in one transaction. It also
@@ -219,7 +187,7 @@ export interface Store {
    * and stores the result of `edit` atomically. `edit` may first be called as a dry run, with no
    * locks held and without the schedules' runs.
    */
-  editSchedules?<T>(
+  editSchedules<T>(
     scope: {
       readonly namespace: string;
       readonly owner: string;
@@ -242,18 +210,23 @@ export interface Store {
   wakeAhead(): Promise<void>;
 
   listSchedules(filter: ScheduleFilter): Promise<readonly ScheduleRecord[]>;
+  /**
+   * The schedules whose wake time had come by `until`, the earliest first. A store may omit those
+   * that are removed or suspended, have a problem, or wait for a run.
+   */
+  dueSchedules(until: Instant, limit: number): Promise<readonly DueSchedule[]>;
   /** The schedules with these uids, except removed ones. */
-  loadSchedules?: ((uids: readonly string[]) => Promise<readonly ScheduleRecord[]>) | undefined;
+  loadSchedules(uids: readonly string[]): Promise<readonly ScheduleRecord[]>;
   /**
    * A schedule's finished runs beyond its history limit, newest first by creation time and id. Runs
    * that a worker still has are omitted.
    */
-  listOldRuns?: ((filter: OldRunFilter) => Promise<readonly JobRecord[]>) | undefined;
+  listOldRuns(filter: OldRunFilter): Promise<readonly JobRecord[]>;
   /**
    * The ledger rows of successful runs. The result has at least the rows of these occurrences, and
    * each schedule's latest success after them that is not a rerun or a backfill.
    */
-  listSuccesses?: ((of: readonly Occurrence[]) => Promise<readonly LedgerRecord[]>) | undefined;
+  listSuccesses(of: readonly Occurrence[]): Promise<readonly LedgerRecord[]>;
   /** Lists occurrences, newest first, each with its schedule and with its Job if that is stored. */
   listRuns(filter: RunFilter): Promise<readonly ListedRun[]>;
   /** Counts the outcomes of these schedules' occurrences in time buckets. */
@@ -270,26 +243,35 @@ export interface Store {
   ): Promise<readonly string[]>;
 }
 
-/** A worker's request to claim up to `limit` Jobs of its handlers. */
-export interface ClaimRequest {
-  readonly works: readonly string[];
-  /** The shared queues that `works` are in. A handler whose shared queue is missing gets no Job. */
-  readonly sharedQueues?: readonly ServedQueue[] | undefined;
-  readonly worker: string;
-  readonly limit: number;
-  readonly leaseMs: number;
+export type TransactionStatus = "open" | "committed" | "rolledBack" | "unknown";
+
+/** How a store writes in the transactions of its callers, and finds out how they have ended. */
+export interface CallerTransactions<Handle = unknown> {
   /**
-   * Also skips Jobs whose reservation has expired: a database outage may have kept the worker that
-   * prefetched them from writing.
+   * A `synchronous` transaction can commit at the call's first await. Where transactions are
+   * `ignored`, each write takes effect at once.
    */
-  readonly keepsReservations?: boolean | undefined;
-  /** Counts the attempts of a queue that run in this process, for the `perProcess` limit. */
-  readonly countRunning?: ((work: string) => number) | undefined;
-  /** Called for each queue that has limits, in which the end of one Job can unblock another. */
-  readonly onControlled?: ((work: string) => void) | undefined;
-  /** True if no time passes between the claim and the start, as on a virtual clock. */
-  readonly startsAtOnce?: boolean | undefined;
+  readonly mode: "synchronous" | "asynchronous" | "ignored";
+  /**
+   * Runs `call` at once, with a `transaction` that refuses writes when the caller's current one has
+   * ended. In the mode `synchronous` it prepares the tables first; otherwise `call` must await
+   * `openWithin` itself.
+   */
+  bind<T>(transaction: unknown, call: (transaction: unknown) => Promise<T>): Promise<T>;
+  /** Returns a handle for `statuses`. Call it inside the transaction, before the first write. */
+  track(transaction: unknown): Handle;
+  statuses(handles: readonly Handle[]): Promise<readonly TransactionStatus[]>;
 }
+
+/** Keeps `now` right where it extrapolates the clock of another machine. */
+export interface StoreClock {
+  /** Whether `now` may be behind, because this process was suspended. */
+  isStale(): boolean;
+  /** Reads the clock again if it is stale, on the caller's connection if there is one. */
+  refresh(transaction?: unknown): Promise<void>;
+}
+
+export const LOCAL_CLOCK: StoreClock = { isStale: () => false, refresh: async () => {} };
 
 export interface InsertOptions {
   /** All Jobs come from one enqueue call, so the insert may wait for locks as for a single Job. */
@@ -301,16 +283,3 @@ export interface InsertOptions {
    */
   readonly kept?: KeptJobs | undefined;
 }
-
-/** A waiting Job, and the remote worker that is to run it. */
-export interface Placement {
-  readonly job: JobRecord;
-  readonly worker: string;
-}
-
-/** How many Jobs of one handler are assigned to a remote worker. */
-export type PlacedWork = {
-  readonly worker: string;
-  readonly work: string;
-  readonly count: number;
-};

@@ -19,7 +19,7 @@ export interface Usage {
 export const readsOf = (
   tx: FlowTransaction,
   { isShared }: Pick<QueueEntry, "isShared">,
-): QueueReads => (isShared && tx.ofSharedQueue?.()) || tx;
+): QueueReads => (isShared ? tx.ofSharedQueue() : tx);
 
 /**
  * Reads a queue's limits and their usage at the time `at`, as the input of `decideStarts`. Both a

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { ChildrenFacts } from "@mesh/jobs/internal";
 import type { JobKey, JobRecord } from "../model/records.ts";
+import type { ChildSummaries } from "./child-summaries.ts";
 import type { JobDataEntry } from "./job-data.ts";
 
 // The part of a store for Jobs that wait for children or messages: see docs/internals/waits.md.
@@ -16,9 +17,6 @@ export interface Notice extends JobKey {
   /** The dependency that has failed. */
   readonly afterId?: string | null | undefined;
 }
-
-/** What a parent reads of a child. `history` is left out for one that has succeeded. */
-export type ChildRow = Pick<JobRecord, "id" | "status" | "run" | "result" | "history">;
 
 export interface Message {
   readonly name: string;
@@ -75,11 +73,9 @@ export interface WaitStore {
   /**
    * The children of one call, in any order. Results are omitted if their total exceeds `maxBytes`.
    */
-  children(
-    parent: JobKey,
-    call: string,
-    maxBytes: number,
-  ): Promise<{ readonly rows: readonly ChildRow[]; readonly bytes: number }>;
+  children(parent: JobKey, call: string, maxBytes: number): Promise<ChildSummaries>;
+  /** The `jobs` that have a child, or keep the outcome of a deleted child. */
+  withChildren(jobs: readonly JobKey[], transaction: unknown): Promise<readonly JobKey[]>;
   /** Unfinished children, other than those of calls that begin with `exceptPrefix`. */
   unfinished(parent: JobKey, exceptPrefix: string, limit: number): Promise<readonly JobRecord[]>;
   /**
@@ -87,20 +83,68 @@ export interface WaitStore {
    */
   outcome(parent: JobRecord, call: string): Promise<string | undefined>;
 
-  send(
-    job: JobKey,
-    message: Message,
-    transaction: unknown,
-  ): Promise<"sent" | "repeated" | "unknown" | "finished" | "full">;
   oldestUnread(job: JobRecord, name: string): Promise<Message | undefined>;
-  /** The names of the unread messages, oldest first. */
-  unreadNames(job: JobRecord): Promise<readonly string[]>;
   /** Stores the step and marks the message as read, both or neither. False if the Job changed. */
   markRead(job: JobRecord, step: JobDataEntry, message: Message): Promise<boolean>;
 
   notices(limit: number): Promise<readonly Notice[]>;
   /** Deletes the notices, and returns those that no other call had deleted first. */
   dismiss(notices: readonly Notice[]): Promise<readonly Notice[]>;
+}
+
+/** The messages of Jobs, as their senders and the views need them. */
+export interface Mailbox {
+  /**
+   * Stores a message for a Job. `isLate` is true if the message is unread, and was sent at or after
+   * the Job's deadline for messages with its name.
+   */
+  send(
+    job: JobKey,
+    message: Message,
+    transaction: unknown,
+    sentAt?: Instant,
+  ): Promise<{
+    readonly status: "sent" | "repeated" | "unknown" | "finished" | "full";
+    readonly isLate?: boolean;
+  }>;
+  /**
+   * The Job's unread messages, oldest first. A message sent from SQL is skipped while another
+   * transaction has locked its request, unless `awaitsRequests` asks to wait for that lock.
+   */
+  unread(job: JobRecord, awaitsRequests?: boolean): Promise<readonly UnreadMessage[]>;
+  /**
+   * Like `store.loadJobs`, with facts about each Job's messages and no additional statement.
+   * `awaitsRequests` has the same meaning as for `unread`.
+   */
+  loadJobs(keys: readonly JobKey[], awaitsRequests?: boolean): Promise<readonly JobWithMail[]>;
+  /**
+   * Up to `limit` Jobs that have a `Notice`, which is a stored request to check the Job. It locks
+   * nothing, so a read-only role may call it.
+   */
+  noticed(limit: number): Promise<readonly NoticedJob[]>;
+  /**
+   * Makes the store add a `Notice` when one of these Jobs ends, as `WaitStore.watch` does. It skips
+   * finished and locked Jobs, and returns the keys of the others.
+   */
+  watchEnds(jobs: readonly JobRecord[]): Promise<readonly JobKey[]>;
+  /**
+   * Stores a named flag on a Job, as an empty entry of the kind `outcome`, so that something is
+   * done only once. Returns false if the flag exists already, or the Job does not exist.
+   */
+  addMark(job: JobRecord, name: string): Promise<boolean>;
+}
+
+export interface NoticedJob extends JobKey {
+  /** The Job's unread messages in any order. */
+  readonly unread: readonly UnreadMessage[];
+}
+
+export interface JobWithMail {
+  readonly record: JobRecord;
+  /** False only if the Job is known to have no unread message. */
+  readonly mayHaveUnread: boolean;
+  /** Whether the store will add a `Notice` (a request to check the Job) when the Job ends. */
+  readonly isWatched: boolean;
 }
 
 /** The name of the `JobDataEntry` that stores a message. Reading the message empties its value. */

@@ -1,4 +1,3 @@
-import { exchangeOfMethods, ownExchange } from "../compat/exchange.ts";
 import { groupBy } from "../model/collections.ts";
 import { isStoreError } from "../model/errors.ts";
 import { inNeutralContext } from "../model/neutral-context.ts";
@@ -267,18 +266,15 @@ async function exchange(worker: WorkerState, prefetch: Prefetch, plan: Plan): Pr
  * must not be treated as an outage.
  */
 async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | undefined> {
-  const { runtime, clock, queues, leaseMs } = worker;
+  const { runtime, clock, leaseMs } = worker;
   const { store } = runtime;
   const { writes, asks } = plan;
-  const countRunning = (name: string): number => runningInProcess(worker, name);
-  const run =
-    ownExchange(store) ?? exchangeOfMethods(store, [...queues.all.values()], countRunning);
   const started: readonly Running[] = worker.startedSuccessors
     .splice(0)
     .filter(({ hasSlot }) => hasSlot);
   const began = clock.elapsed();
   try {
-    const result = await run({
+    const result = await store.exchange({
       worker: worker.id,
       leaseMs: currentLeaseMs(worker),
       writes: writes.map(({ write }) => write),
@@ -287,7 +283,7 @@ async function send(worker: WorkerState, plan: Plan): Promise<ExchangeResult | u
       queues: asks.map(({ queue: { name, works, report }, ...ask }) => ({
         name,
         works,
-        running: countRunning(name),
+        running: runningInProcess(worker, name),
         cursor: report?.cursor,
         ...ask,
       })),

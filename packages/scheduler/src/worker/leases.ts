@@ -193,7 +193,7 @@ export function reclaimer(worker: WorkerState): () => Promise<Instant | undefine
       expired.map((job) => endOf(job, lossOf(job.record, at), at)),
     );
     if (records.length === RECLAIMED_JOBS) return at;
-    const nextAt = await store.nextDueAt(works, "claimed");
+    const nextAt = await store.nextLeaseEnd(works);
     // Run again within one lease, since a lease that is taken after this check ends no sooner.
     const latest = Math.min(nextAt ?? Infinity, at + leaseMs);
     return records.length > 0 ? latest : Math.max(latest, at + LOCKED_MS);

@@ -175,7 +175,7 @@ export function createPrefetch(worker: WorkerState): Prefetch {
       clock.elapsed() < (worker.suspectsDueAt ?? -Infinity),
     track,
     target() {
-      if (!store.reserveJobs) return 0;
+      if (!store.canReserve) return 0;
       const slots = worker.concurrency - countLongRunning(worker);
       const count = prefetchCount(pace, slots, prefetchLimit(worker));
       return Math.max(0, count - countSuccessors(worker));

@@ -1,11 +1,10 @@
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import { decideOwnership } from "../handlers/declarations.ts";
 import { catchUpWithDefinitions } from "../jobs/late-defaults.ts";
 import type { Runtime } from "../runtime/context.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 import type { WorkerState } from "./state.ts";
 
 // Keeps a worker's listing (its entry in `workers()`) alive, and stores the limits and defaults
@@ -29,11 +28,11 @@ export interface Presence {
 
 type Listed = Pick<WorkerState, "id" | "startedAt" | "works" | "concurrency" | "leaseMs">;
 
-export function presenceOf(store: Store, worker: Listed): Presence {
+export function presenceOf(store: InternalStore, worker: Listed): Presence {
   const { now } = store;
   const save = async (validMs: number, prunes = true): Promise<void> => {
     await saveListing(store, worker, now(), validMs);
-    if (prunes) await partsOf(store).flow.prune();
+    if (prunes) await store.flow.prune();
   };
   return {
     beat: (leaseMs = worker.leaseMs, prunes = true) =>
@@ -109,7 +108,7 @@ async function readOwnership(
   self: Listed,
   { names, isStarting }: { readonly names: readonly string[]; readonly isStarting: boolean },
 ): Promise<ReturnType<typeof decideOwnership>> {
-  const workers = (await partsOf(store).flow.workers()).map((worker) => ({
+  const workers = (await store.flow.workers()).map((worker) => ({
     ...worker,
     works: worker.works.flatMap((work) => [work, definitions?.queueOf(work) ?? work]),
   }));
@@ -120,13 +119,13 @@ async function readOwnership(
 }
 
 async function saveListing(
-  store: Store,
+  store: InternalStore,
   { id, startedAt, works, concurrency }: Listed,
   seenAt: Instant,
   validMs: number,
 ): Promise<void> {
   const identity = { id, host: hostname(), pid: process.pid, startedAt };
-  await partsOf(store).flow.saveWorker({
+  await store.flow.saveWorker({
     ...identity,
     works,
     concurrency,

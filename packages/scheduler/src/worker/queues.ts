@@ -50,11 +50,14 @@ export interface Successors {
   restsUntil: number;
 }
 
-export interface Queues {
+export interface QueueTurns {
   /** The queues by name, the least recently served first. */
   readonly all: Map<string, Queue>;
   /** The queue of each handler, by the handler's name. */
   readonly ofHandler: Map<string, Queue>;
+}
+
+export interface Queues extends QueueTurns {
   readonly clock: Clock;
   readonly rotation: Rotation;
 }
@@ -89,14 +92,17 @@ export function newQueues(
 }
 
 /** Whether these are the queues that the worker has, with the same handlers. */
-export function hasQueues({ all }: Queues, served: readonly ServedQueue[]): boolean {
+export function hasQueues({ all }: QueueTurns, served: readonly ServedQueue[]): boolean {
   const isSame = ({ name, works }: ServedQueue): boolean =>
     all.has(name) && all.get(name)?.works?.join("\n") === works?.join("\n");
   return all.size === served.length && served.every(isSame);
 }
 
 /** Replaces the worker's queues with `served`, and discards their counters and reports. */
-export function replaceQueues({ all, ofHandler }: Queues, served: readonly ServedQueue[]): void {
+export function replaceQueues(
+  { all, ofHandler }: QueueTurns,
+  served: readonly ServedQueue[],
+): void {
   all.clear();
   for (const queue of served.map(newQueue)) {
     all.set(queue.name, queue);
@@ -229,14 +235,8 @@ export function beginClaim(asked: readonly Queue[]): void {
   }
 }
 
-/** Applies the reports of an exchange, and moves the queues that it served to the back. */
-export function endClaim(
-  queues: Queues,
-  outcomes: readonly Outcome[],
-  { sentAt, receivedAt }: { readonly sentAt: Instant; readonly receivedAt: Instant },
-): void {
-  const { all, clock, rotation } = queues;
-  const now = clock.elapsed();
+/** Keeps the reports of an exchange, and moves the queues that it served to the back. */
+export function endTurns({ all }: QueueTurns, outcomes: readonly Outcome[]): void {
   // Sort by Jobs received, so that the queue that got the most is served last next time.
   const inTurn = [...outcomes].sort((a, b) => a.count - b.count);
   for (const { report, count } of inTurn) {
@@ -246,13 +246,28 @@ export function endClaim(
     if (!isUnread) queue.report = report;
     if (count > 0 && all.delete(queue.name)) all.set(queue.name, queue);
   }
+}
+
+/** What the last claim found in each handler's queue. */
+export const reportsOf = ({ ofHandler }: QueueTurns): Map<string, QueueReport | undefined> =>
+  new Map(Array.from(ofHandler, ([work, { report }]) => [work, report]));
+
+/** Ends the turns of an exchange, and decides when to claim for each of its queues again. */
+export function endClaim(
+  queues: Queues,
+  outcomes: readonly Outcome[],
+  { sentAt, receivedAt }: { readonly sentAt: Instant; readonly receivedAt: Instant },
+): void {
+  const { all, clock, rotation } = queues;
+  const now = clock.elapsed();
+  endTurns(queues, outcomes);
   const inState = new Map<QueueState | undefined, number>();
   for (const { report } of all.values()) {
     inState.set(report?.state, (inState.get(report?.state) ?? 0) + 1);
   }
   // Jitter keeps processes that started together from polling together.
   const idleMs = rotation.isShared ? Infinity : IDLE_POLL_MS * (1 - clock.random() / 4);
-  for (const { report, count } of inTurn) {
+  for (const { report, count } of outcomes) {
     const queue = all.get(report.name) as Queue;
     const { state, nextAt } = report;
     if (state === "skipped") {

@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { partsOf } from "../compat/fallbacks.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { waitMsOf } from "../model/job-state.ts";
 import type { JobRecord } from "../model/records.ts";
@@ -17,7 +16,7 @@ import { waitAtMost } from "../runtime/clock.ts";
 import type { Recorder, Runtime } from "../runtime/context.ts";
 import type { Loop } from "../runtime/loop.ts";
 import { type Rollup, rollupKey } from "../stores/monitor.ts";
-import type { Store } from "../stores/store.ts";
+import type { InternalStore } from "../stores/store.ts";
 
 const FLUSH_MS = 5_000;
 /** The longest that a shutdown waits for the last write of the dashboard's chart data. */
@@ -35,7 +34,7 @@ interface Minute {
   readonly tally: Tally;
 }
 
-export function createRecorder(store: Store): Recorder {
+export function createRecorder(store: InternalStore): Recorder {
   /** The per-minute statistics that are not stored yet, by handler. */
   const unstored = new Map<string, Minute[]>();
   const tallyAt = (work: string, instant: Instant): Tally => {
@@ -64,7 +63,7 @@ export function createRecorder(store: Store): Recorder {
       unstored.clear();
       const kept = Object.values(RANGES).map((steps) => spanOf(steps, store.now()));
       try {
-        await partsOf(store).monitor.addRollups(rollupsOf(minutes, kept), merge, kept);
+        await store.monitor.addRollups(rollupsOf(minutes, kept), merge, kept);
       } catch (error) {
         for (const { work, at, tally } of minutes) addTally(tallyAt(work, at), tally);
         throw error;

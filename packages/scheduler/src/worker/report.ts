@@ -1,6 +1,5 @@
 import { currentTask } from "@mesh/jobs";
 import { lateSuccess } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { NOT_COMMITTED } from "../handlers/context.ts";
 import type { AttemptEnding, Sent } from "../jobs/transitions.ts";
 import {
@@ -22,8 +21,8 @@ import { batched } from "../runtime/batcher.ts";
 import { sleep } from "../runtime/clock.ts";
 import type { AttemptResult, Runtime } from "../runtime/context.ts";
 import { noteFailure, noteSuccess } from "../runtime/loop.ts";
+import { unlockedOf } from "../stores/batches.ts";
 import { isSimpleUpdate } from "../stores/exchange.ts";
-import { unlockedOf } from "../stores/internal.ts";
 import { queueDirectory } from "../stores/queue-directory.ts";
 import type { Running, WorkerState } from "./state.ts";
 
@@ -236,7 +235,7 @@ function isCounted(successor: Running | undefined): boolean {
 
 async function holdsOthersBack({ runtime }: WorkerState, record: JobRecord): Promise<boolean> {
   if (flowOf(record).debounceKey !== undefined) return true;
-  const handlers = await partsOf(runtime.store).flow.handlers();
+  const handlers = await runtime.store.flow.handlers();
   return queueDirectory(handlers).find(record.work).limits !== undefined;
 }
 

@@ -1,5 +1,4 @@
-import { ownExchange } from "../compat/exchange.ts";
-import type { Plan, Situation } from "./plan.ts";
+import type { Situation } from "./plan.ts";
 import type { Prefetch } from "./prefetch.ts";
 import { dueQueues, findQueue, type Queue } from "./queues.ts";
 import { hasTooManyUnstored } from "./reserved-jobs.ts";
@@ -20,7 +19,7 @@ interface Cycle extends Pick<Situation, "pending" | "inFlight" | "now"> {
  */
 export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycle): Situation {
   const { pending, inFlight, now } = cycle;
-  const mayClaim = cycle.mayClaim && isReadyToClaim(worker, inFlight);
+  const mayClaim = cycle.mayClaim && worker.isListed && !worker.isExclusive && !worker.isStopped;
   const due = mayClaim ? claimableQueues(worker, now) : [];
   return {
     now,
@@ -42,18 +41,6 @@ export function situationOf(worker: WorkerState, prefetch: Prefetch, cycle: Cycl
       freeBytes: prefetch.freeBytes(),
     },
   };
-}
-
-function isReadyToClaim(worker: WorkerState, inFlight: readonly Plan[]): boolean {
-  // A custom store without `exchange` claims for all queues in each call, so two concurrent claims
-  // could exceed a limit.
-  const isSerial = ownExchange(worker.runtime.store) === undefined;
-  return (
-    worker.isListed &&
-    !worker.isExclusive &&
-    !worker.isStopped &&
-    !(isSerial && inFlight.some(({ asks }) => asks.length > 0))
-  );
 }
 
 /** The due queues, except those for which this process is still storing a pause. */

@@ -55,7 +55,8 @@ export function stallWatcher(worker: WorkerState): () => Promise<number> {
       return at + leaseMs;
     }
     const ids = Array.from(running, ({ record }) => `${record.id} (${record.work})`).slice(0, 5);
-    if (((await store.nextDueAt(works, "waiting")) ?? Infinity) <= at) {
+    const waiting = await store.waitingWorks();
+    if (waiting.some(({ work, since }) => works.includes(work) && since <= at)) {
       reportedFor = progressAt;
       const message =
         `Jobs are waiting, and every slot has been busy for ${Math.round(stalledMs / 1000)} s: ` +

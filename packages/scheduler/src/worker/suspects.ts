@@ -1,5 +1,4 @@
 import { crashIsolationMs, freezeSuspicion } from "@mesh/jobs/internal";
-import { partsOf } from "../compat/fallbacks.ts";
 import { jobEvent } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { flowOf } from "../model/job-state.ts";
@@ -115,7 +114,7 @@ const isIdle = ({ running, busy }: WorkerState): boolean => running.size + busy 
  */
 async function drainFor(worker: WorkerState, record: JobRecord): Promise<boolean> {
   const { runtime, clock, running, leaseMs } = worker;
-  const { flow } = partsOf(runtime.store);
+  const { flow } = runtime.store;
   const queue = queueDirectory(await flow.handlers()).find(record.work);
   // Do not delay a rate-limited Job, because the limit counted its start at the claim.
   if (JSON.parse(queue.limits ?? "{}").rateLimit !== undefined) return true;

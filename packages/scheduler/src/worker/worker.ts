@@ -1,5 +1,4 @@
 import type { Instant } from "@mesh/input";
-import { ownExchange } from "../compat/exchange.ts";
 import { pauserOf } from "../jobs/rate-limits.ts";
 import { transientSet } from "../model/transient-set.ts";
 import { batched } from "../runtime/batcher.ts";
@@ -25,7 +24,7 @@ import { newPace } from "./pace.ts";
 import { followPause } from "./pauses.ts";
 import { createPrefetch } from "./prefetch.ts";
 import { declareHandlers, presenceOf, reconciler } from "./presence.ts";
-import { findQueue, hasLockedJobs, newQueues, notify, poll } from "./queues.ts";
+import { findQueue, hasLockedJobs, newQueues, notify, poll, reportsOf } from "./queues.ts";
 import { startFlushing } from "./recorder.ts";
 import { eventSender } from "./report.ts";
 import { siblingsOf } from "./siblings.ts";
@@ -77,8 +76,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
   const rotation = startRotation(runtime, {
     id: options.id,
     clock,
-    channel:
-      options.isNotified && ownExchange(runtime.store) ? runtime.store.queues?.peers : undefined,
+    channel: options.isNotified ? runtime.store.peers : undefined,
     works: () => worker.works,
     takeOver: pollQueues,
   });
@@ -211,8 +209,7 @@ export function startWorker(runtime: Runtime, options: WorkerOptions): Worker {
         await sleep(clock, LOCKED_MS);
       }
     },
-    reports: () =>
-      new Map(Array.from(worker.queues.ofHandler, ([work, { report }]) => [work, report])),
+    reports: () => reportsOf(worker.queues),
     isStopped: () => worker.isStopped,
     countStarted: () => worker.countStarted,
     rotation,
@@ -296,11 +293,11 @@ function groupWaker(worker: WorkerState): () => Promise<Instant | undefined> {
   let after = first;
   let notBefore = -Infinity;
   return async () => {
-    const { queues, now } = runtime.store;
+    const { wakeGroups, now } = runtime.store;
     const began = clock.elapsed();
-    if (queues?.wakeGroups === undefined || worker.works.length === 0) return undefined;
+    if (worker.works.length === 0) return undefined;
     if (began < notBefore) return now() + Math.ceil(notBefore - began);
-    const woken = await queues.wakeGroups(after, WOKEN_GROUPS);
+    const woken = await wakeGroups(after, WOKEN_GROUPS);
     after = woken[WOKEN_GROUPS - 1] ?? first;
     for (const { work } of woken) worker.wakeQueue(work);
     const waitMs = Math.max((clock.elapsed() - began) * WAKE_SHARE, MIN_WAKE_INTERVAL_MS);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import { driverOf, type NewJob, START, WAIT } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 /** The queues `a` and `idle`, on one connection that counts the calls of each function. */

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import { postgresStore } from "../../src/postgres.ts";
 import { foreignGroupsContract } from "../../test/contracts/foreign-groups.ts";
 import { WAIT } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 foreignGroupsContract("PostgreSQL", () => {

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import { releaseOf } from "../../src/worker/reserved-jobs.ts";
 import { declare, driverOf, type NewJob, START } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 const GROUPS = 60;

@@ -1,5 +1,5 @@
-import { postgresStore } from "../../src/postgres.ts";
 import { exchangeLaws } from "../../test/contracts/exchange-laws.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 exchangeLaws(

@@ -1,8 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type FlowLimits, type JobContext, type Store } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
-import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
+import { createScheduler, type FlowLimits, type JobContext } from "../../src/index.ts";
+import type { Exchange } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs, reserveJobs } from "../../test/support/claims.ts";
+import { intercept } from "../../test/support/intercept.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 const WAIT = { timeout: 120_000, interval: 20 };
@@ -29,15 +32,14 @@ function setUp() {
     running.delete(input);
     if (input.failsOnce && attempt === 1) throw new Error("try again");
   }
-  const newStore = (around = (exchange: Exchange): Exchange => exchange): Store => {
+  const newStore = (around = (exchange: Exchange): Exchange => exchange): InternalStore => {
     const store = postgresStore(newPool(), { schema });
-    const queues = store.queues as QueueStore;
     const exchange = around(async (request) => {
-      const result = await queues.exchange(request);
+      const result = await store.exchange(request);
       seen.reserved += result.jobs.filter(({ record }) => record.worker === undefined).length;
       return result;
     });
-    return { ...store, queues: { ...queues, exchange } };
+    return intercept(store, { exchange });
   };
   const open = (options: Partial<Parameters<typeof createScheduler>[0]> = {}) => {
     const scheduler = createScheduler({ store: newStore(), onEvent() {}, ...options });
@@ -83,7 +85,7 @@ it.each([
   const { seen, start, enqueue, finished, newStore } = setUp();
   let sent = 0;
   // Uneven delays let exchanges overtake each other, and slots wait for their successors.
-  const uneven = (): Store =>
+  const uneven = (): InternalStore =>
     newStore(
       (exchange) => (request) => sleep(++sent % 3 === 0 ? 8 : 0).then(() => exchange(request)),
     );
@@ -168,8 +170,8 @@ it("a dead worker's reservation frees its group, and costs no attempt", async ()
   await open({ store, work }).runDue();
   const [first] = await enqueue(2, () => ({ group: "g" }));
   const request = { works: ["task"], worker: "dead", limit: 5, leaseMs: 600_000 };
-  expect(await store.reserveJobs?.(request, () => true)).toHaveLength(1);
-  expect(await store.claimJobs(request)).toEqual([]);
+  expect(await reserveJobs(store, request)).toHaveLength(1);
+  expect(await claimJobs(store, request)).toEqual([]);
   await admin.query(`update ${schema}.jobs
     set reserved_until = reserved_until - 601000, lease_expires_at = lease_expires_at - 601000
     where reserved_until is not null`);

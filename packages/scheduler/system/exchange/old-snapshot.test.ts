@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type HandlerContext } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import { driverOf, HOUR_MS, START } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 /** The queue `a` has so many dead rows that its claims skip to a bookmark. */

@@ -1,6 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import {
   addBlockedGroups,
   BLOCKERS,
@@ -10,6 +9,7 @@ import {
   START,
   WAIT,
 } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 // Each test measures the pages per Job beside N of something, grows that to 10 N, and measures

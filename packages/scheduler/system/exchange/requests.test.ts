@@ -1,7 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { JobHandlers } from "../../src/index.ts";
-import { grantsSql, migrate, postgresStore } from "../../src/postgres.ts";
+import { grantsSql, migrate } from "../../src/postgres.ts";
 import { driverOf, WAIT } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { startLink } from "../../test/support/link.ts";
 import { started } from "../../test/support/started.ts";
 import { startPgBouncer } from "../pgbouncer.ts";

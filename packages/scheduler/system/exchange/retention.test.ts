@@ -1,10 +1,9 @@
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { applyDeadlines, applyRetention, passTime } from "../../src/jobs/maintenance.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import type { Runtime } from "../../src/runtime/context.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import {
   deleteExpiredContract,
   drain,
@@ -12,9 +11,10 @@ import {
   retentionWorld,
 } from "../../test/contracts/retention.ts";
 import { WAIT } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
-function newStore(now: () => number): Store {
+function newStore(now: () => number): InternalStore {
   const { newPool, schema } = postgresFixture();
   return postgresStore(newPool(), { schema, now });
 }
@@ -105,7 +105,7 @@ it("under an old snapshot a page does not read the Jobs of earlier pages", async
   onTestFinished(() => snapshot.release(true));
   await snapshot.query("begin isolation level repeatable read; select from pg_class limit 1");
   const { read } = await measure(1, async ({ store }) => {
-    while ((await store.deleteExpired?.({ keepMs: 0, limit: 100 }))?.hasMore);
+    while ((await store.deleteExpired({ keepMs: 0, limit: 100 }))?.hasMore);
   });
   expect(await ids()).toEqual([]);
   expect(read / count).toBeLessThan(8);
@@ -149,6 +149,6 @@ it("a replica backs off while another one deletes, and a locked Job is skipped",
 it("a page of large Jobs is cut short", async () => {
   const { admin, schema, store } = await backlog(100);
   await admin.query(`update ${schema}.jobs set result = repeat('x', 1000000)`);
-  expect(await store.deleteExpired?.({ keepMs: 0, limit: 1_000 })).toMatchObject({ hasMore: true });
+  expect(await store.deleteExpired({ keepMs: 0, limit: 1_000 })).toMatchObject({ hasMore: true });
   expect((await admin.query(`select from ${schema}.jobs`)).rowCount).toBeGreaterThan(50);
 });

@@ -3,8 +3,8 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import type { FlowLimits } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import { driverOf } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { started } from "../../test/support/started.ts";
 import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";

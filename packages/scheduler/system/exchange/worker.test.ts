@@ -1,13 +1,14 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import {
   exchangeContract,
   exchangeWorld,
   sqlExchangeContract,
 } from "../../test/contracts/exchange.ts";
 import type { StoreAt } from "../../test/contracts/flow.ts";
+import { reserveJobs } from "../../test/support/claims.ts";
 import { driverOf, START, WAIT } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { gate } from "../../test/support/started.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
@@ -26,7 +27,7 @@ it.each([{}, { priority: 5 }, { group: "g" }])(
     const { producer, exchange } = await driverOf(store, { a: {} });
     await producer.enqueue({ work: "a", id: "reserved", ...fields });
     const request = { works: ["a"], worker: "other", limit: 1, leaseMs: 600_000 };
-    await store.reserveJobs?.(request, () => true);
+    await reserveJobs(store, request);
     clock.now = START + 2;
     await producer.enqueue({ work: "a", id: "next", ...fields });
     // The claim read the clock before the enqueue did.

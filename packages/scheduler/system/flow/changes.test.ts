@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { postgresStore } from "../../src/postgres.ts";
-import type { FlowStore } from "../../src/stores/flow.ts";
+import { LOCK_QUEUE } from "../../src/stores/postgres/exchange.ts";
 import { flowChangesContract } from "../../test/contracts/flow-changes.ts";
 import { lateDefaultsContract } from "../../test/contracts/late-defaults.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { gate } from "../../test/support/started.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 import { WAIT } from "./cluster.ts";
@@ -20,7 +20,7 @@ describe.skipIf(!serverUrl)("changed limits", () => {
     const store = postgresStore(newPool(), { schema, now: () => 0 });
     await store.open();
     onTestFinished(() => store.close());
-    const flow = store.flow as FlowStore;
+    const flow = store.flow;
     const save = (perSeconds: number) =>
       flow.saveHandlers([
         { work: "a", limits: JSON.stringify({ rateLimit: { starts: 1, perSeconds } }) },
@@ -28,17 +28,20 @@ describe.skipIf(!serverUrl)("changed limits", () => {
     await save(20);
     const [locked, finished] = [gate(), gate()];
     onTestFinished(finished.open);
-    const claim = flow.transact(async (tx) => {
-      await tx.tryLock("a");
+    const claim = store.database.transact(async (run) => {
+      await run(LOCK_QUEUE, [`mesh:${schema}:a`]);
       locked.open();
       await finished.opened;
-      await tx.addStarts("a", [{ groupKey: "", count: 1, expiresAt: 19_000 }]);
+      const start = "(work, group_key, expires_at, count) values ('a', '', 19000, 1)";
+      await run(`insert into ${schema}.rate_starts ${start}`, []);
     });
     await locked.opened;
     const saves = [save(5), save(5)];
     await expect.poll(lockWaiters, WAIT).toBe(2);
     finished.open();
     await Promise.all([claim, ...saves]);
-    expect(await flow.starts("a")).toEqual([{ groupKey: "", count: 1, expiresAt: 4_000 }]);
+    expect(await flow.starts(["a"])).toEqual([
+      { work: "a", groupKey: "", count: 1, expiresAt: 4_000 },
+    ]);
   });
 });

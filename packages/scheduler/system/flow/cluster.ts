@@ -1,3 +1,4 @@
+import { intercept } from "../../test/support/intercept.ts";
 import type { FlowLimits } from "@mesh/concurrency";
 import { expect, onTestFinished, vi } from "vitest";
 import {
@@ -7,10 +8,10 @@ import {
   type JobContext,
   type JobHandlers,
   type SchedulerOptions,
-  type Store,
 } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
-import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
+import type { Exchange } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
@@ -115,22 +116,21 @@ export function cluster(limits: FlowLimits, connectionString = serverUrl) {
 }
 
 /** A store for one worker. `claimAgain` wakes it, and resolves after a claim that began later. */
-function observeClaims(own: Store) {
-  const queues = own.queues as QueueStore;
-  const listeners = new Set<Parameters<Store["onNews"]>[0]>();
+function observeClaims(own: InternalStore) {
+  const listeners = new Set<Parameters<InternalStore["onNews"]>[0]>();
   let begun = 0;
   let latestEnded = 0;
   const exchange: Exchange = async (request) => {
     const serial = ++begun;
-    const result = await queues.exchange(request);
+    const result = await own.exchange(request);
     if (request.queues.length > 0) latestEnded = Math.max(latestEnded, serial);
     return result;
   };
-  const onNews: Store["onNews"] = (listener) => {
+  const onNews: InternalStore["onNews"] = (listener) => {
     listeners.add(listener);
     return own.onNews(listener);
   };
-  const store: Store = { ...own, onNews, queues: { ...queues, exchange } };
+  const store: InternalStore = intercept(own, { onNews, exchange });
   return {
     store,
     claimAgain(): Promise<void> {

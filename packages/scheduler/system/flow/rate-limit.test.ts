@@ -1,6 +1,6 @@
-import { postgresStore } from "../../src/postgres.ts";
 import { burstContract, rateLimitContract } from "../../test/contracts/rate-limit.ts";
 import { refusedJobsContract } from "../../test/contracts/refused-jobs.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 function storeAt(now: () => number) {

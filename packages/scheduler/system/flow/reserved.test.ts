@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { readOverview } from "../../src/monitor/overview.ts";
-import { postgresStore } from "../../src/postgres.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { serverUrl } from "../postgres-fixture.ts";
 import { cluster, jobsOf } from "./cluster.ts";
 

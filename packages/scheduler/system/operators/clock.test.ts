@@ -1,8 +1,10 @@
 import { once } from "node:events";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { createScheduler, type JobContext, type JobHandlers, type Store } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
+import { createScheduler, type JobContext, type JobHandlers } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { clockContract } from "../../test/contracts/clock.ts";
+import { claimJobs, reserveJobs } from "../../test/support/claims.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
@@ -39,7 +41,7 @@ clockContract("PostgreSQL", async () => {
       offset += seconds;
       await server.step(offset);
       // A claim reads the clock.
-      await store.claimJobs({ ...claim("a"), works: ["none"] });
+      await claimJobs(store, { ...claim("a"), works: ["none"] });
     },
   };
 });
@@ -50,16 +52,16 @@ it("a process that starts after a step back shortens a dead worker's lease", asy
   await before.scheduler.enqueue({ work: "mail", id: "one" });
   const seenAt = before.store.now();
   const worker = { id: "a", host: "h", pid: 1, works: ["mail"], concurrency: 1, startedAt: seenAt };
-  await before.store.flow?.saveWorker({ ...worker, seenAt, expiresAt: seenAt + 30_000 });
-  await before.store.claimJobs(claim("a"));
+  await before.store.flow.saveWorker({ ...worker, seenAt, expiresAt: seenAt + 30_000 });
+  await claimJobs(before.store, claim("a"));
   await step(-3_600);
   const { store } = await open();
   await store.wakeAhead();
-  expect(await store.nextDueAt(["mail"], "claimed")).toBeLessThanOrEqual(store.now() + 40_000);
+  expect(await store.nextLeaseEnd(["mail"])).toBeLessThanOrEqual(store.now() + 40_000);
 });
 
-const claimedIds = async (store: Store) =>
-  (await store.claimJobs(claim("a"))).map(({ id }) => id).sort();
+const claimedIds = async (store: InternalStore) =>
+  (await claimJobs(store, claim("a"))).map(({ id }) => id).sort();
 
 it.each([-3_600, -60])("after a step of %i s, a late reader expires no lease", async (seconds) => {
   const { open, step } = await steppedServer();
@@ -67,9 +69,9 @@ it.each([-3_600, -60])("after a step of %i s, a late reader expires no lease", a
   await step(seconds);
   const { store, scheduler } = await open();
   await scheduler.enqueue({ work: "mail", id: "alive" });
-  await store.claimJobs(claim("a"));
+  await claimJobs(store, claim("a"));
   await scheduler.enqueue({ work: "mail", id: "dead" });
-  await store.claimJobs({ ...claim("b"), leaseMs: -1_000 });
+  await claimJobs(store, { ...claim("b"), leaseMs: -1_000 });
   expect(await late.store.lapsedJobs(["mail"], 10)).toMatchObject([{ id: "dead" }]);
 });
 
@@ -77,9 +79,9 @@ it("after a step forward, an early reader leaves the others time to renew", asyn
   const { open, step } = await steppedServer();
   const [late, early] = [await open(), await open()];
   await late.scheduler.enqueue({ work: "mail" });
-  await late.store.claimJobs(claim("a"));
+  await claimJobs(late.store, claim("a"));
   await step(3_600);
-  await early.store.claimJobs(claim("b"));
+  await claimJobs(early.store, claim("b"));
   expect(early.store.now() - late.store.now()).toBeGreaterThan(3_000_000);
   expect(await early.store.lapsedJobs(["mail"], 10)).toEqual([]);
 });
@@ -90,7 +92,7 @@ it("after a step back, a late reader takes no reserved Job", async () => {
   await step(-3_600);
   const { store, scheduler } = await open();
   await scheduler.enqueue({ work: "mail" });
-  expect(await store.reserveJobs?.(claim("b"), () => true)).toHaveLength(1);
+  expect(await reserveJobs(store, claim("b"))).toHaveLength(1);
   expect(await claimedIds(late.store)).toEqual([]);
 });
 
@@ -102,9 +104,9 @@ it("after a step back, a late reader applies no deadline and no retention early"
   await scheduler.enqueue({ work: "mail", id: "done", ttlSecondsAfterFinished: 600 });
   await scheduler.runDue();
   await scheduler.enqueue({ work: "other", id: "waiting", activeDeadlineSeconds: 600 });
-  await late.store.deleteExpired?.({ keepMs: 0, limit: 10 });
+  await late.store.deleteExpired({ keepMs: 0, limit: 10 });
   expect(await scheduler.job("done")).toMatchObject({ status: "succeeded" });
-  const [waiting] = await late.store.wakingJobs(10, "deadlines");
+  const [waiting] = await late.store.overdueJobs(10);
   expect(waiting?.wakeAt).toBeGreaterThan(late.store.now());
 });
 

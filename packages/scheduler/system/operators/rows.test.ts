@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobHandlers } from "../../src/index.ts";
-import { postgresStore } from "../../src/postgres.ts";
 import { expectResumedAfter } from "../../test/contracts/deleted-run.ts";
 import { expectNoChildLeft } from "../../test/contracts/emptied-jobs.ts";
 import { driverOf } from "../../test/support/exchange.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 
 function database() {
@@ -138,7 +138,7 @@ it.each([
 ])("groups from a cluster with %s transaction ids take turns with new ones", async (_, xid) => {
   const { newStore, sql } = database();
   const { store, enqueue, exchange } = await driverOf(newStore(), { a: {} });
-  const wakeGroups = () => store.queues?.wakeGroups?.({ work: "", groupKey: "" }, 200);
+  const wakeGroups = () => store.wakeGroups({ work: "", groupKey: "" }, 200);
   await enqueue(1, () => ({ work: "a", id: "copied", group: "copied" }));
   await wakeGroups();
   await sql(`update s.turns set xid = ${xid}`);

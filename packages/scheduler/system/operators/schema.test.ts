@@ -5,6 +5,7 @@ import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { grantsSql, migrate, postgresStore } from "../../src/postgres.ts";
 import { expectedIndexes } from "../../src/stores/postgres/errors.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
+import { claimJobs } from "../../test/support/claims.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";
 
 /** The scheduler of a process that starts now. */
@@ -137,7 +138,7 @@ it("a worker whose schema was swapped with another claims nothing there", async 
   await admin.query(`alter schema ${own} rename to swapped; alter schema ${other} rename to ${own};
     alter schema swapped rename to ${other}`);
   const request = { worker: "a", works: ["mail"], limit: 1, leaseMs: 1_000 };
-  await expect(postgresStore(admin, { schema: own }).claimJobs(request)).rejects.toMatchObject({
+  await expect(claimJobs(postgresStore(admin, { schema: own }), request)).rejects.toMatchObject({
     code: "missingTables",
     message: expect.stringContaining("was renamed"),
   });

@@ -1,11 +1,10 @@
 // A user's service that imports every entry point. stacks-bundles.test.ts bundles and runs it.
 import { createScheduler } from "@mesh/scheduler";
-import { pageFile } from "@mesh/scheduler/engine";
 import { postgresStore } from "@mesh/scheduler/postgres";
 import { sqliteStore } from "@mesh/scheduler/sqlite";
 import { memoryStore } from "@mesh/scheduler/testing";
 
-export const entries = { pageFile, postgresStore };
+export const entries = { postgresStore };
 
 async function main(): Promise<void> {
   const store = process.argv.includes("sqlite") ? sqliteStore(":memory:") : memoryStore(Date.now);

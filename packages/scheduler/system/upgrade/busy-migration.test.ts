@@ -2,11 +2,12 @@ import { readFileSync } from "node:fs";
 import pg from "pg";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { grantsSql, migrate, migrationSql, postgresStore } from "../../src/postgres.ts";
+import { grantsSql, migrate, migrationSql } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
 import { migrationStatement, postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
 import type { PostgresPool } from "../../src/stores/postgres/pool.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
+import { postgresStore } from "../../test/support/internal-stores.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
 

@@ -2,12 +2,16 @@ import { createHash } from "node:crypto";
 import { copyFileSync, readFileSync, statSync } from "node:fs";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import type { Store } from "../../src/index.ts";
+import type { RemoteJobs } from "../../src/control-plane/remote-jobs.ts";
 import { remoteMark } from "../../src/model/phase.ts";
 import { defaultDriver } from "../../src/stores/sqlite/driver.ts";
 import { query } from "../../src/stores/sqlite/statement.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { internalOf, type Store } from "../../src/stores/store.ts";
 import { fixture } from "../../test/contracts/released-store.ts";
 import { WRITTEN_AT } from "../../test/fixtures/e67ec33/read.ts";
+import { claimJobs } from "../../test/support/claims.ts";
+import { databaseOf, remoteJobsOf } from "../../test/support/internal-stores.ts";
 import { newFile } from "../../test/support/sqlite.ts";
 import { freshDatabase } from "../fresh-database.ts";
 import { buildRelease, buildWorkTree, type Release } from "./releases.ts";
@@ -82,17 +86,20 @@ async function sqlite() {
   };
 }
 
-async function withStore<T>(store: Store, use: (store: Store) => Promise<T>): Promise<T> {
+async function withStore<T>(given: Store, use: (store: InternalStore) => Promise<T>): Promise<T> {
+  const store = internalOf(given);
   await store.open();
   return use(store).finally(() => store.close());
 }
 
 /** Adds the two states that the fixture lacks, and returns all Jobs. */
-async function addAssignments(store: Store) {
+async function addAssignments(store: InternalStore) {
   const scheduler = previous.createScheduler({ store });
   for (const id of ["assigned", "stopping"]) await scheduler.enqueue({ id, work: "container" });
-  await store.placeJobs({ works: ["container"], limit: 2 }, (jobs) =>
-    jobs.map((job) => ({ job, worker: "node" })),
+  // The store is of an older release, which assigns Jobs itself.
+  await (store as unknown as { placeJobs: RemoteJobs["place"] }).placeJobs(
+    { works: ["container"], limit: 2 },
+    (jobs) => jobs.map((job) => ({ job, worker: "node" })),
   );
   await scheduler.cancel("stopping");
   await scheduler.stop();
@@ -140,14 +147,14 @@ it.each([
 
     await withStore(store(current), async (migrated) => {
       for (const job of originals) expect(await migrated.loadJobs([job])).toEqual([job]);
-      expect(await migrated.placedJobs(["node"], { isToStop: true })).toHaveLength(COPIES + 1);
+      expect(await remoteJobsOf(migrated).list("node", "stopping")).toHaveLength(COPIES + 1);
       // Thousands of Jobs share each due time, and no claim may step over one of them.
       const claim = { works: ["remote"], worker: "new", limit: 500, leaseMs: 1_000 };
       const oldest = `select count(*) as n from ${jobs} where work = 'remote' and worker is null
       and due_at = ${originals.find(({ id }) => id === "pending")?.dueAt}`;
-      const waiting = async () => Number((await migrated.database?.run(oldest, []))?.[0]?.n);
+      const waiting = async () => Number((await databaseOf(migrated)?.run(oldest, []))?.[0]?.n);
       const backlog = await waiting();
-      for (let i = 0; i < 4; i += 1) await migrated.claimJobs(claim);
+      for (let i = 0; i < 4; i += 1) await claimJobs(migrated, claim);
       expect(await waiting()).toBe(backlog - 4 * claim.limit);
     });
   },

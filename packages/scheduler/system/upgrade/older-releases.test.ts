@@ -3,6 +3,7 @@ import type { Scheduler } from "../../src/index.ts";
 import { migrate, migrationSql } from "../../src/postgres.ts";
 import { schedulerMigrations } from "../../src/stores/postgres/migrations/list.ts";
 import { postgresTarget } from "../../src/stores/postgres/migrations/script.ts";
+import { internalOf } from "../../src/stores/store.ts";
 import { postgresFixture } from "../postgres-fixture.ts";
 import { buildRelease, type Release } from "./releases.ts";
 
@@ -16,7 +17,7 @@ async function withWorker(release: Release, now?: () => number) {
   const fixture = postgresFixture();
   const { schema, newPool } = fixture;
   const open = async ({ postgresStore }: Release) => {
-    const store = postgresStore(newPool(), { schema, now });
+    const store = internalOf(postgresStore(newPool(), { schema, now }));
     onTestFinished(() => store.close());
     await store.open();
     return store;
@@ -89,7 +90,8 @@ it("the leases of a killed preview 4 stay, and an idle preview 2 can claim no mo
     { id: "waiting", is_due: true },
   ]);
   const claim = { works: ["mail"], worker: "idle", limit: 1, leaseMs: 1_000 };
-  await expect(idle.claimJobs(claim)).rejects.toThrow(/only_waiting_jobs_are_due/);
+  const older = idle as unknown as { claimJobs(request: object): Promise<unknown> };
+  await expect(older.claimJobs(claim)).rejects.toThrow(/only_waiting_jobs_are_due/);
 });
 
 it("preview 4 is refused on a new schema, whose migration spares the application's functions", async () => {
@@ -97,7 +99,7 @@ it("preview 4 is refused on a new schema, whose migration spares the application
   await admin.query(`create schema ${schema};
     create function ${schema}.claim(jsonb) returns int language sql as 'select 7'`);
   await migrate(admin, { schema });
-  const store = previewFour.postgresStore(newPool(), { schema });
+  const store = internalOf(previewFour.postgresStore(newPool(), { schema }));
   await expect(store.open()).rejects.toMatchObject({ code: "newer" });
   expect((await admin.query(`select ${schema}.claim('{}')`)).rows).toEqual([{ claim: 7 }]);
 });

@@ -9,6 +9,7 @@ import {
   type JobHandlers,
   PermanentError,
 } from "../../src/index.ts";
+import { intercept } from "../support/intercept.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -197,9 +198,11 @@ export function adapterContract(name: string, make: () => Promise<StoreUnderTest
         onSucceeded: ({ id }) => calls.push(id),
       });
       const { store } = await setUp({});
-      const saveJobs: typeof store.saveJobs = (...all) =>
-        sleep(500).then(() => store.saveJobs(...all));
-      const { scheduler } = await started({ a }, { store: { ...store, saveJobs } });
+      const exchange: typeof store.exchange = async (request) => {
+        if (request.writes.length > 0) await sleep(500);
+        return store.exchange(request);
+      };
+      const { scheduler } = await started({ a }, { store: intercept(store, { exchange }) });
       await scheduler.enqueue({ work: "a", id: "j" });
       await called.opened;
       await scheduler.stop();

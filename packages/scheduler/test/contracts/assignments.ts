@@ -5,9 +5,10 @@ import { sendEvents } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
+import { remoteJobsOf } from "../support/internal-stores.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
-/** How every store assigns Jobs to remote workers. */
+/** How a SQL store assigns Jobs to remote workers. */
 export function assignmentContract(name: string, make: () => Promise<StoreUnderTest>): void {
   describe(`${name}: remote assignments`, () => {
     let under: StoreUnderTest;
@@ -25,7 +26,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       return jobs;
     };
     const assignAll = (work: string, worker: string) =>
-      under.store.placeJobs({ works: [work], limit: 100 }, (jobs) =>
+      remoteJobsOf(under.store).place({ works: [work], limit: 100 }, (jobs) =>
         jobs.map((job) => ({ job, worker })),
       );
     const end = (record: JobRecord, report: { status: "removed" } | { status: "running" }) => {
@@ -44,11 +45,10 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       const rest = (await assignAll("each", "a")).map(({ id }) => id);
       expect(new Set([...ids, ...rest]).size).toBe(20);
       expect(ids.length + rest.length).toBe(20);
-      const assigned = await under.store.placedJobs(workers);
-      expect(assigned).toHaveLength(20);
-      const counts = await under.store.placedWorks(workers);
+      const assigned = await Promise.all(workers.map((one) => remoteJobsOf(under.store).list(one)));
+      expect(assigned.flat()).toHaveLength(20);
+      const counts = await remoteJobsOf(under.store).count(workers);
       expect(counts.reduce((sum, { count }) => sum + count, 0)).toBe(20);
-      expect(await under.store.placedJobs([])).toEqual([]);
     });
 
     it("an assigned Job is pending until its worker reports it as running", async () => {
@@ -58,7 +58,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       expect([state.job.status, currentTask(state).actualStatus]).toEqual(["pending", "assigned"]);
       expect(currentTask(state).nodeId).toBe("w1");
       await sendEvents(runtime(), [end(job as JobRecord, { status: "running" })]);
-      const [now] = await under.store.placedJobs(["w1"]);
+      const [now] = await remoteJobsOf(under.store).list("w1");
       expect(readJob(now as JobRecord).job.status).toBe("running");
     });
 
@@ -78,13 +78,13 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       expect(sent.map((one) => one?.wasIgnored)).toEqual([false, false, true]);
       const [kept] = await under.store.loadJobs([job]);
       expect(kept).toMatchObject({ version: job.version + 1, status: "failed" });
-      expect(await under.store.placedJobs(["w2"])).toEqual([]);
+      expect(await remoteJobsOf(under.store).list("w2")).toEqual([]);
     });
 
     it("a Job with a stop request is listed until its worker has stopped it", async () => {
       await insert("stops", 2);
       const [job] = (await assignAll("stops", "w3")) as [JobRecord];
-      const toStop = () => under.store.placedJobs(["w3"], { isToStop: true });
+      const toStop = () => remoteJobsOf(under.store).list("w3", "stopping");
       expect(await toStop()).toEqual([]);
       const event = { type: "cancelRequested", at: under.store.now() } as const;
       await sendEvents(runtime(), [{ record: job, state: readJob(job), event }]);
@@ -93,7 +93,7 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       expect(currentTask(readJob(found)).desiredStatus).toBe("removed");
       await sendEvents(runtime(), [end(found, { status: "removed" })]);
       expect(await toStop()).toEqual([]);
-      expect(await under.store.placedJobs(["w3"])).toHaveLength(1);
+      expect(await remoteJobsOf(under.store).list("w3")).toHaveLength(1);
     });
 
     it("a finished Job is replaced once, and is kept under another id", async () => {
@@ -102,7 +102,9 @@ export function assignmentContract(name: string, make: () => Promise<StoreUnderT
       await sendEvents(runtime(), [{ record: first, state: readJob(first), event }]);
       const [ended] = (await under.store.loadJobs([first])) as [JobRecord];
       const next = { ...first, run: '{"uid":"2"}' };
-      const replaced = [1, 2].map(() => under.store.replaceJob(ended, "again-0.1", next));
+      const replaced = [1, 2].map(() =>
+        remoteJobsOf(under.store).replace(ended, "again-0.1", next),
+      );
       expect((await Promise.all(replaced)).sort()).toEqual([false, true]);
       // An event for the old Job does not reach the new one.
       const late = { type: "deleteRequested", at: under.store.now() } as const;

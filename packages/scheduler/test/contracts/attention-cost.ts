@@ -1,10 +1,10 @@
 import type { Attention } from "@mesh/views";
 import { expect, it } from "vitest";
-import type { Store } from "../../src/index.ts";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
-import { internalOf } from "../../src/stores/internal.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 
 /** A new SQL store, and a way to count the pages or rows that a call reads in it. */
 export interface MeteredStore {
@@ -85,7 +85,7 @@ export function attentionCostContract(metered: () => MeteredStore): void {
       const { make, costOf } = metered();
       const { store, attention } = await withRareFailures(make);
       await seedsOf(store, count).overdueSchedules();
-      costs.push(await costOf(async () => internalOf(store).dueSchedules?.(store.now(), 1_000)));
+      costs.push(await costOf(async () => store.dueSchedules(store.now(), 1_000)));
       expect(await attention()).toHaveLength(1_000 + RARE.length);
     }
     const [small = 0, large = 0] = costs;
@@ -197,7 +197,7 @@ async function withRareFailures(make: MakeStore) {
   // Without a worker, due Jobs get an item of their own, which costs the overview's reads.
   const times = { startedAt: START, seenAt: clock.now, expiresAt: clock.now + DAY };
   const worker = { id: "w", host: "h", pid: 1, works: ["rare", "flood"], concurrency: 1 };
-  await store.flow?.saveWorker({ ...worker, ...times });
+  await store.flow.saveWorker({ ...worker, ...times });
   const attention = async (): Promise<readonly string[]> =>
     ((await get("attention")) as Attention[])
       .map(({ schedule, namespace, work, count, countIsExact }) => {
@@ -208,8 +208,8 @@ async function withRareFailures(make: MakeStore) {
 }
 
 /** Inserts `count` copies of the stored rows. The arguments are SQL, in which `i` counts from 1. */
-function seedsOf(store: Store, count: number) {
-  const { run, table } = store.database as SqlDatabase;
+function seedsOf(store: InternalStore, count: number) {
+  const { run, table } = databaseOf(store) as SqlDatabase;
   const insert = (statement: string) =>
     run(
       `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count})

@@ -15,9 +15,10 @@ import {
   trigger,
   withoutRun,
 } from "../../src/schedules/manual-runs.ts";
-import { passOnce } from "../../src/service/run-once.ts";
+import { passOnce, virtualWorker } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Trouble } from "../../src/stores/listing.ts";
+import { intercept } from "../support/intercept.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 const MINUTE = 60_000;
@@ -37,7 +38,7 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       let now = noon + 30_000;
       let isBroken = false;
       const runtime = runtimeOf({
-        store: { ...under.store, now: () => now },
+        store: intercept(under.store, { now: () => now }),
         onEvent: () => undefined,
       });
       const work: Handler = () => {
@@ -46,8 +47,8 @@ export function attentionContract(name: string, make: () => Promise<StoreUnderTe
       const until = async (minute: number, broken = false): Promise<void> => {
         now = noon + minute * MINUTE;
         isBroken = broken;
-        const handlers = new Map([[namespace, work]]);
-        for (let i = 0; i < 3; i += 1) await passOnce(runtime, handlers);
+        const worker = virtualWorker(new Map([[namespace, work]]));
+        for (let i = 0; i < 3; i += 1) await passOnce(runtime, worker);
       };
       const apply = (more: object = {}) => {
         const schedule = { name: "each", schedule: "* * * * *", ...more };

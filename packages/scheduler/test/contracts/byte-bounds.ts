@@ -1,11 +1,12 @@
 import { describe, expect, it } from "vitest";
-import type { HandlerContext, Store } from "../../src/index.ts";
+import type { HandlerContext } from "../../src/index.ts";
 import type { JobWrite } from "../../src/model/records.ts";
-import type { QueueStore } from "../../src/stores/exchange.ts";
-import type { ManageStore } from "../../src/stores/listing.ts";
 import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import { sqlManage } from "../../src/stores/sql/manage.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 
 /** Is told of each statement or, where a batch runs row by row, of the rows of one commit. */
 export interface Meter {
@@ -13,7 +14,7 @@ export interface Meter {
   received(rows: readonly object[]): void;
 }
 
-export type MakeMeteredStore = (now: () => number, meter: Meter) => Store;
+export type MakeMeteredStore = (now: () => number, meter: Meter) => InternalStore;
 
 const MIB = 2 ** 20;
 /** Within the default limit. About 100 such Jobs fill a batch that is read. */
@@ -41,7 +42,7 @@ async function meteredService(make: MakeMeteredStore, options?: Parameters<typeo
   };
   const service = await serviceOn((now) => {
     const store = make(now, meter);
-    const manage = store.manage as ManageStore;
+    const manage = store.manage;
     const { scan } = manage;
     manage.scan = async (query) => {
       const page = await scan(query);
@@ -145,7 +146,7 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
     it("the results of many Jobs are stored a bounded part at a time", async () => {
       const { store, enqueue, most } = await meteredService(make);
       await enqueue(60, () => ({ work: "render" }));
-      const { exchange } = store.queues as QueueStore;
+      const { exchange } = store;
       const queues = [{ name: "render", running: 0, mayReserve: false }];
       const claim = { worker: "w", leaseMs: 1_000, writes: [], queues, slots: 50, ahead: 0 };
       const writes = (await exchange(claim)).jobs.map(({ record: before }): JobWrite => {
@@ -168,12 +169,12 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       await enqueue(COUNT / 2 + 10, () => ({ work: "parent", input: TEXT }));
       await scheduler.runDue();
       const sizes: number[] = [];
-      const loadJobs: Store["loadJobs"] = async (keys) => {
+      const loadJobs: InternalStore["loadJobs"] = async (keys) => {
         const records = await store.loadJobs(keys);
         sizes.push(bytesOfRows(records));
         return records;
       };
-      const admin = connect({ store: { ...store, loadJobs } } as never);
+      const admin = connect({ store: intercept(store, { loadJobs }) });
       expect(await admin.deleteMany({ work: "child" })).toEqual({ count: COUNT / 2 + 10 });
       expect(Math.max(...sizes)).toBeLessThan(MAX_READ);
     });
@@ -197,7 +198,7 @@ export function byteBoundContract(name: string, make: MakeMeteredStore): void {
       const ids = ["f", "e", "d", "c", "b", "a"];
       const job = { work: "scan", input: TEXT, delaySeconds: 60 };
       await scheduler.enqueueMany(ids.map((id) => ({ ...job, id })));
-      const database = store.database as NonNullable<Store["database"]>;
+      const database = databaseOf(store) as SqlDatabase;
       const jobs = database.table("jobs");
       let hasChanged = false;
       const run: typeof database.run = async (text, values) => {

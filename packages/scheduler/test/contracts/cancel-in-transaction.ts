@@ -1,11 +1,12 @@
 import { describe, expect, it } from "vitest";
-import type { HandlerContext, Store } from "../../src/index.ts";
+import type { HandlerContext } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { started } from "../support/started.ts";
 import { eventually } from "../support/time.ts";
 
 /** A store, and a connection to its database. */
 export type Connect = () => Promise<{
-  readonly store: Store;
+  readonly store: InternalStore;
   readonly transaction: unknown;
   send(text: string): unknown;
 }>;
@@ -123,7 +124,7 @@ export function cancelInTransactionContract(name: string, connect: Connect): voi
         { transaction },
       );
       await send("commit");
-      const edges = await store.jobData?.dependencies([{ namespace: "default", id: "last" }]);
+      const edges = await store.jobData.dependencies([{ namespace: "default", id: "last" }]);
       expect(edges).toMatchObject([{ afterId: "first", status: "pending" }]);
     });
 

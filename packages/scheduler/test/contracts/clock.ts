@@ -1,15 +1,11 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import {
-  createScheduler,
-  type JobContext,
-  type SchedulerEvent,
-  type Store,
-} from "../../src/index.ts";
-
+import { createScheduler, type JobContext, type SchedulerEvent } from "../../src/index.ts";
 import { withoutClaim } from "../../src/model/writes.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs, reserveJobs } from "../support/claims.ts";
 
 interface SteppedStore {
-  readonly store: Store;
+  readonly store: InternalStore;
   /** Moves the store's clock, and resolves once the store has read it. */
   step(seconds: number): Promise<void>;
 }
@@ -46,7 +42,7 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
         const seenAt = store.now();
         const worker = { id, host: "h", pid: 1, works: ["mail"], concurrency: 1 };
         const times = { startedAt: seenAt, seenAt, expiresAt: seenAt + leaseMs };
-        return store.flow?.saveWorker({ ...worker, ...times });
+        return store.flow.saveWorker({ ...worker, ...times });
       },
     };
   }
@@ -86,7 +82,7 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       await step(2 * HOUR);
       await scheduler.runDue();
       await scheduler.retry("retried");
-      const claimed = await store.claimJobs({ ...claim, works: ["other"] });
+      const claimed = await claimJobs(store, { ...claim, works: ["other"] });
       await store.saveJobs(
         claimed.map((before) => ({ before, next: withoutClaim(before, store.now()) })),
       );
@@ -114,8 +110,8 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       await scheduler.enqueueMany(["leased", "reserved"].map((id) => ({ work: "mail", id })));
       await step(2 * HOUR);
       await heartbeat("dead", 30_000);
-      await store.claimJobs(claim);
-      await store.reserveJobs?.(claim, () => true);
+      await claimJobs(store, claim);
+      await reserveJobs(store, claim);
       await stepBack();
       expect(await secondsLeft("leased")).toBeGreaterThanOrEqual(30);
       expect(await secondsLeft("leased")).toBeLessThanOrEqual(40);
@@ -130,7 +126,7 @@ export function clockContract(name: string, newStore: () => Promise<SteppedStore
       await scheduler.enqueue({ work: "mail", id: "long" });
       await heartbeat("dead", 30_000);
       await heartbeat("long-lease", 900_000);
-      await store.claimJobs({ ...claim, worker: "long-lease", leaseMs: 900_000 });
+      await claimJobs(store, { ...claim, worker: "long-lease", leaseMs: 900_000 });
       await stepBack();
       expect(await secondsLeft("long")).toBeGreaterThanOrEqual(900);
       expect(await secondsLeft("long")).toBeLessThanOrEqual(910);

@@ -5,7 +5,9 @@ import {
   type JobHandlers,
   type SchedulerOptions,
 } from "../../src/index.ts";
-import type { JobDataStore } from "../../src/stores/job-data.ts";
+import { claimJobs } from "../support/claims.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import { gate } from "../support/started.ts";
 import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
@@ -116,17 +118,17 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
         const first = { work: "a", id: "first", ttlSecondsAfterFinished: 15 };
         const second = { ...job, after: ["first"] };
         await scheduler.enqueueMany([first, second]);
-        const jobData = store.jobData as JobDataStore;
+        const jobData = store.jobData;
         const forget = vi.fn(jobData.forget).mockImplementationOnce(async (edges) => {
           await runAt(0);
           setTime(status === "pending" ? 15 : 10);
           await scheduler.enqueueMany([{ ...first, delaySeconds: 1 }, second]);
           await jobData.forget(edges);
         });
-        const slow = connect({ store: { ...store, jobData: { ...jobData, forget } } });
+        const slow = connect({ store: intercept(store, { jobData: { forget } }) });
         await connect({
           work: { a() {} },
-          store: { ...store, jobData: { ...jobData, settle: async () => undefined } },
+          store: intercept(store, { jobData: { settle: async () => undefined } }),
         }).runDue();
         await slow.runDue();
         await runAt(16);
@@ -210,9 +212,8 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
 
     it("that another process applies between a claim and its start leaves no lease", async () => {
       const { scheduler, store, connect, setTime } = setUp();
-      const queues = store.queues as NonNullable<typeof store.queues>;
-      const exchange: typeof queues.exchange = async (request) => {
-        const result = await queues.exchange(request);
+      const exchange: typeof store.exchange = async (request) => {
+        const result = await store.exchange(request);
         if (result.jobs.length === 0) return result;
         setTime(2);
         await connect({}).runDue();
@@ -220,9 +221,9 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       };
       const work = { b: { handler() {}, concurrency: { global: 1 } } };
       await scheduler.enqueue({ work: "b", id: "x", activeDeadlineSeconds: 1 });
-      const worker = connect({ store: { ...store, queues: { ...queues, exchange } }, work });
+      const worker = connect({ store: intercept(store, { exchange }), work });
       expect(await worker.runDue()).toMatchObject({ count: 0 });
-      expect(await store.flow?.leases()).toEqual([]);
+      expect(await store.flow.leases()).toEqual([]);
       expect(await scheduler.retry("x")).toBe(true);
     });
 
@@ -314,7 +315,7 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
 
     it("and the Job that waited keeps its key while it runs", async () => {
       const { scheduler, store } = setUp();
-      const claim = () => store.claimJobs({ works: ["a"], worker: "w", limit: 1, leaseMs: 1e6 });
+      const claim = () => claimJobs(store, { works: ["a"], worker: "w", limit: 1, leaseMs: 1e6 });
       await scheduler.enqueue({ ...unique, id: "stopping" });
       await claim();
       await scheduler.cancel("stopping");
@@ -411,21 +412,24 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       const page = (await response.json()) as { list: { id: string }[] };
       expect(page).toMatchObject({ attempts: 130, startedAt: new Date(START).toISOString() });
       expect(page.list.map(({ id }) => id)).toEqual(attempts.slice(1).map((n) => `x-${n}`));
-      if (store.database === undefined) return;
-      const { run, table } = store.database;
+      const database = databaseOf(store);
+      if (database === undefined) return;
+      const { run, table } = database;
       const text = `select attempts from ${table("job_view")} where started_at < finished_at`;
       expect(await run(text, [])).toEqual([{ attempts: 130 }]);
     });
 
     it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {
-      const { scheduler, store, runAt, statusOf } = setUp();
-      const dependencies = vi.spyOn(store.jobData as JobDataStore, "dependencies");
+      const { scheduler, store, connect, setTime, statusOf } = setUp();
+      const dependencies = vi.fn(store.jobData.dependencies);
+      const worker = connect({ store: intercept(store, { jobData: { dependencies } }), work: { a() {} } });
       const after = Array.from({ length: 12 }, (_, i) => `part-${i}`);
       const parts = after.map((id, i) => ({ work: "a", id, startAt: START + i * 1000 }));
       await scheduler.enqueueMany([...parts, { work: "a", id: "merge", after }]);
       for (const i of after.keys()) {
         expect(await statusOf("merge")).toBe("pending");
-        await runAt(i);
+        setTime(i);
+        await worker.runDue();
       }
       expect(await statusOf("merge")).toBe("succeeded");
       const read = dependencies.mock.settledResults.flatMap(({ value }) => value);

@@ -188,7 +188,7 @@ function deadlines(make: StoreAt): void {
   it("is declared in whole seconds as a handler's default", async () => {
     const { scheduler, store } = hostOf(make, undefined, { defaults: policy });
     await scheduler.runDue();
-    const [declared] = (await store.flow?.handlers()) ?? [];
+    const [declared] = (await store.flow.handlers()) ?? [];
     expect(JSON.parse(declared?.defaults ?? "{}")).toEqual(stored);
   });
 

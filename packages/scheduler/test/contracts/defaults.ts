@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, type JobDefaults } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2027, 2, 1);
@@ -126,7 +127,7 @@ export function defaultsContract(name: string, storeAt: StoreAt): void {
   ])(`after a crash on ${name}, %j with the defaults %j has %s`, async (own, defaults, status) => {
     const { worker, store, pass } = worldOf(storeAt, defaults);
     const { id } = await worker.enqueue({ work: "a", ...own });
-    await store.claimJobs({ works: ["a"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["a"], worker: "dead", limit: 1, leaseMs: 1_000 });
     await pass(120);
     expect((await worker.job(id))?.status).toBe(status);
   });

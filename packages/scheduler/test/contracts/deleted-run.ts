@@ -1,13 +1,15 @@
 import { expect, onTestFinished } from "vitest";
-import { createScheduler, type Store } from "../../src/index.ts";
+import { createScheduler } from "../../src/index.ts";
 import { scheduleDecider } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import type { StoreAt } from "./flow.ts";
 
 /** Checks that a schedule that waits for its run goes on after `command` has removed all Jobs. */
 export async function expectResumedAfter(command: string, storeAt: StoreAt): Promise<void> {
   let now = Date.UTC(2026, 0, 1);
-  const store: Store = storeAt(() => now);
+  const store: InternalStore = storeAt(() => now);
   const scheduler = createScheduler({ store, onEvent() {} });
   onTestFinished(() => scheduler.stop());
   const jobTemplate = { work: "other" };
@@ -24,6 +26,6 @@ export async function expectResumedAfter(command: string, storeAt: StoreAt): Pro
     return (await scheduler.counts()).other?.pending;
   };
   expect([await pendingAfterAMinute(), await pendingAfterAMinute()]).toEqual([1, 1]);
-  await store.database?.run(`${command} ${store.database.table("jobs")}`, []);
+  await databaseOf(store)?.run(`${command} ${databaseOf(store)?.table("jobs")}`, []);
   expect(await pendingAfterAMinute()).toBe(1);
 }

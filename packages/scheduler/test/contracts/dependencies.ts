@@ -52,7 +52,7 @@ function worldOf(storeAt: StoreAt) {
     now += seconds * 1000;
   };
   const blocked = () => events.filter(({ type }) => type === "job.blocked");
-  const isIdle = async () => (await store.jobData?.settle(1)) === undefined;
+  const isIdle = async () => (await store.jobData.settle(1)) === undefined;
   return { scheduler, broken, hooks, run, skip, blocked, isIdle };
 }
 

@@ -1,8 +1,11 @@
 import { expect, onTestFinished } from "vitest";
-import { createScheduler, type HandlerContext, type Store } from "../../src/index.ts";
+import { createScheduler, type HandlerContext } from "../../src/index.ts";
+import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 
 /** Checks that deleting all Jobs under a worker also deletes the children of a waiting parent. */
-export async function expectNoChildLeft(store: Store): Promise<void> {
+export async function expectNoChildLeft(store: InternalStore): Promise<void> {
   async function order({ children, receive }: HandlerContext): Promise<void> {
     await children("parts", [{ work: "part" }, { work: "part" }]);
     await receive("approval", { timeoutSeconds: 3_600 });
@@ -13,7 +16,7 @@ export async function expectNoChildLeft(store: Store): Promise<void> {
   await scheduler.enqueue({ work: "order", id: "order" });
   await scheduler.runDue();
   await scheduler.start();
-  const { run, table } = store.database as NonNullable<Store["database"]>;
+  const { run, table } = databaseOf(store) as SqlDatabase;
   const jobs = table("jobs");
   expect(await run(`select id from ${jobs} where status = 'succeeded'`, [])).toHaveLength(2);
   // SQLite visits rows by rowid, and the children must come before their parent.

@@ -1,12 +1,14 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import type { FlowLimits, Store } from "../../src/index.ts";
+import type { FlowLimits } from "../../src/index.ts";
 import { groupBy, sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import type { ModelQueue, ModelWorker } from "../support/claim-model.ts";
 import { type ClaimWorld, claimWorld, newQueue, type Outcome } from "../support/claim-world.ts";
 import { driverOf, type NewJob, START } from "../support/exchange.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import type { StoreAt } from "./flow.ts";
 
 const AMPLE_SLOTS = 1_000;
@@ -133,7 +135,7 @@ export function exchangeLaws(name: string, storeAt: StoreAt, numRuns: number): v
     await fc.assert(
       fc.asyncProperty(caseArbitrary, async ({ crowd, hasDebounce, steps, ...given }) => {
         // A new database is slow to migrate, and the memory store slows down with each Job.
-        const { store, clock } = opened.store.database ? opened : await openStore();
+        const { store, clock } = databaseOf(opened.store) ? opened : await openStore();
         const queues = given.queues.map(({ limits, handlers }) => newQueue(limits, handlers));
         const first = at(queues, 0);
         const workers = workersOf(queues);
@@ -271,10 +273,14 @@ function workersOf(queues: readonly ModelQueue[]): readonly ModelWorker[] {
   ];
 }
 
-async function listWorker(store: Store, work: string, concurrency: number): Promise<ModelWorker> {
+async function listWorker(
+  store: InternalStore,
+  work: string,
+  concurrency: number,
+): Promise<ModelWorker> {
   const worker = { id: `worker-${work}`, works: [work] };
   const times = { startedAt: store.now(), seenAt: store.now(), expiresAt: store.now() + 30_000 };
-  await store.flow?.saveWorker({ ...worker, ...times, host: "test", pid: 1, concurrency });
+  await store.flow.saveWorker({ ...worker, ...times, host: "test", pid: 1, concurrency });
   return worker;
 }
 
@@ -332,7 +338,7 @@ async function addCrowd(
 
 /** After all that can start and one more pass, neither a poll nor a repair writes a row. */
 async function checkIdle(
-  store: Store,
+  store: InternalStore,
   world: ClaimWorld,
   first: ModelQueue,
   workers: readonly ModelWorker[],
@@ -346,12 +352,13 @@ async function checkIdle(
   const before = await writeMarkOf(store, first.name);
   await poll();
   expect(await writeMarkOf(store, first.name), "writes of idle polls").toEqual(before);
-  await store.queues?.wakeGroups?.({ work: first.name, groupKey: "" }, 200);
+  await store.wakeGroups({ work: first.name, groupKey: "" }, 200);
   expect(await writeMarkOf(store, first.name), "writes of a needless repair").toEqual(before);
 }
 
 /** A value that changes with every row written for this queue or a later one. */
-async function writeMarkOf({ database }: Store, queue: string): Promise<unknown> {
+async function writeMarkOf(store: InternalStore, queue: string): Promise<unknown> {
+  const database = databaseOf(store);
   if (database === undefined) return undefined;
   if (!database.isPostgres) return database.run("select total_changes() as writes", []);
   const marks = ["jobs", "turns", "rate_starts", "handlers"].map(

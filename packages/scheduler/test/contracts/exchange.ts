@@ -5,15 +5,17 @@ import {
   type JobContext,
   type JobHandlers,
   type SchedulerEvent,
-  type Store,
 } from "../../src/index.ts";
 import { StoreError } from "../../src/model/errors.ts";
 import { type Clock, systemClock } from "../../src/runtime/clock.ts";
 import { startBackground, workerOptions } from "../../src/service/background.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
-import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
+import type { Exchange } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { declare, driverOf, START } from "../support/exchange.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import { gate } from "../support/started.ts";
 import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
@@ -29,23 +31,21 @@ export async function exchangeWorld(storeAt: StoreAt) {
   const store = storeAt(() => clock.now);
   await store.open();
   onTestFinished(() => store.close());
-  const own = store.queues as QueueStore;
-  const hooks = { exchange: own.exchange, saveJobs: store.saveJobs };
+  const hooks = { exchange: store.exchange, saveJobs: store.saveJobs };
   const exchange: Exchange = (request) => hooks.exchange(request);
-  const saveJobs: Store["saveJobs"] = (...values) => hooks.saveJobs(...values);
-  const queues = { ...own, exchange, replaces: { ...own.replaces, saveJobs } };
+  const saveJobs: InternalStore["saveJobs"] = (...values) => hooks.saveJobs(...values);
   const events: SchedulerEvent[] = [];
   const eventsOf = (wanted: SchedulerEvent["type"]) => events.filter(({ type }) => type === wanted);
   return {
     clock,
     store,
     hooks,
-    exchange: own.exchange,
+    exchange: store.exchange,
     eventsOf,
     count: (type: SchedulerEvent["type"]) => eventsOf(type).length,
     newScheduler(work: JobHandlers, leaseSeconds = 3_600) {
       const scheduler = createScheduler({
-        store: { ...store, saveJobs, queues },
+        store: intercept(store, { saveJobs, exchange }, { mayBeUnused: true }),
         work,
         leaseSeconds,
         graceSeconds: 1,
@@ -71,7 +71,7 @@ export function exchangeContract(name: string, storeAt: StoreAt): void {
       const store = storeAt(() => START);
       const { enqueue, exchange } = await driverOf(store, { a: {} });
       if (!wasDeclared)
-        await store.database?.run(`delete from ${store.database.table("handlers")}`, []);
+        await databaseOf(store)?.run(`delete from ${databaseOf(store)?.table("handlers")}`, []);
       await enqueue(3, (i) => ({ work: "a", id: `job-${i}`, group: "g", priority: i }));
       const next = async () => (await exchange(1)).jobs.map(({ record }) => record.id);
       expect(await next()).toEqual(["job-2"]);
@@ -107,7 +107,7 @@ function deadlines(storeAt: StoreAt): void {
     await eventually(() => count("job.failed")).toBe(1);
     expect(calls).toBe(attempts);
     expect(await scheduler.job("late")).toMatchObject({ status: "failed", attempts });
-    expect(await store.flow?.starts("code")).toMatchObject(Array(attempts).fill({ count: 1 }));
+    expect(await store.flow.starts(["code"])).toMatchObject(Array(attempts).fill({ count: 1 }));
   });
 
   it("does not start if the deadline passes while its claim is under way", async () => {
@@ -135,10 +135,10 @@ function removedHandlers(storeAt: StoreAt): void {
     await dead.run(1, 1);
     const scheduler = newScheduler({ renamed: handler });
     if (status === "cancelled") await scheduler.cancel(id);
-    expect(await store.flow?.leases()).toHaveLength(1);
+    expect(await store.flow.leases()).toHaveLength(1);
     clock.now += 60_000;
     await scheduler.start();
-    await eventually(() => store.flow?.leases()).toEqual([]);
+    await eventually(() => store.flow.leases()).toEqual([]);
     expect(await scheduler.job(id)).toMatchObject({ status });
   });
 }
@@ -258,19 +258,15 @@ function notifications(storeAt: StoreAt): void {
   ])("%s", async (_, names, expected) => {
     const { store, exchange } = await exchangeWorld(storeAt);
     const requests: string[][] = [];
-    let listener: Parameters<Store["onNews"]>[0] = handler;
-    const watched: Store = {
-      ...store,
+    let listener: Parameters<InternalStore["onNews"]>[0] = handler;
+    const watched: InternalStore = intercept(store, {
       onNews(given) {
         listener = given;
         return handler;
       },
-      queues: {
-        ...(store.queues as QueueStore),
-        exchange: (request) =>
-          exchange(request).finally(() => requests.push(request.queues.map(({ name }) => name))),
-      },
-    };
+      exchange: (request) =>
+        exchange(request).finally(() => requests.push(request.queues.map(({ name }) => name))),
+    });
     const definitions = definitionsOf(watched, { a: handler, b: handler });
     const runtime = { ...runtimeOf({ store: watched, onEvent: handler }), definitions };
     // No timer fires, so there are no polls.
@@ -321,7 +317,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
       const world = await exchangeWorld(storeAt);
       const driver = await driverOf(world.store, { a: {}, b: { ordered: true } });
       await driver.enqueue(10, (i) => ({ work: i < 5 ? "a" : "b", group: `g${i % 5}` }));
-      const { run, table } = world.store.database as Database;
+      const { run, table } = databaseOf(world.store) as Database;
       await run(`delete from ${table("turns")}`, []);
       expect((await driver.exchange(10)).jobs).toEqual([]);
       return { ...world, driver };
@@ -337,7 +333,7 @@ export function sqlExchangeContract(name: string, storeAt: StoreAt): void {
       const { store, driver } = await setUp();
       let after = { work: "", groupKey: "" };
       for (const expected of [4, 4, 2, 0]) {
-        const woken = (await store.queues?.wakeGroups?.(after, 4)) ?? [];
+        const woken = (await store.wakeGroups(after, 4)) ?? [];
         expect((await driver.exchange(10)).jobs).toHaveLength(expected);
         after = woken.at(-1) ?? after;
       }

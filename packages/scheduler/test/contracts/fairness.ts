@@ -1,11 +1,14 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits } from "../../src/index.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { firstSuccess } from "../../src/model/writes.ts";
-import type { ExchangeRequest, QueueReport, QueueStore } from "../../src/stores/exchange.ts";
+import type { ExchangeRequest, QueueReport } from "../../src/stores/exchange.ts";
 import { EVERY_WORKER } from "../../src/stores/notifications.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { HOUR_MS, type NewJob, START } from "../support/exchange.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -71,19 +74,19 @@ export async function worldOf(storeAt: StoreAt, limits: FlowLimits = {}) {
 
 type Worker = Awaited<ReturnType<typeof listedWorker>>;
 
-async function listedWorker(store: Store, id: string, work: string, concurrency: number) {
+async function listedWorker(store: InternalStore, id: string, work: string, concurrency: number) {
   const works = work.split(" ");
   const held: JobRecord[] = [];
   let report: QueueReport | undefined;
   const listing = { id, works, concurrency, host: "test", pid: 1, startedAt: START, seenAt: START };
-  const listUntil = (expiresAt: number) => store.flow?.saveWorker({ ...listing, expiresAt });
+  const listUntil = (expiresAt: number) => store.flow.saveWorker({ ...listing, expiresAt });
 
   /** Ends its oldest attempts, and returns the ids of the Jobs that one exchange takes. */
   async function claim({ ends = 0, ...fields }: Partial<ExchangeRequest> & { ends?: number } = {}) {
     const success = { at: store.now(), keepSeconds: 86_400, result: undefined };
     const writes = held.splice(0, ends).map((record) => firstSuccess(record, success));
     const mayReserve = fields.ahead !== undefined;
-    const { jobs, queues } = await (store.queues as QueueStore).exchange({
+    const { jobs, queues } = await store.exchange({
       worker: id,
       leaseMs: HOUR_MS,
       startsAtOnce: true,
@@ -205,13 +208,12 @@ function offers(storeAt: StoreAt): void {
     const { enqueue, worker, store, clock } = await worldOf(storeAt, ONE_SLOT);
     await worker("b");
     await enqueue("b1 a2 a3");
-    const queues = store.queues as QueueStore;
-    const exchange: QueueStore["exchange"] = (request) => {
+    const exchange: typeof store.exchange = (request) => {
       clock.now += OFFER_MS / 10;
-      return queues.exchange(request);
+      return store.exchange(request);
     };
     const scheduler = createScheduler({
-      store: { ...store, queues: { ...queues, exchange } },
+      store: intercept(store, { exchange }),
       queues: { q: ONE_SLOT },
       work: { a: { queue: "q", handler() {} } },
       onEvent() {},
@@ -286,7 +288,7 @@ function blockedGroups(storeAt: StoreAt): void {
     const before = await writeMarkOf(store);
     for (let poll = 0; poll < 3; poll += 1) {
       clock.now += 10_000;
-      await store.queues?.wakeGroups?.({ work: "", groupKey: "" }, 2 * CROWD);
+      await store.wakeGroups({ work: "", groupKey: "" }, 2 * CROWD);
       expect(await own.claim()).toEqual([]);
       expect(own.report()?.state).not.toBe("backlog");
     }
@@ -368,7 +370,8 @@ export function wakeContract(name: string, storeAt: StoreAt): void {
 }
 
 /** A value that changes with every write of a Job or a turn. */
-async function writeMarkOf({ database }: Store): Promise<unknown> {
+async function writeMarkOf(store: InternalStore): Promise<unknown> {
+  const database = databaseOf(store);
   if (!database?.isPostgres) return database?.run("select total_changes() as writes", []);
   const markOf = (name: string) => `(select sum(xmin::text::bigint) from ${database.table(name)})`;
   return database.run(`select ${markOf("jobs")} as jobs, ${markOf("turns")} as turns`, []);

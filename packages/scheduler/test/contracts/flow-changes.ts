@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { createScheduler, type FlowLimits, type JobContext, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits, type JobContext } from "../../src/index.ts";
 import type { FlowStore } from "../../src/stores/flow.ts";
+import { intercept } from "../support/intercept.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually } from "../support/time.ts";
 import type { StoreAt } from "./flow.ts";
@@ -21,7 +22,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
     const store = storeAt(() => clock.now);
     await store.open();
     onTestFinished(() => store.close());
-    const flow = store.flow as FlowStore;
+    const flow = store.flow;
     const stored = async (work = "a") => (await flow.handlers()).find((one) => one.work === work);
     const limit = async (work = "a"): Promise<number | undefined> =>
       JSON.parse((await stored(work))?.limits ?? "{}").concurrency?.global;
@@ -39,12 +40,6 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       });
     return { clock, store, flow, stored, limit, list };
   }
-
-  /** The same store, with some flow methods replaced. */
-  const withFlow = (store: Store, methods: Partial<FlowStore>): Store => ({
-    ...store,
-    flow: { ...(store.flow as FlowStore), ...methods },
-  });
 
   describe(`limits follow the live workers on ${name}`, () => {
     it("restores limits and defaults when a later worker stops", async () => {
@@ -112,7 +107,10 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const { clock, store, flow, limit, list } = await setUp();
       let checks = 0;
       const workers = () => flow.workers().finally(() => checks++);
-      await started({ a: atMost(2) }, { store: withFlow(store, { workers }), leaseSeconds: 3_600 });
+      await started(
+        { a: atMost(2) },
+        { store: intercept(store, { flow: { workers } }), leaseSeconds: 3_600 },
+      );
       await list("killed", 100);
       await flow.saveHandlers([{ work: "a" }]);
       const before = checks;
@@ -125,12 +123,14 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
     it("settles on the worker listed last when several start in one millisecond", async () => {
       const { store, flow, limit } = await setUp();
       let [reads, writes] = [0, 0];
-      const counted = withFlow(store, {
-        handlers: () => flow.handlers().finally(() => reads++),
-        saveHandlers: (records) => {
-          // Another connection can see a write before its call returns.
-          writes++;
-          return flow.saveHandlers(records);
+      const counted = intercept(store, {
+        flow: {
+          handlers: () => flow.handlers().finally(() => reads++),
+          saveHandlers: (records) => {
+            // Another connection can see a write before its call returns.
+            writes++;
+            return flow.saveHandlers(records);
+          },
         },
       });
       const start = (global: number) =>
@@ -160,7 +160,10 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const saveHandlers = async () => {
         throw new Error(`${(await flow.workers()).length} listed`);
       };
-      const starting = started({ a: atMost(2) }, { store: withFlow(store, { saveHandlers }) });
+      const starting = started(
+        { a: atMost(2) },
+        { store: intercept(store, { flow: { saveHandlers } }) },
+      );
       await expect(starting).rejects.toThrow("1 listed");
       expect(await flow.workers()).toEqual([]);
     });
@@ -174,7 +177,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       };
       const work = (global: number) =>
         Object.fromEntries(Array.from({ length: 200 }, (_, i) => [`w${i}`, atMost(global)]));
-      await started(work(1), { store: withFlow(store, { saveHandlers }) });
+      await started(work(1), { store: intercept(store, { flow: { saveHandlers } }) });
       await (await started(work(2), { store })).scheduler.stop();
       await eventually(() => limit("w199")).toBe(1);
       expect(sizes).toEqual([200, 200]);
@@ -268,7 +271,7 @@ export function flowChangesContract(name: string, storeAt: StoreAt): void {
       const start = { groupKey: "", count: 1, expiresAt: START + 100_000 };
       await flow.transact((tx) => tx.addStarts("b", [start]));
       await runAt(1, { starts: 1, perSeconds: 1 });
-      expect(await flow.starts("b")).toMatchObject([start]);
+      expect(await flow.starts(["b"])).toMatchObject([start]);
     });
   });
 }

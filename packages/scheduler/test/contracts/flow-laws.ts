@@ -1,11 +1,13 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits } from "../../src/index.ts";
 import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { LOST } from "../../src/model/losses.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs } from "../support/claims.ts";
 import type { StoreAt } from "./flow.ts";
 
 const optional = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 });
@@ -78,7 +80,7 @@ interface Fields {
   readonly priority: number;
 }
 
-async function model(store: Store, work: string, limits: FlowLimits) {
+async function model(store: InternalStore, work: string, limits: FlowLimits) {
   const { concurrency, rateLimit, ordered } = limits;
   const runtime = runtimeOf({ store, onEvent: () => {} });
   const scheduler = createScheduler({ store });
@@ -138,7 +140,7 @@ async function model(store: Store, work: string, limits: FlowLimits) {
     },
     async claim(n: number) {
       const expected = await startable();
-      const claimed = await store.claimJobs({ ...request, limit: n + 1 });
+      const claimed = await claimJobs(store, { ...request, limit: n + 1 });
       const passedOver = expected.filter((id) => !claimed.some((job) => job.id === id));
       for (const record of claimed) {
         expect(expected).toContain(record.id);

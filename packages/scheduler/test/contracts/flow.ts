@@ -3,14 +3,14 @@ import {
   createScheduler,
   type JobContext,
   type SchedulerEvent,
-  type Store,
   type WorkDefinition,
 } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { gate, started } from "../support/started.ts";
 
 /** Returns a new store that is cleaned up with the test. */
-export type StoreAt = (now: () => number) => Store;
+export type StoreAt = (now: () => number) => InternalStore;
 
 const START = Date.UTC(2026, 9, 13, 12);
 const retried = { backoffLimit: 1, backoff: { kind: "Constant", delaySeconds: 10 } } as const;

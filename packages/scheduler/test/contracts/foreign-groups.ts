@@ -2,7 +2,9 @@ import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
 import type { FlowLimits } from "../../src/index.ts";
+import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import type { NewJob } from "../support/exchange.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import { worldOf } from "./fairness.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -89,9 +91,7 @@ async function measure({ storeAt, rowsOf }: CountingStore, backlog: Backlog, oth
       await own.claim({ ends: 1 });
     });
     const poll = await rowsOf(async () => expect(await own.claim()).toEqual([]));
-    const upkeep = await rowsOf(async () =>
-      world.store.queues?.wakeGroups?.({ work: "", groupKey: "" }, 20),
-    );
+    const upkeep = await rowsOf(async () => world.store.wakeGroups({ work: "", groupKey: "" }, 20));
     costs.push({ poll, job: job / MEASURED_JOBS, upkeep });
   }
   return costs;
@@ -145,8 +145,8 @@ function wakeUps(counting: () => CountingStore): void {
         expect([await other.claim(), await other.claim({ ends: 1 })]).toEqual([["b1"], []]);
       } else if (how === "cancelled") await producer.cancel("b1");
       else
-        await store.database?.run(
-          `delete from ${store.database.table("jobs")} where id = 'b1'`,
+        await databaseOf(store)?.run(
+          `delete from ${databaseOf(store)?.table("jobs")} where id = 'b1'`,
           [],
         );
       expect(await own.claim()).toEqual(["a2"]);
@@ -212,11 +212,11 @@ function wakeUps(counting: () => CountingStore): void {
 
   it("gets a turn from the upkeep if its mark is wrong", async () => {
     const { store, enqueue, own } = await passed({});
-    const { run, table, isPostgres } = store.database as NonNullable<typeof store.database>;
+    const { run, table, isPostgres } = databaseOf(store) as SqlDatabase;
     await enqueue("a2", { group: "g" });
     await run(`update ${table("turns")} set only_for = '${isPostgres ? "{b}" : '["b"]'}'`, []);
     expect(await own.claim()).toEqual([]);
-    await store.queues?.wakeGroups?.({ work: "", groupKey: "" }, 20);
+    await store.wakeGroups({ work: "", groupKey: "" }, 20);
     expect(await own.claim()).toEqual(["a2"]);
   });
 

@@ -9,12 +9,13 @@ import {
   type JobHandlers,
   type Middleware,
   PermanentError,
-  type Store,
 } from "../../src/index.ts";
 import { passTime } from "../../src/jobs/maintenance.ts";
 import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { LOST } from "../../src/model/losses.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept } from "../support/intercept.ts";
 import { gate, started } from "../support/started.ts";
 import { eventually, waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -114,10 +115,11 @@ export function handlerContract(name: string, make: Make): void {
         client.job(id).then(() => client.stop()),
       ]);
       let loads = 0;
-      const loadJobs: Store["loadJobs"] = (keys) => store.loadJobs(keys).finally(() => loads++);
+      const loadJobs: InternalStore["mailbox"]["loadJobs"] = (keys) =>
+        store.mailbox.loadJobs(keys).finally(() => loads++);
       const { scheduler } = await started(
         { a: { handler: ({ runId }) => runId } },
-        { store: { ...store, loadJobs }, concurrency: 200 },
+        { store: intercept(store, { mailbox: { loadJobs } }), concurrency: 200 },
       );
       const jobs = await Promise.all(ids.map((each) => scheduler.waitFor(each)));
       expect(jobs.map(({ result }) => result)).toEqual(ids);
@@ -150,7 +152,7 @@ export function handlerContract(name: string, make: Make): void {
       const [record] = await load("x");
       open();
       await waitUntil(() => expire().then(async () => (await load("x")).length === 0));
-      expect(await store.jobData?.read(record as never)).toEqual([]);
+      expect(await store.jobData.read(record as never)).toEqual([]);
     });
 
     it("snoozes without using an attempt, and fails at once on a PermanentError", async () => {
@@ -269,7 +271,7 @@ export function handlerContract(name: string, make: Make): void {
         { status: "cancelled", message: "its dependency p expired without succeeding" },
         { status: "cancelled", message: "its dependency q was cancelled" },
       ]);
-      await waitUntil(async () => (await store.jobData?.settle(1)) === undefined);
+      await waitUntil(async () => (await store.jobData.settle(1)) === undefined);
     });
 
     it("keeps steps across a retry, which also releases the dependents", () =>

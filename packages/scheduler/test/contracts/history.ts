@@ -1,12 +1,9 @@
 import type { Attention } from "@mesh/views";
 import { describe, expect, it, onTestFinished } from "vitest";
-import {
-  type CronJobInput,
-  createScheduler,
-  type JobContext,
-  type Store,
-} from "../../src/index.ts";
+import { type CronJobInput, createScheduler, type JobContext } from "../../src/index.ts";
 import { findOpenFailures } from "../../src/inspect/open-failures.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { interceptAll } from "../support/intercept.ts";
 import type { StoreAt } from "./flow.ts";
 
 const START = Date.UTC(2026, 9, 23);
@@ -57,16 +54,11 @@ function setUp(storeAt: StoreAt) {
   };
 }
 
-function countingReads(store: Store, onRead: () => void): Store {
-  const entries = Object.entries(store).map(([name, value]) => {
-    if (!/^(list|load)/.test(name) || value === undefined) return [name, value];
-    const counted = (...values: unknown[]): unknown => {
-      onRead();
-      return value(...values);
-    };
-    return [name, counted];
+function countingReads(store: InternalStore, onRead: () => void): InternalStore {
+  return interceptAll(store, (name, proceed) => {
+    if (/^(list|load)/.test(name)) onRead();
+    return proceed();
   });
-  return Object.fromEntries(entries);
 }
 
 /** The history limits of schedules on a store. */

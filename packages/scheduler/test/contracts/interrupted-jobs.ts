@@ -1,6 +1,7 @@
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
 import { createScheduler, type HandlerContext } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -33,7 +34,12 @@ async function queueOf(storeAt: StoreAt, first: object = {}, others: object = {}
   };
   /** A worker claims the next Job and dies, and one without its handler notices that. */
   const crash = async () => {
-    const [job] = await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    const [job] = await claimJobs(store, {
+      works: ["w"],
+      worker: "dead",
+      limit: 1,
+      leaseMs: 1_000,
+    });
     starts.push(`${job?.id}`);
     now += 2_000;
     await createScheduler({ store, work: { other() {} }, onEvent() {} }).runDue();

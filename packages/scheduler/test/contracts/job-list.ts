@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 import { waitUntil } from "../support/time.ts";
 
 const failing = (error: string) => ({ work: "mail", backoffLimit: 0, input: { error } });
@@ -269,7 +270,7 @@ export function jobListVolumeContract(name: string, make: MakeStore): void {
       clock.now += 1;
       await enqueue(21_000, () => ({ work: "mail", group: "acme" }));
       expect(await get("queue/totals", { group: "acme" })).toMatchObject(
-        store.database
+        databaseOf(store)
           ? { counts: { pending: 20_000 }, capped: expect.arrayContaining(["pending"]) }
           : { counts: { pending: 21_000 }, capped: [] },
       );

@@ -8,9 +8,11 @@ import {
   PermanentError,
   type SchedulerEvent,
   type SchedulerOptions,
-  type Store,
 } from "../../src/index.ts";
 import { EXPIRY_LAG_MS } from "../../src/jobs/maintenance.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs } from "../support/claims.ts";
+import { intercept } from "../support/intercept.ts";
 
 const START = Date.parse("2027-01-04T00:00Z");
 const DAY = 86_400;
@@ -18,7 +20,7 @@ const fail = (): never => {
   throw Object.assign(new TypeError("no such file"), { status: 404 });
 };
 
-type MakeStore = (now: () => number) => Store;
+type MakeStore = (now: () => number) => InternalStore;
 
 /** A store on a clock that only `pass` moves, and a scheduler with these handlers. */
 function worldOf(make: MakeStore, work: object, options: Partial<SchedulerOptions> = {}) {
@@ -27,7 +29,7 @@ function worldOf(make: MakeStore, work: object, options: Partial<SchedulerOption
   const events: SchedulerEvent[] = [];
   const connect = (own: object = {}, more: Partial<SchedulerOptions> = {}) => {
     const onEvent = (event: SchedulerEvent) => void events.push(event);
-    const shared = { ...store, close: async () => {} };
+    const shared = intercept(store, { close: async () => {} });
     return createScheduler({ store: shared, onEvent, ...more, work: own as Record<string, never> });
   };
   onTestFinished(() => store.close());
@@ -237,9 +239,9 @@ function deleting(make: MakeStore): void {
     const { scheduler, store, connect, pass } = worldOf(make, { fail });
     const { id } = await scheduler.enqueue({ work: "fail" });
     await pass(0);
-    const saveJobs: Store["saveJobs"] = (writes) =>
+    const saveJobs: InternalStore["saveJobs"] = (writes) =>
       scheduler.retry(id).then(() => store.saveJobs(writes));
-    const racing = connect({}, { store: { ...store, saveJobs } });
+    const racing = connect({}, { store: intercept(store, { saveJobs }) });
     expect(await racing.deleteMany({})).toEqual({ count: 0 });
     expect((await scheduler.job(id))?.status).toBe("pending");
   });
@@ -342,7 +344,7 @@ function hooks(make: MakeStore): void {
     clock.now += 5_000;
     await other.runDue();
     const saveHandlers = () => Promise.reject(new Error("crash"));
-    const crashing = { ...store, flow: { ...store.flow, saveHandlers } } as Store;
+    const crashing = intercept(store, { flow: { saveHandlers } });
     const w = { handler() {}, onFailed() {} };
     await expect(connect({ w }, { store: crashing }).runDue()).rejects.toThrow("crash");
     await pass(0);
@@ -354,7 +356,7 @@ function hooks(make: MakeStore): void {
   it("runs after the last attempt was lost with its worker", async () => {
     const { scheduler, store, pass, calls } = hooked();
     await scheduler.enqueue({ work: "w", countsLost: true });
-    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
     await pass(120);
     await pass(120);
     expect(calls.map(({ error }) => error.message)).toEqual(["the worker was lost"]);
@@ -367,7 +369,7 @@ function hooks(make: MakeStore): void {
     await scheduler.pauseWork("w");
     await pass(60);
     await scheduler.resumeWork("w");
-    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
     clock.now += 240_000;
     await pass(0);
     expect(calls.map(({ id }) => id).sort()).toEqual(["s-202701040001", "s-202701040005"]);
@@ -378,12 +380,11 @@ function hooks(make: MakeStore): void {
     const calls: string[] = [];
     const w = defineWork({ handler() {}, onFailed: ({ id }) => calls.push(id) });
     await scheduler.enqueue({ work: "w", id: "a", countsLost: true });
-    await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
     clock.now += 2_000;
     // As on PostgreSQL, a second reader skips the rows that the first one is writing.
     let isLocked = false;
-    const slow: Store = {
-      ...store,
+    const slow: InternalStore = intercept(store, {
       async lapsedJobs(...args) {
         if (isLocked) return [];
         isLocked = true;
@@ -392,7 +393,7 @@ function hooks(make: MakeStore): void {
         return records;
       },
       close: async () => {},
-    };
+    });
     await connect({ w }, { store: slow }).runDue();
     expect(calls).toEqual(["a"]);
   });
@@ -424,12 +425,10 @@ function hooks(make: MakeStore): void {
     expect(calls.map(({ id }) => id)).toEqual(["a", "a", "a"]);
   });
 
-  it("is refused for a taken name, and on a store that would drop it", async () => {
+  it("is refused for a taken name", async () => {
     const { connect, store } = worldOf(make, {});
     await store.open();
     const w = { handler() {}, onFailed() {} };
     expect(() => connect({ w, "w.onFailed"() {} })).toThrow("onFailed of w");
-    const older = { ...store, storesFollowUps: undefined };
-    expect(() => connect({ w }, { store: older })).toThrow("does not support onFailed");
   });
 }

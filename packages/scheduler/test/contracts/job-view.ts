@@ -1,9 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type Store, type WorkContext } from "../../src/index.ts";
+import { createScheduler, type WorkContext } from "../../src/index.ts";
 import { summaryOf } from "../../src/inspect/views.ts";
 import { factsOf, readJob } from "../../src/model/job-state.ts";
+import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
 import { WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
+import { claimJobs } from "../support/claims.ts";
+import { databaseOf, remoteJobsOf } from "../support/internal-stores.ts";
 import { waitUntil } from "../support/time.ts";
 import type { TestDatabase } from "./released-store.ts";
 
@@ -23,7 +26,7 @@ export function jobViewContract(
     const scheduler = createScheduler({ store, work: { failTwice }, onEvent: () => undefined });
     onTestFinished(() => scheduler.stop());
     await scheduler.schedules();
-    const { run, table } = store.database as NonNullable<Store["database"]>;
+    const { run, table } = databaseOf(store) as SqlDatabase;
     const from = `from ${table("job_view")} v where id = $1 and namespace = $2`;
     async function view(id: string, namespace = "default") {
       const columns = kind === "sqlite" ? "*" : "row_to_json(v)::text as json";
@@ -107,7 +110,7 @@ export function jobViewContract(
       finished_at: iso(NOW),
     });
     // Workers clean their messages, but stored ones may come from elsewhere.
-    const { run, table } = store.database as NonNullable<Store["database"]>;
+    const { run, table } = databaseOf(store) as SqlDatabase;
     const escapes = "\\u0000 \\ud800 end";
     await run(`update ${table("jobs")} set history = replace(history, 'timeout', $1)`, [escapes]);
     expect((await view("a")).last_error).toContain(escapes);
@@ -120,14 +123,14 @@ export function jobViewContract(
     await store.saveJobs([
       { before: retry, next: { ...retry, version: retry.version + 1, dueAt: NOW } },
     ]);
-    await store.claimJobs({ works: ["flaky"], worker: "local", limit: 1, leaseMs: 5 });
+    await claimJobs(store, { works: ["flaky"], worker: "local", limit: 1, leaseMs: 5 });
     expect(await view("backing-off")).toMatchObject({
       attempts: 2,
       worker: "local",
       started_at: iso(retry.createdAt),
       lease_expires_at: iso(NOW + 5),
     });
-    await store.placeJobs({ works: ["remote"], limit: 100 }, (jobs) =>
+    await remoteJobsOf(store).place({ works: ["remote"], limit: 100 }, (jobs) =>
       jobs.map((job) => ({ job, worker: "node" })),
     );
     expect(await view("pending")).toMatchObject({
@@ -141,7 +144,7 @@ export function jobViewContract(
 
   it("the manual describes every column, and its queries run", async () => {
     const { store } = await setUp("released");
-    const { run, table } = store.database as NonNullable<Store["database"]>;
+    const { run, table } = databaseOf(store) as SqlDatabase;
     const page = readFileSync(new URL("../../../../docs/library/sql.md", import.meta.url), "utf8");
     const section = page.split(/^#+ /m).find((text) => text.startsWith("`job_view`"));
     const [row] = await run(`select * from ${table("job_view")} limit 1`, []);

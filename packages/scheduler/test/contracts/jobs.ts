@@ -10,14 +10,16 @@ import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import { readJob } from "../../src/model/job-state.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs } from "../support/claims.ts";
+
 import { gate } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 
 /** One kind of store, as the tests below need it. */
 export interface StoreUnderTest {
   /** The store, open. */
-  readonly store: Store;
+  readonly store: InternalStore;
   /** Runs a caller's transaction, which ends with `end`. */
   transact?(
     end: "commit" | "rollback",
@@ -28,7 +30,7 @@ export interface StoreUnderTest {
 
 /** Starts schedulers that record their events and stop with the test. */
 export const starterOf =
-  (store: () => Store) =>
+  (store: () => InternalStore) =>
   async <W extends Handlers>(
     work: W,
     { concurrency, ...options }: { graceSeconds?: number; concurrency?: number } = {},
@@ -137,8 +139,8 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       onTestFinished(() => dead.stop());
       const { id } = await dead.enqueue({ work: "orphan" });
       const request = { works: ["orphan"], worker: "dead", limit: 5, leaseMs: 300 };
-      expect(await store.claimJobs(request)).toMatchObject([{ id, worker: "dead" }]);
-      expect(await store.claimJobs(request)).toEqual([]);
+      expect(await claimJobs(store, request)).toMatchObject([{ id, worker: "dead" }]);
+      expect(await claimJobs(store, request)).toEqual([]);
       const { events } = await started({ orphan: () => undefined });
       await waitUntil(() => events.some(({ type }) => type === "job.succeeded"));
     });
@@ -166,7 +168,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       const caller = createScheduler({ store, work: { abandoned: () => undefined } });
       onTestFinished(() => caller.stop());
       await caller.enqueue({ work: "abandoned" });
-      await store.claimJobs({ works: ["abandoned"], worker: "dead", limit: 1, leaseMs: 300 });
+      await claimJobs(store, { works: ["abandoned"], worker: "dead", limit: 1, leaseMs: 300 });
       let isTaken = false;
       const work = {
         abandoned: () => {
@@ -200,7 +202,7 @@ export function jobContract(name: string, make: () => Promise<StoreUnderTest>): 
       onTestFinished(() => caller.stop());
       await caller.enqueue({ work: "contested" });
       const request = { works: ["contested"], worker: "me", limit: 1, leaseMs: 60_000 };
-      const [record] = await store.claimJobs(request);
+      const [record] = await claimJobs(store, request);
       const one = { record: record as JobRecord, state: readJob(record as JobRecord) };
       const events: SchedulerEvent[] = [];
       const runtime = runtimeOf({ store, onEvent: (event) => void events.push(event) });

@@ -5,8 +5,8 @@ import {
   type JobContext,
   type SchedulerEvent,
 } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
 import { createTestScheduler } from "../../src/testing.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import type { StoreAt } from "./flow.ts";
 
 const hour = (count: number): number => Date.UTC(2026, 9, 13, count);

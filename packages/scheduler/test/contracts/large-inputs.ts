@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { defineWork, type HandlerContext } from "../../src/index.ts";
-import type { QueueStore } from "../../src/stores/exchange.ts";
 import { type MakeStore, serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 
 const MIB = 2 ** 20;
 const maxInputBytes = 8 * MIB;
@@ -55,7 +56,7 @@ export function largeInputContract(name: string, make: MakeStore): void {
       const rest = first.cursor ? (await scheduler.jobs({ cursor: first.cursor })).items : [];
       const large = (jobs: typeof rest) =>
         jobs.filter(({ input }) => (input as string)?.length === 4 * MIB).length;
-      expect([large(first.items), large(rest)]).toEqual(store.database ? [6, 3] : [9, 0]);
+      expect([large(first.items), large(rest)]).toEqual(databaseOf(store) ? [6, 3] : [9, 0]);
       expect(new Set([...first.items, ...rest].map(({ id }) => id)).size).toBe(18);
       expect(await scheduler.cancelMany({ search: "ITEM 0." })).toEqual({ count: 1 });
       clock.now += 61_000;
@@ -74,8 +75,8 @@ export function largeInputContract(name: string, make: MakeStore): void {
       const { id } = await scheduler.enqueue({ work: "parent" });
       await scheduler.enqueueMany(jobs.map((job) => ({ ...job, after: [id] })));
       await scheduler.runDue();
-      const children = await store.waits?.unfinished({ namespace: "default", id }, "\n", 500);
-      expect(children).toHaveLength(store.database ? 6 : 9);
+      const children = await store.waits.unfinished({ namespace: "default", id }, "\n", 500);
+      expect(children).toHaveLength(databaseOf(store) ? 6 : 9);
 
       const sizes: number[] = [];
       const loadJobs: typeof store.loadJobs = (keys, transaction) => {
@@ -83,9 +84,9 @@ export function largeInputContract(name: string, make: MakeStore): void {
         return store.loadJobs(keys, transaction);
       };
       await scheduler.cancel(id);
-      await connect({ store: { ...store, loadJobs } } as never).runDue();
+      await connect({ store: intercept(store, { loadJobs }) }).runDue();
       expect((await scheduler.counts()).unserved).toMatchObject({ pending: 0, cancelled: 18 });
-      expect(Math.max(...sizes)).toBe(store.database ? 6 : 9);
+      expect(Math.max(...sizes)).toBe(databaseOf(store) ? 6 : 9);
     });
 
     it("one claim takes a bounded part of them, whatever the free slots", async () => {
@@ -94,9 +95,9 @@ export function largeInputContract(name: string, make: MakeStore): void {
       await scheduler.enqueueMany(Array(8).fill(job));
       const queues = [{ name: "scan", running: 0, mayReserve: false }];
       const claim = { worker: "w", leaseMs: 1_000, writes: [], queues, slots: 100, ahead: 0 };
-      const { jobs } = await (store.queues as QueueStore).exchange(claim);
+      const { jobs } = await store.exchange(claim);
       expect(jobs.length).toBeGreaterThan(0);
-      expect(jobs.length).toBeLessThanOrEqual(store.database ? 6 : 8);
+      expect(jobs.length).toBeLessThanOrEqual(databaseOf(store) ? 6 : 8);
     });
 
     it("keys of 4096 characters are told apart by their last one", async () => {

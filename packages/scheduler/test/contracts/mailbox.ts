@@ -1,6 +1,4 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { partsOf } from "../../src/compat/fallbacks.ts";
-import { readChildren, unreadMessages } from "../../src/compat/wait-reads.ts";
 import {
   createScheduler,
   type HandlerContext,
@@ -13,7 +11,6 @@ import { PLAIN } from "../../src/inspect/job-page.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { NO_TIMEOUT } from "../../src/model/waits.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import type { Store } from "../../src/stores/store.ts";
 import { deadlineNameOf } from "../../src/stores/waits.ts";
 import { START, WAIT } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
@@ -68,20 +65,17 @@ export async function worldOf(storeAt: StoreAt, handler: Handler, job: object = 
     problems: () => events.filter(({ type }) => type === "job.problem"),
     async setDeadline(name: string, at: number) {
       const entry = { kind: "outcome", name: deadlineNameOf(name), value: "{}", at } as const;
-      expect(await partsOf(store).jobData.writeStep(await record(), entry)).toBe(true);
+      expect(await store.jobData.writeStep(await record(), entry)).toBe(true);
     },
     /** The children of the Job's only call, in their order. */
-    async children(maxBytes = 1e6, from: Store = store) {
-      const steps = await partsOf(store).jobData.read(await record(), "step");
+    async children(maxBytes = 1e6) {
+      const steps = await store.jobData.read(await record(), "step");
       const [, call] = /"call":"(.*?)"/.exec(steps.map(({ value }) => value).join()) ?? [];
-      const { rows, bytes } = await readChildren(from, KEY, call as string, maxBytes);
+      const { rows, bytes } = await store.waits.children(KEY, call as string, maxBytes);
       return { rows: rows.toSorted((a, b) => a.index - b.index), bytes };
     },
   };
 }
-
-/** The store as a caller's own: only what `Store` declares. */
-const publicPart = (store: Store): Store => Object.fromEntries(Object.entries(store)) as Store;
 
 function lateMessages(storeAt: StoreAt): void {
   it.each([
@@ -111,15 +105,6 @@ function lateMessages(storeAt: StoreAt): void {
     expect((await run())?.result).toEqual(["early", "late"]);
     expect(await send("late")).toStrictEqual({ isNew: false });
   });
-
-  it("a wrapper's own send is called", async () => {
-    const wrapped: StoreAt = (now) => {
-      const store = storeAt(now);
-      return { ...store, waits: { ...partsOf(store).waits, send: async () => "repeated" } };
-    };
-    const { scheduler } = await worldOf(wrapped, () => {});
-    expect(await scheduler.send("p", "offer", 1)).toStrictEqual({ isNew: false });
-  });
 }
 
 function unread(storeAt: StoreAt): void {
@@ -137,7 +122,7 @@ function unread(storeAt: StoreAt): void {
       await scheduler.send("p", name, i, { idempotencyKey: `k-${i}` });
     }
     const sent = ["b", "a", "b"].map((name, i) => ({ name, key: `k-${i}`, sentAt: START + i + 1 }));
-    expect(await unreadMessages(store, await record())).toEqual(sent);
+    expect(await store.mailbox.unread(await record())).toEqual(sent);
     const listed = sent.map(({ name, sentAt }) => ({ name, sentAt: new Date(sentAt) }));
     expect((await scheduler.job("p"))?.unreadMessages).toEqual(listed);
     expect((await run())?.unreadMessages).toEqual(listed);
@@ -202,7 +187,7 @@ function unread(storeAt: StoreAt): void {
   it("are reported by a worker that keeps running", async () => {
     const world = await worldOf(storeAt, async () => {
       await world.scheduler.send("p", "item", 1);
-      await expect.poll(() => world.store.waits?.notices(1), WAIT).toEqual([]);
+      await expect.poll(() => world.store.waits.notices(1), WAIT).toEqual([]);
     });
     await world.scheduler.start();
     await expect.poll(world.problems, WAIT).toMatchObject([EVENT]);
@@ -219,15 +204,6 @@ function unread(storeAt: StoreAt): void {
     await scheduler.retry("p");
     expect((await run())?.status).toBe("failed");
     expect(problems()).toMatchObject([EVENT, EVENT]);
-  });
-
-  it("are listed and reported on a caller's own store", async () => {
-    const own: StoreAt = (now) => publicPart(storeAt(now));
-    const { scheduler, run, problems } = await worldOf(own, () => {}, { delaySeconds: 60 });
-    await scheduler.send("p", "item", 1);
-    await run();
-    expect((await run(60))?.unreadMessages).toEqual([{ name: "item", sentAt: new Date(START) }]);
-    expect(problems()).toMatchObject([EVENT]);
   });
 }
 
@@ -256,8 +232,6 @@ function summaries(storeAt: StoreAt): void {
     ]);
     expect(rows[0]?.result).toContain('"a"');
     expect(rows[3]?.error).toBe("it was cancelled");
-    const { rows: plain } = await world.children(1e6, publicPart(world.store));
-    expect(plain.map(({ error }) => error)).toEqual(rows.map(({ error }) => error));
   });
 
   it("keep the text of any error, up to 1000 characters", async () => {
@@ -266,7 +240,6 @@ function summaries(storeAt: StoreAt): void {
     const world = await worldOf(storeAt, ({ children }) => children("parts", jobs, CONTINUE));
     await world.run();
     const { rows } = await world.children();
-    expect(rows).toEqual((await world.children(1e6, publicPart(world.store))).rows);
     expect(rows[1]?.error).toContain('"completedAt":1');
     expect(rows[2]?.error).toHaveLength(1_000);
   });

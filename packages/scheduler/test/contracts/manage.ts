@@ -1,7 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { findKeyHolders } from "../../src/compat/fallbacks.ts";
-import { createScheduler, type JobContext, type JobsQuery, type Store } from "../../src/index.ts";
+import { createScheduler, type JobContext, type JobsQuery } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs, reserveJobs } from "../support/claims.ts";
+import type { Replacements } from "../support/intercept.ts";
+import { intercept } from "../support/intercept.ts";
 import { gate } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -31,9 +34,9 @@ async function open(make: Make) {
     flaky: (context: JobContext) => calls.push(context) && flaky.run(context),
   };
   /** Another scheduler on the same data, with some methods of the store replaced. */
-  const connect = (methods: Partial<Store> = {}) => {
+  const connect = (methods: Replacements = {}) => {
     const other = createScheduler({
-      store: { ...under.store, ...methods },
+      store: intercept(under.store, methods),
       work,
       onEvent() {},
       graceSeconds: 0.1,
@@ -62,7 +65,7 @@ async function open(make: Make) {
   return { ...under, scheduler, calls, flaky, connect, racing, ids, reaches, drain };
 }
 
-function nextMillisecond(store: Store): Promise<void> {
+function nextMillisecond(store: InternalStore): Promise<void> {
   const now = store.now();
   return waitUntil(() => store.now() > now);
 }
@@ -211,11 +214,11 @@ function retrying(make: Make): void {
     const { scheduler, connect, store, drain, ids } = await open(make);
     await scheduler.enqueueMany([{ ...ONCE, id: "a", unique: "k" }, ONCE]);
     await drain();
-    const flow = store.flow as NonNullable<typeof store.flow>;
+    const flow = store.flow;
     // The first lookup finds the key free.
     const findByKey: typeof flow.findByKey = (keys) =>
-      findKeyHolders(flow, keys).finally(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
-    const late = connect({ flow: { ...flow, findByKey } });
+      flow.findByKey(keys).finally(() => scheduler.enqueue({ ...ONCE, unique: "k" }));
+    const late = connect({ flow: { findByKey } });
     expect(await late.retryMany({})).toEqual({ count: 1 });
     expect(await ids({ status: "failed" })).toEqual(["a"]);
   });
@@ -300,16 +303,18 @@ function cancellingMany(make: Make): void {
   it("with the status pending, spares a Job that starts during the call", async () => {
     const { scheduler, racing, store } = await open(make);
     await scheduler.enqueueMany([ONCE, ONCE]);
-    expect(await racing(() => store.claimJobs(request)).cancelMany({ status: "pending" })).toEqual({
-      count: 1,
-    });
+    expect(await racing(() => claimJobs(store, request)).cancelMany({ status: "pending" })).toEqual(
+      {
+        count: 1,
+      },
+    );
   });
 
   it("waits to learn whether a reserved Job has started", async ({ skip }) => {
     const { scheduler, connect, store } = await open(make);
-    if (store.reserveJobs === undefined) return skip();
+    if (!store.canReserve) return skip();
     await scheduler.enqueueMany([ONCE, ONCE]);
-    const reserved = await store.reserveJobs(request, () => true);
+    const reserved = await reserveJobs(store, request);
     const started = reserved.map(({ record }) => ({
       ...record,
       status: "running",

@@ -59,8 +59,15 @@ function examples(make: StoreAt): void {
     const other = createScheduler({ store, queues, work: { a: member, b: member } });
     await other.runDue();
     await other.enqueue({ work });
-    const claim = { works: [work], sharedQueues: [{ name: "q", works: [work] }] };
-    await store.claimJobs({ ...claim, worker: "dead", limit: 1, leaseMs: 30_000 });
+    const asked = [{ name: "q", works: [work], running: 0, mayReserve: false }];
+    await store.exchange({
+      worker: "dead",
+      leaseMs: 30_000,
+      writes: [],
+      queues: asked,
+      slots: 1,
+      ahead: 0,
+    });
     await scheduler.enqueue({ work: "a" });
     await drain();
     expect([ran[0], ran.length]).toEqual([30_000, work === "a" ? 2 : 1]);

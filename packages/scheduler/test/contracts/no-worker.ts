@@ -1,6 +1,7 @@
 import type { Attention, JobRow } from "@mesh/views";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
 
 const MINUTE = 60_000;
@@ -25,7 +26,7 @@ async function setUp(make: MakeStore) {
     (await service.scheduler.queues()).find((queue) => queue.name === name)?.counts;
   /** Starts the handler's due Jobs on a worker that is never heard of again. */
   const loseWorker = (name: string) =>
-    service.store.claimJobs({ works: [name], worker: "dead", limit: 10, leaseMs: MINUTE });
+    claimJobs(service.store, { works: [name], worker: "dead", limit: 10, leaseMs: MINUTE });
   return { ...service, alarms, listed, counts, loseWorker };
 }
 
@@ -51,7 +52,7 @@ export function noWorkerContract(name: string, make: MakeStore): void {
       clock.now += 60 * MINUTE;
       const times = { startedAt: START, seenAt: clock.now, expiresAt: clock.now + MINUTE };
       const worker = { id: "busy", host: "h", pid: 1, works: ["mail"], concurrency: 1, ...times };
-      await store.flow?.saveWorker(worker);
+      await store.flow.saveWorker(worker);
       expect(await alarms()).toMatchObject([{ work: "other", count: 1 }]);
     });
 

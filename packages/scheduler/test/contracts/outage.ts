@@ -1,3 +1,4 @@
+import { intercept } from "../support/intercept.ts";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
@@ -218,16 +219,19 @@ function relations(make: MakeStore): void {
   });
 
   it("leaves a failure out of Needs attention if it is deleted between two reads", async () => {
-    const { scheduler, store, get } = await serviceOn(make, { work: WORK });
+    const deleting: MakeStore = (now) => {
+      const store = make(now);
+      return intercept(store, {
+        async listJobs(filter) {
+          const jobs = await store.listJobs(filter);
+          if (jobs.length > 0) await scheduler.delete("invoice");
+          return jobs;
+        },
+      });
+    };
+    const { scheduler, get } = await serviceOn(deleting, { work: WORK });
     await scheduler.enqueue(failing("invoice"));
     await scheduler.runDue();
-    const { listJobs } = store;
-    const listThenDelete: typeof listJobs = async (filter) => {
-      const jobs = await listJobs(filter);
-      if (jobs.length > 0) await scheduler.delete("invoice");
-      return jobs;
-    };
-    Object.assign(store, { listJobs: listThenDelete });
     expect(await get("attention")).toEqual([]);
   });
 

@@ -1,3 +1,4 @@
+import { intercept } from "../support/intercept.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ActivitySeries, Overview } from "@mesh/views";
 import { describe, expect, it } from "vitest";
@@ -246,22 +247,24 @@ function charts(make: MakeStore): void {
     for (const [range, count] of Object.entries({ hour: 1, day: 2, week: 3 })) {
       const { stepMs, total } = await get("queue/activity", { range });
       expect(total.succeeded).toBe(count);
-      expect(await store.monitor?.rollups({ stepMs, since: 0 }, "ok")).toHaveLength(count);
+      expect(await store.monitor.rollups({ stepMs, since: 0 }, "ok")).toHaveLength(count);
     }
   });
 
   it("warns if it cannot store its counts, and stores them later", async () => {
     const codes: unknown[] = [];
-    const { scheduler, store, get } = await serviceOn(make, {
-      work,
-      onEvent: ({ code }) => codes.push(code),
-    });
-    const { monitor } = store;
-    Object.assign(store, { monitor: { addRollups: () => Promise.reject(new Error("denied")) } });
+    let isDenied = true;
+    const denying: typeof make = (now) => {
+      const store = make(now);
+      const addRollups: typeof store.monitor.addRollups = (...values) =>
+        isDenied ? Promise.reject(new Error("denied")) : store.monitor.addRollups(...values);
+      return intercept(store, { monitor: { addRollups } });
+    };
+    const { scheduler, get } = await serviceOn(denying, { work, onEvent: ({ code }) => codes.push(code) });
     await scheduler.enqueue({ work: "ok" });
     await scheduler.runDue();
     expect(codes).toContain("rollupsNotStored");
-    Object.assign(store, { monitor });
+    isDenied = false;
     await scheduler.runDue();
     expect((await get("queue/activity")).total.succeeded).toBe(1);
   });

@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { JobContext, JobsPage, JobsQuery, Scheduler, Store } from "../../src/index.ts";
-import type { JobDataStore } from "../../src/stores/job-data.ts";
-import type { ManageStore } from "../../src/stores/listing.ts";
+import type { JobContext, JobsPage, JobsQuery, Scheduler } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { serviceOn } from "../support/dashboard.ts";
 import type { MakeMeteredStore } from "./byte-bounds.ts";
 
@@ -44,7 +43,7 @@ const FILTERS: readonly JobsQuery[] = [
 /** The order, offset and progress of `jobs` on every store. */
 export function pagingContract(name: string, metered: MakeMeteredStore): void {
   /** `onStatement` is told of each statement that a SQL store executes. */
-  const make = (now: () => number, onStatement = (): void => {}): Store =>
+  const make = (now: () => number, onStatement = (): void => {}): InternalStore =>
     metered(now, { sent: onStatement, received() {} });
 
   describe(`pages of jobs on ${name}`, { timeout: 120_000 }, () => {
@@ -117,7 +116,7 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
       const { scheduler, store, enqueue } = await serviceOn(make);
       await enqueue(80, (n) => ({ work: "mail", id: `j${n}` }));
       const all = await follow(scheduler, {});
-      const manage = store.manage as ManageStore;
+      const manage = store.manage;
       const { scan } = manage;
       // As if each read reached its bound after one Job.
       manage.scan = (query) => scan.call(manage, { ...query, limit: 1 });
@@ -126,7 +125,7 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
       expect(await follow(scheduler, query)).toEqual(all.slice(70));
     });
 
-    async function withReports(makeStore: (now: () => number) => Store) {
+    async function withReports(makeStore: (now: () => number) => InternalStore) {
       async function report({ input, progress, log }: JobContext<number>): Promise<void> {
         log("not progress");
         if (input % 3 !== 0) await progress(input === 1 ? 0 : { done: input });
@@ -158,18 +157,6 @@ export function pagingContract(name: string, metered: MakeMeteredStore): void {
         expect(details).toEqual(plain.items[index]);
         expect(progress).toEqual((await scheduler.job(id, { namespace }))?.progress);
       }
-    });
-
-    it("reads the progress through a wrapper of the store", async () => {
-      const scheduler = await withReports((now) => {
-        const store = make(now);
-        const jobData = store.jobData as JobDataStore;
-        const read: JobDataStore["read"] = async (job, kind) =>
-          job.namespace === "shop" ? [] : jobData.read(job, kind);
-        return { ...store, jobData: { ...jobData, read } };
-      });
-      const { items } = await scheduler.jobs({ includeProgress: true });
-      expect(items.filter((job) => "progress" in job)).toHaveLength(13);
     });
   });
 }

@@ -1,6 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext } from "../../src/index.ts";
 import { phaseOf, queuedStateOf } from "../../src/model/phase.ts";
+import { assignmentOf } from "../../src/model/writes.ts";
+import { claimJobs } from "../support/claims.ts";
 import type { StoreUnderTest } from "./jobs.ts";
 
 /** The id of each Job, its phase, and for a waiting one why it waits. */
@@ -40,10 +42,10 @@ export function phaseContract(name: string, make: () => Promise<StoreUnderTest>)
     const debounced = await client.enqueue({ work: "debounced", debounce });
     await worker.runDue();
     const works = ["leased", "cancelledButRunning"];
-    await store.claimJobs({ works, worker: "other", limit: 2, leaseMs: 600_000 });
-    await store.placeJobs({ works: ["assigned", "stopping"], limit: 2 }, (due) =>
-      due.map((job) => ({ job, worker: "node" })),
-    );
+    await claimJobs(store, { works, worker: "other", limit: 2, leaseMs: 600_000 });
+    const remote = ["assigned", "stopping"].map((id) => ({ namespace: "default", id }));
+    const unassigned = await store.loadJobs(remote);
+    await store.saveJobs(unassigned.map((job) => assignmentOf(job, "node", store.now())));
     for (const id of ["cancelledButRunning", "stopping", "cancelled"]) await client.cancel(id);
 
     const keys = [...ids, debounced.id].map((id) => ({ namespace: "default", id }));
@@ -54,9 +56,9 @@ export function phaseContract(name: string, make: () => Promise<StoreUnderTest>)
 
     const waiting = jobs.filter((job) => ["queued", "blocked"].includes(phaseOf(job)));
     const ofRecords = waiting.map((job) => [job.work, queuedStateOf(job, store.now())]);
-    const counted = await store.monitor?.countQueued(Object.keys(Object.fromEntries(ofRecords)), 9);
+    const counted = await store.monitor.countQueued(Object.keys(Object.fromEntries(ofRecords)), 9);
     const states = expected.flatMap(([id, [, state]]) => (state ? [[id, state]] : []));
     expect(ofRecords.sort()).toEqual(states.sort());
-    expect(counted?.map(({ work, state }) => [work, state]).sort()).toEqual(states);
+    expect(counted.map(({ work, state }) => [work, state]).sort()).toEqual(states);
   });
 }

@@ -3,8 +3,11 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type EnqueuedJob } from "../../src/index.ts";
 import { firstSuccess } from "../../src/model/writes.ts";
 import { readOverview } from "../../src/monitor/overview.ts";
-import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { Exchange } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { reserveJobs } from "../support/claims.ts";
+import { intercept } from "../support/intercept.ts";
+
 import { gate, started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import type { StoreUnderTest } from "./jobs.ts";
@@ -16,13 +19,12 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     const under = await make();
     onTestFinished(() => under.end());
     const reserved: string[] = [];
-    const queues = under.store.queues as QueueStore;
     const exchange: Exchange = async (request) => {
-      const result = await queues.exchange(request);
+      const result = await under.store.exchange(request);
       reserved.push(...result.jobs.flatMap(({ record }) => (record.worker ? [] : record.id)));
       return result;
     };
-    const store: Store = { ...under.store, queues: { ...queues, exchange } };
+    const store: InternalStore = intercept(under.store, { exchange }, { mayBeUnused: true });
     const client = createScheduler({ store });
     onTestFinished(() => client.stop());
     const jobs = Array.from({ length: count }, (_, i) => ({ work: "a", id: `j${i}`, ...fields }));
@@ -34,11 +36,11 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
           Object.values(others).every((jobs) => jobs === 0),
         ),
       );
-    return { original: under.store, store, client, reserved, all, allSucceed };
+    return { store, client, reserved, all, allSucceed };
   }
 
   /** A worker with one slot, whose handler hangs in a Job that has prefetched ones behind it. */
-  async function stuckWorker(store: Store, reserved: string[], end = () => {}) {
+  async function stuckWorker(store: InternalStore, reserved: string[], end = () => {}) {
     const { open, opened } = gate();
     const stuck = gate();
     const ran: string[] = [];
@@ -98,15 +100,14 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const { store, client, reserved, allSucceed } = await backlog(1_500);
       const large = { work: "a", input: "x".repeat(200_000) };
       await client.enqueueMany(Array.from({ length: 80 }, (_, i) => ({ ...large, id: `big${i}` })));
-      const queues = store.queues as QueueStore;
       let most = 0;
       // A slow link makes the worker want all that it may prefetch.
       const exchange: Exchange = async (request) => {
-        const [result] = await Promise.all([queues.exchange(request), sleep(30)]);
+        const [result] = await Promise.all([store.exchange(request), sleep(30)]);
         most = Math.max(most, result.jobs.filter(({ record }) => record.id[0] === "b").length);
         return result;
       };
-      const slow = { ...store, queues: { ...queues, exchange } };
+      const slow = intercept(store, { exchange });
       await started({ a() {} }, { store: slow, prefetch: 1_000 });
       await allSucceed();
       expect(reserved.length).toBeGreaterThan(0);
@@ -115,11 +116,10 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
 
     it("reserves for a whole lease, so that a blocking attempt runs only once", async () => {
       const { store, allSucceed } = await backlog(200, { countsLost: true });
-      const queues = store.queues as QueueStore;
       const minutes = { reserved: new Set<number>(), leased: new Set<number>() };
       const minutesTo = (at = 0) => Math.round((at - store.now()) / 60_000);
       const exchange: Exchange = async (request) => {
-        const result = await queues.exchange(request);
+        const result = await store.exchange(request);
         for (const { record } of result.jobs) {
           if (!record.worker) minutes.reserved.add(minutesTo(record.reservedUntil));
         }
@@ -128,7 +128,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
         }
         return result;
       };
-      const watched = { ...store, queues: { ...queues, exchange } };
+      const watched = intercept(store, { exchange });
       await started({ a() {} }, { store: watched, leaseSeconds: 3_600 });
       await allSucceed();
       expect(minutes).toEqual({ reserved: new Set([60]), leased: new Set([60]) });
@@ -141,19 +141,18 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     ])("holds at most as many unstarted Jobs as %s", async (_, limits, prefetch, expected) => {
       const fields = "concurrency" in limits ? { group: "g" } : {};
       const { store, all, allSucceed } = await backlog(300, fields);
-      const queues = store.queues as QueueStore;
       const ran = new Set<string>();
       let most = 0;
       // A slow link makes the worker want all that it may prefetch.
       const exchange: Exchange = async (request) => {
-        const [result] = await Promise.all([queues.exchange(request), sleep(10)]);
+        const [result] = await Promise.all([store.exchange(request), sleep(10)]);
         if (request.ahead === 0) return result;
         const held = (await all()).filter(({ id, reservedUntil }) => reservedUntil && !ran.has(id));
         most = Math.max(most, held.length);
         return result;
       };
       const scheduler = createScheduler({
-        store: { ...store, queues: { ...queues, exchange } },
+        store: intercept(store, { exchange }),
         work: { a: { ...limits, handler: ({ runId }) => void ran.add(runId) } },
       });
       onTestFinished(() => scheduler.stop());
@@ -184,22 +183,22 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
 
     it("waits with a cancellation for a reservation that is made after its read", async () => {
       const { store } = await backlog(1);
-      const successes: Parameters<Store["saveJobs"]>[0][number][] = [];
+      const successes: Parameters<InternalStore["saveJobs"]>[0][number][] = [];
       let reads = 0;
-      const saveJobs: Store["saveJobs"] = async (writes) => {
+      const saveJobs: InternalStore["saveJobs"] = async (writes) => {
         const request = { works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 };
-        for (const { record } of (await store.reserveJobs?.(request, () => true)) ?? []) {
+        for (const { record } of await reserveJobs(store, request)) {
           const claimed = { ...record, worker: "w", claimedAt: store.now() };
           successes.push(firstSuccess(claimed, { at: store.now(), keepSeconds: 60 }));
         }
         return store.saveJobs(writes);
       };
       // The worker succeeds only after the cancellation has found the Job reserved several times.
-      const loadJobs: Store["loadJobs"] = async (keys) => {
+      const loadJobs: InternalStore["loadJobs"] = async (keys) => {
         if (successes.length > 0 && ++reads === 4) await store.saveJobs(successes);
         return store.loadJobs(keys);
       };
-      const client = createScheduler({ store: { ...store, saveJobs, loadJobs } });
+      const client = createScheduler({ store: intercept(store, { saveJobs, loadJobs }) });
       onTestFinished(() => client.stop());
       expect(await client.cancel("j0")).toBe(false);
     });
@@ -210,17 +209,18 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     ])("does not start a Job that is gone when %s", async (_, fields, delayMs) => {
       const { store, allSucceed } = await backlog(200, fields);
       let removed: string[] = [];
-      const reserveJobs: Store["reserveJobs"] = async (request, isShort) => {
-        const jobs = (await store.reserveJobs?.(request, isShort)) ?? [];
-        if (removed.length > 0) return jobs;
-        removed = jobs.map(({ record }) => record.id);
-        await store.saveJobs(jobs.map(({ record }) => ({ before: record })));
-        return sleep(delayMs, jobs);
+      const exchange: Exchange = async (request) => {
+        const result = await store.exchange(request);
+        const jobs = result.jobs.flatMap(({ record }) => (record.worker ? [] : record));
+        if (removed.length > 0 || jobs.length === 0) return result;
+        removed = jobs.map(({ id }) => id);
+        await store.saveJobs(jobs.map((before) => ({ before })));
+        return sleep(delayMs, result);
       };
       const ran: string[] = [];
       await started(
         { a: ({ runId }) => ran.push(runId) },
-        { store: { ...store, reserveJobs }, leaseSeconds: 1.2 },
+        { store: intercept(store, { exchange }), leaseSeconds: 1.2 },
       );
       await allSucceed();
       expect(removed.length).toBeGreaterThan(0);
@@ -232,17 +232,25 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       const { open, opened } = gate();
       const blocked = gate();
       let stored = 0;
-      const saveJobs: Store["saveJobs"] = async (writes) => {
-        // By then the worker prefetches as much as it ever will.
-        if (stored >= 1_000) {
-          blocked.open();
-          await opened;
+      const isBlocking = (): boolean => stored >= 1_000;
+      // By then the worker prefetches as much as it ever will. Its claims still get Jobs, and each
+      // write that an exchange has not stored is repeated with `saveJobs`.
+      const exchange: Exchange = async (request) => {
+        if (isBlocking()) {
+          const result = await store.exchange({ ...request, writes: [] });
+          return { ...result, stored: request.writes.map(() => false) };
         }
-        stored += writes.filter(({ endsRun }) => endsRun).length;
+        stored += request.writes.filter(({ endsRun }) => endsRun).length;
+        return store.exchange(request);
+      };
+      const saveJobs: InternalStore["saveJobs"] = async (writes) => {
+        blocked.open();
+        await opened;
         return store.saveJobs(writes);
       };
       let count = 0;
-      await started({ a: () => count++ }, { store: { ...store, saveJobs }, prefetch: 1_000 });
+      const faulty = intercept(store, { exchange, saveJobs });
+      await started({ a: () => count++ }, { store: faulty, prefetch: 1_000 });
       await blocked.opened;
       // No condition shows that a claim was not made.
       await sleep(500);
@@ -255,23 +263,20 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
 
     it("leaves expired reservations alone after a failed claim, but not after other errors", async () => {
       const { store } = await backlog(1);
-      await store.reserveJobs?.(
-        { works: ["a"], worker: "dead", limit: 1, leaseMs: -1 },
-        () => true,
-      );
+      await reserveJobs(store, { works: ["a"], worker: "dead", limit: 1, leaseMs: -1 });
       const fail = () => Promise.reject(new Error("down"));
       const found: number[] = [];
       let calls = 0;
-      const claimJobs: Store["claimJobs"] = async (request) => {
-        const jobs = await (calls++ === 0 ? fail() : store.claimJobs(request));
-        found.push(jobs.length);
-        return jobs;
+      const exchange: Exchange = async (request) => {
+        const result = await (calls++ === 0 ? fail() : store.exchange(request));
+        found.push(result.jobs.length);
+        return result;
       };
       // Reservations are left alone for half a lease, which no delay of the retry uses up here.
       const start = (leaseSeconds: number) =>
         started(
           { a: () => {} },
-          { store: { ...store, claimJobs, wakingJobs: fail }, leaseSeconds },
+          { store: intercept(store, { exchange, overdueJobs: fail }), leaseSeconds },
         );
       const { scheduler } = await start(3_600);
       await waitUntil(() => found.length > 0, "the retry of the claim");
@@ -283,21 +288,6 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       await (await start(2.5)).reaches("j0", "succeeded");
     });
 
-    it("is off for a store whose claimJobs the caller has replaced", async () => {
-      const { original } = await backlog(300);
-      let count = 0;
-      const claimJobs: Store["claimJobs"] = async (request) => {
-        const jobs = await original.claimJobs(request);
-        count += jobs.length;
-        return jobs;
-      };
-      await (await started({ a: () => {} }, { store: { ...original, claimJobs } })).reaches(
-        "j299",
-        "succeeded",
-      );
-      expect(count).toBe(300);
-    });
-
     it.each([
       ["no options", {}, []],
       ["a priority", { priority: 5 }, []],
@@ -307,7 +297,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       async (_, fields, groups) => {
         const { store, client } = await backlog(3, fields);
         const request = { works: ["a"], worker: "dead", limit: 3, leaseMs: 600_000 };
-        const [first] = (await store.reserveJobs?.(request, () => true)) ?? [];
+        const [first] = await reserveJobs(store, request);
         expect(await client.whyJob("j0")).toMatchObject({ reason: "noWorker" });
         const { reaches } = await started({ a: () => {} }, { store });
         await client.enqueue({ work: "a", id: "next", ...fields });
@@ -325,10 +315,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
 
     it("charges nothing for the reservations of a dead worker", async () => {
       const { store, allSucceed } = await backlog(100, { countsLost: true });
-      await store.reserveJobs?.(
-        { works: ["a"], worker: "dead", limit: 100, leaseMs: 300 },
-        () => true,
-      );
+      await reserveJobs(store, { works: ["a"], worker: "dead", limit: 100, leaseMs: 300 });
       const attempts = new Set<number>();
       await started({ a: ({ attempt }) => attempts.add(attempt) }, { store });
       await allSucceed();
@@ -344,7 +331,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
     ])("stores the start of a Job that %s before its handler runs", async (_, fields) => {
       const { store, client, reserved, allSucceed } = await backlog(300, fields);
       const dead = { works: ["a"], worker: "dead", limit: 300, leaseMs: -1 };
-      if (fields === undefined) await store.reserveJobs?.(dead, () => true);
+      if (fields === undefined) await reserveJobs(store, dead);
       const statuses = new Set<unknown>();
       const a = async ({ runId, attempt }: { runId: string; attempt: number }) => {
         if (fields && "backoffLimit" in fields && attempt === 1) throw new Error("failed");
@@ -360,7 +347,7 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       ["success completes the Job", () => {}, "succeeded"],
     ])("after another worker took over an unrecorded attempt, its %s", async (_, end, status) => {
       const { store, client, reserved, all } = await backlog(100);
-      const silent: Store = { ...store, keepJobs: async (jobs) => jobs };
+      const silent: InternalStore = intercept(store, { keepJobs: async (jobs) => jobs });
       const { id, open, scheduler } = await stuckWorker(silent, reserved, end);
       const writes = (await all()).flatMap((before) => {
         const claim = { status: "running", worker: "other", claimedAt: store.now() };

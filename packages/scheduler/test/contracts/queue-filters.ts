@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { defineWork, type HandlerContext } from "../../src/index.ts";
 import { type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
 
 const member = () =>
   defineWork({
@@ -106,7 +107,7 @@ export function queueFilterContract(name: string, make: MakeStore): void {
         await scheduler.reschedule(id, { delaySeconds: 60 });
         return store.saveJobs(writes);
       };
-      const admin = connect({ store: { ...store, saveJobs } } as never);
+      const admin = connect({ store: intercept(store, { saveJobs }) });
       expect(await admin.cancelMany({ isDue: true })).toEqual({ count: 0 });
       expect((await scheduler.job(id))?.dueAt).toEqual(new Date(START + 60_000));
     });

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { extendPause } from "../../src/compat/pauses.ts";
 import {
   createScheduler,
   type JobContext,
@@ -8,9 +7,9 @@ import {
   RateLimitError,
   type SchedulerEvent,
   type SchedulerOptions,
-  type Store,
   type WorkDefinition,
 } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { createTestScheduler } from "../../src/testing.ts";
 import { started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
@@ -164,13 +163,13 @@ export function rateLimitContract(name: string, storeAt?: StoreAt): void {
       await store.open();
       onTestFinished(() => store.close());
       const scope = { work: "a", groupKey: "" };
-      const extend = (seconds: number) => extendPause(store, scope, { until: +at(seconds) });
+      const extend = (seconds: number) => store.flow.extendPause(scope, { until: +at(seconds) });
       const firsts = await Promise.all([3, 9, 1, 7, 2, 8].map(extend));
       expect(firsts.filter(Boolean)).toHaveLength(1);
-      expect(await store.flow?.pauses()).toMatchObject([{ until: +at(9) }]);
+      expect(await store.flow.pauses()).toMatchObject([{ until: +at(9) }]);
       const manual = { until: +at(99), reason: "deploy" };
-      await Promise.all([extend(20), store.flow?.setPause(scope, manual), extend(30)]);
-      expect(await store.flow?.pauses()).toMatchObject([manual]);
+      await Promise.all([extend(20), store.flow.setPause(scope, manual), extend(30)]);
+      expect(await store.flow.pauses()).toMatchObject([manual]);
     });
   });
 }
@@ -178,7 +177,7 @@ export function rateLimitContract(name: string, storeAt?: StoreAt): void {
 const [BURST, QUOTA, WINDOW_MS, SLOTS] = [200, 20, 2_000, 5];
 
 /** Started workers against a provider's quota. `connect` returns the store of one more process. */
-export function burstContract(name: string, open: () => () => Store): void {
+export function burstContract(name: string, open: () => () => InternalStore): void {
   const global = { concurrency: { global: SLOTS } };
   const cases = [
     { title: "one worker", workers: 1, latencyMs: 0 },

@@ -1,12 +1,8 @@
 import { readFileSync } from "node:fs";
 import type { Backlog } from "@mesh/views";
 import { expect, it, onTestFinished } from "vitest";
-import {
-  createScheduler,
-  type JobHandlers,
-  type Store,
-  type WorkContext,
-} from "../../src/index.ts";
+import { createScheduler, type JobHandlers, type WorkContext } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { at } from "../fixtures/9348852/handlers.ts";
 import { readStore, WRITTEN_AT } from "../fixtures/e67ec33/read.ts";
 import { eventually } from "../support/time.ts";
@@ -21,7 +17,7 @@ export const fixture = (name: string, folder = "e67ec33") =>
   new URL(`../fixtures/${folder}/${name}`, import.meta.url);
 
 export interface TestDatabase {
-  store(now: () => number): Store;
+  store(now: () => number): InternalStore;
   /** Tables, columns, indexes and applied migrations, from the catalog. */
   schema(): Promise<unknown[]>;
   /** Runs a statement without migrating the database. */

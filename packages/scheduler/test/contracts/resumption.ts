@@ -9,7 +9,9 @@ import {
   RetryAfterError,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import { START } from "../support/exchange.ts";
+import { intercept } from "../support/intercept.ts";
 import { isBun, itExceptOnBun } from "../support/runtime.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -62,7 +64,7 @@ async function worldOf(storeAt: StoreAt, handler: Handler, { job = {}, fields = 
   /** Runs what is due at that hour, and returns the Job. */
   const run = async (hours = (clock.now - START) / 3_600_000) => {
     at(hours);
-    worker = createScheduler({ store: { ...store, async close() {} }, work, onEvent });
+    worker = createScheduler({ store: intercept(store, { async close() {} }), work, onEvent });
     await worker.runDue({ concurrency: 1 });
     await stopping;
     return client.job("p");
@@ -152,7 +154,7 @@ function errors(storeAt: StoreAt): void {
     await run();
     await send(1, "shipped");
     await client.promote("p");
-    await store.claimJobs({ works: ["parent"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["parent"], worker: "dead", limit: 1, leaseMs: 1_000 });
     expect(await run(2)).toMatchObject({ result: "invoice", attempts: 2 });
   });
 

@@ -13,13 +13,18 @@ import type { Runtime } from "../../src/runtime/context.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { Database } from "../../src/stores/database.ts";
 import { LEDGER } from "../../src/stores/sql/builder.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { SqlDatabase } from "../../src/stores/sql/dialect.ts";
+import { retentionMethods } from "../../src/stores/sql/retention.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
+
 import { eventually } from "../support/time.ts";
 
 export const DAY = 86_400_000;
 const START = Date.parse("2026-10-13T00:00Z");
 
-type MakeStore = (now: () => number) => Store;
+type MakeStore = (now: () => number) => InternalStore;
 type Request = Partial<Parameters<typeof recordOfJob>[1]>;
 
 /** An empty store on a virtual clock. */
@@ -87,35 +92,20 @@ export function retentionContract(name: string, make: MakeStore): void {
       const resumed = new Promise<void>((resolve) => {
         resume = resolve;
       });
-      const saveJobs: Store["saveJobs"] = async (writes) => {
-        if (writes.some(({ next }) => next === undefined)) await resumed;
-        return store.saveJobs(writes);
-      };
-      const scheduler = createScheduler({ store: { ...store, saveJobs }, onEvent() {} });
+      const deleteExpired: InternalStore["deleteExpired"] = (query) =>
+        resumed.then(() => store.deleteExpired(query));
+      const scheduler = createScheduler({
+        store: intercept(store, { deleteExpired }),
+        onEvent() {},
+      });
       onTestFinished(() => scheduler.stop());
       onTestFinished(resume);
       await scheduler.start();
       const status = async () => (await scheduler.job("late"))?.status;
       await eventually(status).toBe("failed");
-      // The replaced `saveJobs` sees every deletion.
       expect(await ids()).toHaveLength(301);
       resume();
       await eventually(ids).toEqual(["late"]);
-    });
-
-    it("a store with only the released methods gets both", async () => {
-      const { store, clock, runtime, waiting, addExpiring, ids } = await retentionWorld(make);
-      await addExpiring(500);
-      await store.insertJobs([waiting("late", { activeDeadlineSeconds: 5 })]);
-      clock.now += 5_000;
-      const { deleteExpired: _, ...rest } = store;
-      const wakingJobs = (limit: number) => store.wakingJobs(limit);
-      await drain({
-        ...runtime,
-        store: { ...rest, wakingJobs, nextWakeAt: () => store.nextWakeAt() },
-      });
-      expect(await ids()).toEqual(["late"]);
-      expect(await store.listJobs({ only: "failed", limit: 2 })).toHaveLength(1);
     });
 
     it("a shorter retention reaches Jobs of one creation time, and keeps to its status", async () => {
@@ -136,15 +126,6 @@ export function retentionContract(name: string, make: MakeStore): void {
       expect(await ids()).toEqual(["cancelled", "own"]);
       await drain(runtimeOf({ store, keepDays: { jobs: 1 } }));
       expect(await ids()).toEqual(["own"]);
-    });
-
-    it("a shorter retention reaches a store that has only the released methods", async () => {
-      const { store, clock, succeeded, ids } = await retentionWorld(make);
-      await store.insertJobs([succeeded("job", 7 * 86_400)]);
-      clock.now += 2 * DAY;
-      const released = Object.fromEntries(Object.entries(store)) as unknown as Store;
-      await drain(runtimeOf({ store: released, keepDays: { jobs: 1 } }));
-      expect(await ids()).toEqual([]);
     });
 
     it("a service that sweeps first does not keep another from shortening its own Jobs", async () => {
@@ -247,15 +228,15 @@ const TABLES = {
 };
 
 /** Replaces the contents of a SQL store with the planned Jobs and all that belongs to them. */
-async function fill(store: Store, planned: readonly (readonly [JobPlan, JobRecord])[]) {
-  const database = store.database as Database;
+async function fill(store: InternalStore, planned: readonly (readonly [JobPlan, JobRecord])[]) {
+  const database = databaseOf(store) as Database;
   const { run, table } = database;
   for (const name of Object.keys(TABLES)) await run(`delete from ${table(name)}`, []);
   await store.insertJobs(planned.map(([, job]) => job));
   const sql = controlPlaneSql(database);
   for (const [plan, job] of planned) {
     const entry = { kind: "step", name: "step", value: "1", at: START } as const;
-    if (plan.hasData) await store.jobData?.writeStep(job, entry);
+    if (plan.hasData) await store.jobData.writeStep(job, entry);
     for (const { after, state } of plan.edges) {
       const values = [job.namespace, job.id, `job-${after}`, state];
       await run(`insert into ${table("dependencies")} values ($1, $2, $3, $4)`, values);
@@ -268,7 +249,8 @@ async function fill(store: Store, planned: readonly (readonly [JobPlan, JobRecor
   }
 }
 
-async function contentsOf({ database }: Store) {
+async function contentsOf(store: InternalStore) {
+  const database = databaseOf(store);
   const { run, table } = database as Database;
   const read = ([name, columns]: [string, string]) =>
     run(`select ${columns} from ${table(name)} order by ${columns}`, []);
@@ -279,7 +261,12 @@ async function contentsOf({ database }: Store) {
 export function deleteExpiredContract(name: string, make: MakeStore): void {
   it(`${name}: deleteExpired leaves the same rows as the state machine`, async () => {
     const { store, clock, runtime } = await retentionWorld(make);
-    const { deleteExpired: _, ...withoutDelete } = store;
+    // Without bulk deletion, every expired Job is left to the state machine.
+    const { deleteExpired } = retentionMethods(
+      databaseOf(store) as SqlDatabase,
+      async () => undefined,
+    );
+    const withoutDelete = intercept(store, { deleteExpired });
     const plans = fc.array(jobPlans, { minLength: 4, maxLength: 8 });
     const property = fc.asyncProperty(plans, days, days, async (jobs, keepDays, day) => {
       clock.now = START - 1_000;
@@ -293,9 +280,9 @@ export function deleteExpiredContract(name: string, make: MakeStore): void {
       const expected = await contentsOf(store);
 
       await fill(store, planned);
-      const page = await store.deleteExpired?.({ keepMs: keepDays * DAY, limit: 100 });
+      const page = await store.deleteExpired({ keepMs: keepDays * DAY, limit: 100 });
       // Only a Job that a worker still has is left to the state machine.
-      expect(page?.undecided.filter(({ dueAt }) => dueAt === undefined)).toEqual([]);
+      expect(page.undecided.filter(({ dueAt }) => dueAt === undefined)).toEqual([]);
       await drain({ ...runtime, retention });
       expect(await contentsOf(store)).toEqual(expected);
     });

@@ -6,7 +6,9 @@ import { applySchedule, removeSchedule, resumeAll, suspendAll } from "../../src/
 import { decideDue } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
 import type { ListedRun } from "../../src/stores/listing.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept } from "../support/intercept.ts";
+
 import { waitUntil } from "../support/time.ts";
 import { type StoreUnderTest, starterOf } from "./jobs.ts";
 
@@ -23,7 +25,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
     it("a decision that fails stores nothing, and the next one decides the same", async () => {
       const store = under.store;
       const now = Date.parse("2026-10-13T12:00:30Z");
-      const at = (ms: number) => runtimeOf({ store: { ...store, now: () => now + ms } });
+      const at = (ms: number) => runtimeOf({ store: intercept(store, { now: () => now + ms }) });
       const job: CronJob = { name: "due", schedule: "* * * * *", jobTemplate: { work: "none" } };
       await applySchedule(at(0), job, "default");
       onTestFinished(() => removeSchedule(at(0), { namespace: "default", name: "due" }));
@@ -44,7 +46,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       const onEvent = (event: SchedulerEvent) => void events.push(event);
       const at = (time: string) => {
         const now = () => Date.parse(`2026-10-14T${time}Z`);
-        return runtimeOf({ store: { ...store, now }, onEvent });
+        return runtimeOf({ store: intercept(store, { now }), onEvent });
       };
       const policy = { schedule: "* * * * *", concurrencyPolicy: "Replace" } as const;
       const job: CronJob = { ...policy, name: "newest", jobTemplate: { work: "none" } };
@@ -70,7 +72,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
     it("a Job's write can replace its row of the ledger, unless the write is stale", async () => {
       const store = under.store;
       const at = (time: string) =>
-        runtimeOf({ store: { ...store, now: () => Date.parse(`2026-10-15T${time}Z`) } });
+        runtimeOf({ store: intercept(store, { now: () => Date.parse(`2026-10-15T${time}Z`) }) });
       const job: CronJob = { name: "late", schedule: "* * * * *", jobTemplate: { work: "none" } };
       await applySchedule(at("12:00:30"), job, "default");
       onTestFinished(() => removeSchedule(at("12:02:00"), { namespace: "default", name: "late" }));
@@ -89,7 +91,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       const store = under.store;
       const at = (time: string) => {
         const now = () => Date.parse(`2026-10-15T${time}Z`);
-        return runtimeOf({ store: { ...store, now }, keepDays: { evidence: 100_000 } });
+        return runtimeOf({ store: intercept(store, { now }), keepDays: { evidence: 100_000 } });
       };
       const one = { schedule: "* * * * *", missedScheduleLimit: 1 };
       const job: CronJob = { ...one, name: "quick", jobTemplate: { work: "none" } };
@@ -107,7 +109,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
     it("nothing starts while all schedules are suspended, and they catch up afterwards", async () => {
       const { store } = under;
       const job: CronJob = { name: "paused", schedule: "* * * * *", jobTemplate: { work: "none" } };
-      const past = { ...store, now: () => store.now() - 180_000 };
+      const past = intercept(store, { now: () => store.now() - 180_000 });
       await applySchedule(runtimeOf({ store: past }), job, "default");
       const runtime = runtimeOf({ store, onEvent: () => undefined });
       const key = { namespace: "default", name: "paused" };
@@ -137,13 +139,12 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
       const store = under.store;
       const events: SchedulerEvent[] = [];
       const job: CronJob = { name: "raced", schedule: "* * * * *", jobTemplate: { work: "none" } };
-      const past = { ...store, now: () => store.now() - 120_000 };
+      const past = intercept(store, { now: () => store.now() - 120_000 });
       await applySchedule(runtimeOf({ store: past }), job, "default");
       const key = { namespace: "default", name: "raced" };
       onTestFinished(() => removeSchedule(runtimeOf({ store }), key));
       const onEvent = (event: SchedulerEvent) => void events.push(event);
-      const raced: Store = {
-        ...store,
+      const raced: InternalStore = intercept(store, {
         async decideSchedules(options, decide) {
           const undone = store.decideSchedules(options, (due) => {
             decide(due);
@@ -152,7 +153,7 @@ export function scheduleContract(name: string, make: () => Promise<StoreUnderTes
           await expect(undone).rejects.toThrow("quicker");
           return { count: 0 };
         },
-      };
+      });
       await decideDue(runtimeOf({ store: raced, onEvent }));
       expect(events).toEqual([]);
       await decideDue(runtimeOf({ store, onEvent }));

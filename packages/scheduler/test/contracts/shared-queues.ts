@@ -6,13 +6,15 @@ import {
   type JobContext,
   type SchedulerEvent,
   type SchedulerOptions,
-  type Store,
 } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs } from "../support/claims.ts";
 import { WAIT } from "../support/exchange.ts";
+import { intercept } from "../support/intercept.ts";
 
 const START = Date.parse("2027-01-04T00:00Z");
 
-type MakeStore = (now: () => number) => Store;
+type MakeStore = (now: () => number) => InternalStore;
 type Options = Omit<SchedulerOptions, "store" | "work"> & { readonly work?: object };
 
 /** Processes on one store, whose clock only the test moves. */
@@ -36,7 +38,7 @@ function worldOf(make: MakeStore) {
   const connect = (options: Options = {}) => {
     const scheduler = createScheduler({
       ...(options as object),
-      store: { ...store, close: async () => {} },
+      store: intercept(store, { close: async () => {} }),
       onEvent: (event) => void events.push(event),
       authorize: (request) => (request.headers.has("reader") ? "read" : true),
     });
@@ -223,32 +225,18 @@ function limits(make: MakeStore): void {
 }
 
 function moves(make: MakeStore): void {
-  it.each([
-    [false, ["a4", "a3"]],
-    [true, ["a3"]],
-  ])("keeps the deprecated claim of one handler (ordered: %s)", async (isOrdered, ofGroup) => {
-    const { enqueue, store } = worldOf(make);
-    await enqueue("b0 a1 a2");
-    await enqueue("a3", { group: "x" });
-    await enqueue("a4", { group: "x", priority: 1 });
-    const [key = ""] = (await store.flow?.transact((tx) => tx.groups("a", "", 1))) ?? [];
-    const quotas = new Map(Object.entries({ "": 1, [key]: 2 }));
-    const request = { work: "a", quotas, isOrdered, worker: "w", leaseMs: 1_000 };
-    const claimed = await store.flow?.transact((tx) => tx.claim(request));
-    expect(claimed?.get("")).toMatchObject([{ id: "a1", worker: "w", dueAt: START + 1_000 }]);
-    expect(claimed?.get(key)?.map(({ id }) => id)).toEqual(ofGroup);
-  });
-
   it("gives a claim nothing under the handler's former queue", async () => {
     const { media, enqueue, store } = worldOf(make);
     await media().runDue();
     await enqueue("a1");
     const request = { works: ["a"], worker: "w", limit: 1, leaseMs: 1_000 };
-    expect(await store.claimJobs(request)).toEqual([]);
-    const sharedQueues = [{ name: "media", works: ["a"] }];
+    expect(await claimJobs(store, request)).toEqual([]);
+    const queues = [{ name: "media", works: ["a"], running: 0, mayReserve: false }];
     await definitionsOf(store, { a() {} }).declare(() => {});
-    expect(await store.claimJobs({ ...request, sharedQueues })).toEqual([]);
-    expect(await store.claimJobs(request)).toHaveLength(1);
+    expect(
+      (await store.exchange({ ...request, queues, writes: [], slots: 1, ahead: 0 })).jobs,
+    ).toEqual([]);
+    expect(await claimJobs(store, request)).toHaveLength(1);
   });
 
   it("makes an older worker follow the new queue, and return after a rollback", async () => {

@@ -6,6 +6,7 @@ import {
   RetryAfterError,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import { reserveJobs } from "../support/claims.ts";
 import { START } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -117,8 +118,8 @@ function newJobs(storeAt: StoreAt): void {
       const { scheduler, store, expectStart } = worldOf(storeAt);
       await scheduler.enqueue(JOB);
       const request = { works: ["w"], worker: "other", limit: 1, leaseMs: 60_000 };
-      if (store.reserveJobs === undefined) return skip();
-      const reserved = await store.reserveJobs(request, () => true);
+      if (!store.canReserve) return skip();
+      const reserved = await reserveJobs(store, request);
       expect(reserved).toHaveLength(1);
       const moved = scheduler.reschedule("j", { delaySeconds: 10 });
       const claim = starts && { status: "running", worker: "other", claimedAt: START };

@@ -7,9 +7,11 @@ import { passTime } from "../../src/jobs/maintenance.ts";
 import { endOf, sendEvents } from "../../src/jobs/transitions.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
-import { passOnce } from "../../src/service/run-once.ts";
+import { passOnce, virtualWorker } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import type { Store } from "../../src/stores/store.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { claimJobs } from "../support/claims.ts";
+
 import { eventually } from "../support/time.ts";
 
 const HOUR = 3_600_000;
@@ -17,7 +19,7 @@ const DAY = 24 * HOUR;
 const START = Date.parse("2026-10-13T00:30Z");
 const hourly = { name: "hourly", schedule: "0 * * * *", jobTemplate: { work: "w" } };
 
-type MakeStore = (now: () => number) => Store;
+type MakeStore = (now: () => number) => InternalStore;
 
 /** An empty store on a virtual clock; `deploy` returns a process with its own settings. */
 async function worldOf(make: MakeStore) {
@@ -39,13 +41,13 @@ async function worldOf(make: MakeStore) {
       async runAt(day: number) {
         clock.now = START + day * DAY;
         await passTime(runtime);
-        const handlers = new Map(Object.entries(work));
-        while (((await passOnce(runtime, handlers)) ?? Infinity) <= clock.now);
+        const worker = virtualWorker(new Map(Object.entries(work)));
+        while (((await passOnce(runtime, worker)) ?? Infinity) <= clock.now);
       },
       async claim(works = ["w"]) {
         await decideDue(runtime);
         await passTime(runtime);
-        return store.claimJobs({ works, worker: "test", limit: 500, leaseMs: DAY });
+        return claimJobs(store, { works, worker: "test", limit: 500, leaseMs: DAY });
       },
       finish: (records: readonly JobRecord[]) =>
         sendEvents(
@@ -281,11 +283,11 @@ export function manyHandlersContract(name: string, make: MakeStore): void {
     const service = deploy();
     const works = Array.from({ length: 1000 }, (_, i) => `w${i}`);
     await Promise.all([...works, "foreign"].map((work) => service.enqueue({ work })));
-    expect(await store.nextDueAt(works, "waiting")).toBe(START);
+    expect(await store.waitingWorks()).toHaveLength(1001);
     const claimed: JobRecord[] = [];
     for (let i = 0; i < 20; i += 1) claimed.push(...(await service.claim(works)));
     expect(claimed.map(({ work }) => work).sort()).toEqual([...works].sort());
-    expect(await store.nextDueAt(works, "claimed")).toBe(START + DAY);
+    expect(await store.nextLeaseEnd(works)).toBe(START + DAY);
     clock.now += DAY;
     expect(await store.lapsedJobs(works, 2000)).toHaveLength(1000);
   });

@@ -7,6 +7,7 @@ import {
   type JobHandlers,
   type SchedulerEvent,
 } from "../../src/index.ts";
+import { claimJobs } from "../support/claims.ts";
 import { START, WAIT } from "../support/exchange.ts";
 import type { StoreAt } from "./flow.ts";
 
@@ -101,7 +102,7 @@ function children(storeAt: StoreAt): void {
     const world = await worldOf(storeAt, ({ children }) =>
       children("parts", [part("a", { id: "a" })]).finally(async () => {
         await expect.poll(() => world.statusOf("a"), WAIT).toBe("succeeded");
-        await expect.poll(() => world.store.waits?.notices(1), WAIT).toEqual([]);
+        await expect.poll(() => world.store.waits.notices(1), WAIT).toEqual([]);
       }),
     );
     await world.scheduler.runDue({ concurrency: 2 });
@@ -216,7 +217,7 @@ function failures(storeAt: StoreAt): void {
     );
     await run();
     await scheduler.cancel("cancelled");
-    await store.claimJobs({ works: ["crashed"], worker: "dead", limit: 1, leaseMs: 1_000 });
+    await claimJobs(store, { works: ["crashed"], worker: "dead", limit: 1, leaseMs: 1_000 });
     expect((await run(60))?.status).toBe("pending");
     const last = await store.loadJobs([{ namespace: "default", id: "deleted" }]);
     await store.saveJobs(last.map((before) => ({ before })));
@@ -335,7 +336,7 @@ function messages(storeAt: StoreAt): void {
     const world = await worldOf(storeAt, ({ receive }) =>
       receive("approval", DAY).catch(async () => {
         await send("during");
-        await world.store.waits?.dismiss(await world.store.waits.notices(9));
+        await world.store.waits.dismiss(await world.store.waits.notices(9));
       }),
     );
     await send("before");

@@ -11,6 +11,7 @@ import {
 } from "../../src/control-plane.ts";
 import type { SchedulerEvent } from "../../src/index.ts";
 import { sqliteStore } from "../../src/sqlite.ts";
+import { memoryStore } from "../../src/testing.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const namespace = "default";
@@ -47,7 +48,7 @@ const cancellation = (record: StoredJob) => ({
 });
 
 it("refuses a store without a database", () => {
-  const store = { ...sqliteStore(":memory:"), database: undefined };
+  const store = memoryStore(Date.now);
   expect(() => createControlPlane({ store })).toThrow("needs a SQL store");
 });
 

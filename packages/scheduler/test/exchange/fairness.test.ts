@@ -1,7 +1,6 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { fairnessContract, reservationContract, wakeContract } from "../contracts/fairness.ts";
 import type { StoreAt } from "../contracts/flow.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 const sqlite: StoreAt = (now) => sqliteStore(":memory:", { now });
 

@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { exchangeLaws } from "../contracts/exchange-laws.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 // volume.test.ts runs more cases.
 exchangeLaws("memory", memoryStore, 15);

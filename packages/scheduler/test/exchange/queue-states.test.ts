@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { queueStatesContract } from "../contracts/queue-states.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 queueStatesContract("memory", memoryStore);
 queueStatesContract("SQLite", (now) => sqliteStore(":memory:", { now }));

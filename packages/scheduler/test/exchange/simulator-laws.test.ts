@@ -6,8 +6,11 @@ import { brokenLaws } from "../../simulator/laws.ts";
 import { compileLibrary } from "../../simulator/process.ts";
 import { LONG_BACKOFF, type Scenario, START, type Step } from "../../simulator/scenario.ts";
 import { simulate } from "../../simulator/simulate.ts";
-import type { EnqueuedJob, FlowLimits, Store } from "../../src/index.ts";
-import type { ExchangeRequest, QueueStore } from "../../src/stores/exchange.ts";
+import type { EnqueuedJob, FlowLimits } from "../../src/index.ts";
+import type { ExchangeRequest } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept } from "../support/intercept.ts";
+import { databaseOf } from "../support/internal-stores.ts";
 
 const program = await compileLibrary();
 
@@ -36,14 +39,15 @@ const contest = (limits: FlowLimits): Scenario =>
 
 /** SQLite, with a function that sees and can replace each exchange request. */
 const intercepted =
-  (edit: (request: ExchangeRequest, store: Store) => Promise<ExchangeRequest>): OpenDatabase =>
+  (
+    edit: (request: ExchangeRequest, store: InternalStore) => Promise<ExchangeRequest>,
+  ): OpenDatabase =>
   (...values) => {
     const database = sqlite(...values);
-    async function connect(): Promise<Store> {
+    async function connect(): Promise<InternalStore> {
       const store = await database.connect();
-      const own = store.queues as QueueStore;
-      const exchange = (request: ExchangeRequest) => edit(request, store).then(own.exchange);
-      return { ...store, queues: { ...own, exchange } };
+      const exchange = (request: ExchangeRequest) => edit(request, store).then(store.exchange);
+      return intercept(store, { exchange });
     }
     return { ...database, connect };
   };
@@ -107,7 +111,8 @@ describe("a defective store breaks the law", () => {
   });
 
   it("quiet if each claim writes a row", async () => {
-    const noisy = intercepted(async (request, { database }) => {
+    const noisy = intercepted(async (request, store) => {
+      const database = databaseOf(store);
       await database?.run("update mesh_handlers set work = work", []);
       return request;
     });

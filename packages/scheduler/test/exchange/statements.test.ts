@@ -1,7 +1,8 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
-import { type SqliteDatabase, sqliteStore } from "../../src/sqlite.ts";
+import type { SqliteDatabase } from "../../src/sqlite.ts";
 import { addBlockedGroups, BLOCKERS, driverOf, START } from "../support/exchange.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
 const MEASURED_JOBS = 40;
 

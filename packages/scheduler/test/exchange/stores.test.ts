@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { exchangeContract, sqlExchangeContract } from "../contracts/exchange.ts";
 import type { StoreAt } from "../contracts/flow.ts";
 import { START } from "../support/exchange.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

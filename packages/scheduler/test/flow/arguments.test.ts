@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createScheduler, defineWork, type JobContext } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const store = memoryStore(Date.now);
 const handler = (_: JobContext<number>) => {};

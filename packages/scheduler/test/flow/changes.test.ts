@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { decideOwnership } from "../../src/handlers/declarations.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { flowChangesContract } from "../contracts/flow-changes.ts";
 import { lateDefaultsContract } from "../contracts/late-defaults.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

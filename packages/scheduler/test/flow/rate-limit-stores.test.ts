@@ -1,7 +1,6 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { burstContract, rateLimitContract } from "../contracts/rate-limit.ts";
 import { refusedJobsContract } from "../contracts/refused-jobs.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

@@ -5,13 +5,13 @@ import {
   type JobContext,
   type Middleware,
   RateLimitError,
-  type Store,
 } from "../../src/index.ts";
-import type { Exchange, QueueStore } from "../../src/stores/exchange.ts";
-import type { FlowStore, Scope } from "../../src/stores/flow.ts";
+import type { Exchange } from "../../src/stores/exchange.ts";
+import type { Scope } from "../../src/stores/flow.ts";
 import { pausesIn } from "../../src/stores/notifications.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { REASON, worldOf } from "../contracts/rate-limit.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { gate, started } from "../support/started.ts";
 import { sqlite } from "../support/stores.ts";
 import { waitUntil } from "../support/time.ts";
@@ -180,34 +180,13 @@ it("a RateLimitError that is caught pauses nothing, and is not replayed", async 
   expect(eventsOf("worker.warning")).toMatchObject([{ code: "errorNotReplayed" }]);
 });
 
-describe("a store of the caller's own", () => {
-  const withSetPause =
-    (wrap: (own: FlowStore["setPause"]) => FlowStore["setPause"]) =>
-    (now: () => number): Store => {
-      const store = memoryStore(now);
-      const flow = store.flow as FlowStore;
-      return { ...store, flow: { ...flow, setPause: wrap(flow.setPause) } };
-    };
-
-  it("is paused through its setPause", async () => {
-    const scopes: unknown[] = [];
-    const storeAt = withSetPause((own) => (scope, pause) => {
-      scopes.push(scope);
-      return own(scope, pause);
-    });
-    const mail = provider();
-    const { scheduler, runAt, eventsOf } = worldOf(storeAt, { a: mail.call });
-    await scheduler.enqueueMany([{ work: "a" }, { work: "a" }]);
-    await runAt(0);
-    expect([scopes.length, eventsOf("work.paused").length, mail.calls]).toEqual([1, 1, 1]);
-  });
-
+describe("a store", () => {
   it.each([
     ["fails", () => Promise.reject(new Error("down")), 1],
-    ["hangs", () => new Promise<void>(() => {}), 0],
-  ])("whose setPause %s still has the Job snoozed", async (_, setPause, warnings) => {
+    ["hangs", () => new Promise<boolean>(() => {}), 0],
+  ])("whose pause %s still has the Job snoozed", async (_, extendPause, warnings) => {
     const { scheduler, runAt, eventsOf } = worldOf(
-      withSetPause(() => setPause),
+      (now) => intercept(memoryStore(now), { flow: { extendPause } }),
       { a: provider().call },
     );
     await scheduler.enqueue({ work: "a", id: "x" });
@@ -244,13 +223,12 @@ describe("a Job does not start after a refusal", () => {
   /** Two processes' views of one store. The first reports each result of its exchange. */
   function stores(after: (jobs: readonly { id: string; worker?: unknown }[]) => unknown) {
     const plain = memoryStore(Date.now);
-    const queues = plain.queues as QueueStore;
     const exchange: Exchange = async (request) => {
-      const result = await queues.exchange(request);
+      const result = await plain.exchange(request);
       await after(result.jobs.map(({ record }) => record));
       return result;
     };
-    return { plain, watched: { ...plain, queues: { ...queues, exchange } } };
+    return { plain, watched: intercept(plain, { exchange }) };
   }
 
   it.each(["this", "another"])("if its claim is under way in %s process", async (where) => {

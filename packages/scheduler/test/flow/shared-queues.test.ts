@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { sharedQueuesContract } from "../contracts/shared-queues.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

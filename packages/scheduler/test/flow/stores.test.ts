@@ -1,8 +1,7 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { combinationContract } from "../contracts/combinations.ts";
 import { flowContract, type StoreAt } from "../contracts/flow.ts";
 import { flowLaws } from "../contracts/flow-laws.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

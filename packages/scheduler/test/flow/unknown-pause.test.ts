@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { SchedulerEvent } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { serviceOn } from "../support/dashboard.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 /** A worker has declared `thumbnail` in the queue `media`. `admin` has only its own `report`. */
 async function open() {

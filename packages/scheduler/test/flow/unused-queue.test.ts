@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 it("workers do not overwrite the limits of a queue that their handlers have left", async () => {
   const store = memoryStore(() => 0);

@@ -1,8 +1,7 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { jobListContract } from "../contracts/job-list.ts";
 import { overviewContract } from "../contracts/overview.ts";
 import { queueFilterContract } from "../contracts/queue-filters.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

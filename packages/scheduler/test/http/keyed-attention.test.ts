@@ -1,7 +1,7 @@
 import type { Attention } from "@mesh/views";
 import { expect, it } from "vitest";
-import { memoryStore } from "../../src/testing.ts";
 import { failWith, serviceOn } from "../support/dashboard.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const HOUR = 3_600_000;
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { serviceOn } from "../support/dashboard.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 it.each(["/", "/login?next=/jobs/#a", "https://id.example.com", "http://localhost:3000/in?as=a@b"])(
   "a refused request names the login address %s, and only in its body",

@@ -1,6 +1,7 @@
+import { interceptAll } from "../support/intercept.ts";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const NOON = Date.parse("2026-10-13T12:00Z");
 const MINUTE = 60_000;
@@ -12,18 +13,10 @@ async function afterOutage() {
   let now = NOON + 30_000;
   const memory = memoryStore(() => now);
   const reads = { schedules: 0 };
-  const store: typeof memory = {
-    ...memory,
-    listEvidence: async () => [],
-    listSchedules(filter) {
-      reads.schedules += 1;
-      return memory.listSchedules(filter);
-    },
-    async loadSchedules(uids) {
-      reads.schedules += 1;
-      return (await memory.loadSchedules?.(uids)) ?? [];
-    },
-  };
+  const store = interceptAll(memory, (name, proceed) => {
+    if (/^(list|load)Schedules$/.test(name)) reads.schedules += 1;
+    return name === "listEvidence" ? Promise.resolve([]) : proceed();
+  });
   const work = { report: () => undefined };
   const scheduler = createScheduler({ store, work, authorize: () => true, onEvent() {} });
   onTestFinished(() => scheduler.stop());

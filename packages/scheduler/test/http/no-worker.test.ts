@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { noWorkerContract } from "../contracts/no-worker.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 noWorkerContract("memory", memoryStore);
 noWorkerContract("SQLite", (now) => sqliteStore(":memory:", { now }));

@@ -3,12 +3,13 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, StoreError, toExpress } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { intercept, type Replacements } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const JSON_TYPE = { "content-type": "application/json" };
 
-async function service(authorize?: (request: Request) => boolean) {
-  const store = memoryStore(Date.now);
+async function service(authorize?: (request: Request) => boolean, faults: Replacements = {}) {
+  const store = intercept(memoryStore(Date.now), faults);
   const scheduler = createScheduler({ store, work: { report: () => undefined }, authorize });
   const jobTemplate = { work: "report" };
   await scheduler.apply({ name: "nightly", schedule: "0 2 * * *", jobTemplate });
@@ -16,7 +17,7 @@ async function service(authorize?: (request: Request) => boolean) {
     const response = await scheduler.handler(new Request(`https://example.com/jobs${path}`, init));
     return [response.status, await response.json()];
   };
-  return { scheduler, store, send };
+  return { scheduler, send };
 }
 
 describe("the API", () => {
@@ -82,7 +83,7 @@ describe("the API", () => {
   });
 
   it("an invalid request gets a status and a message that name the error", async () => {
-    const { send, store } = await service(() => true);
+    const { send } = await service(() => true);
     const post = { method: "POST", headers: JSON_TYPE };
     const of = async (response: Promise<[number, unknown]>) => {
       const [status, body] = await response;
@@ -94,10 +95,9 @@ describe("the API", () => {
     expect(await of(send("/api/runs?since=yesterday"))).toMatch(/^400 since must be/);
     expect(await of(send("/api/runs?limit=1e9"))).toMatch(/^400 limit must be/);
     expect(await of(send("/api/schedules/%E0%A4%A/why"))).toMatch(/^400 /);
-    store.listRuns = async () => {
-      throw new StoreError("unreachable", "PostgreSQL cannot be reached", "start it");
-    };
-    expect(await of(send("/api/runs"))).toMatch(/^503 PostgreSQL cannot be reached/);
+    const outage = new StoreError("unreachable", "PostgreSQL cannot be reached", "start it");
+    const down = await service(() => true, { listRuns: () => Promise.reject(outage) });
+    expect(await of(down.send("/api/runs"))).toMatch(/^503 PostgreSQL cannot be reached/);
   });
 
   it("serves the dashboard when it is mounted below `/api/`", async () => {
@@ -179,9 +179,10 @@ describe("errors of the API", () => {
   });
 
   it("the code decides the status, not the class or the message", async () => {
-    const { send, store } = await service(() => true);
+    const { send } = await service(() => true);
     expect(await send("/api/jobs/a")).toMatchObject([404, { error: { code: "notFound" } }]);
-    store.loadJobs = () => Promise.reject(new TypeError("there is no such property"));
-    expect(await send("/api/jobs/a")).toMatchObject([500, { error: { code: "internal" } }]);
+    const loadJobs = () => Promise.reject(new TypeError("there is no such property"));
+    const broken = await service(() => true, { loadJobs });
+    expect(await broken.send("/api/jobs/a")).toMatchObject([500, { error: { code: "internal" } }]);
   });
 });

@@ -6,7 +6,8 @@ import { fastify } from "fastify";
 import { Hono } from "hono";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, type Scheduler, toExpress } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 function dashboard(store = memoryStore(Date.now)) {
   const scheduler = createScheduler({ store, authorize: () => true, onEvent() {} });
@@ -87,7 +88,7 @@ it("a stream that waits for the store is refused after stop, and none reopens it
       openings += 1;
       finish = resolve;
     });
-  const { scheduler, live } = dashboard({ ...memoryStore(Date.now), open });
+  const { scheduler, live } = dashboard(intercept(memoryStore(Date.now), { open }));
   const waiting = live();
   await expect.poll(() => openings, { timeout: 10_000 }).toBe(1);
   const stopped = scheduler.stop();

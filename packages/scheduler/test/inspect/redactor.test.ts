@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
 import { createRedactor } from "../../src/inspect/redactor.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const X = "[redacted]";
 

@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { waitViewsContract } from "../contracts/wait-views.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 waitViewsContract("memory", memoryStore);
 waitViewsContract("SQLite", (now) => sqliteStore(":memory:", { now }));

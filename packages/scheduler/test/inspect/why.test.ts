@@ -3,7 +3,9 @@ import type { CronJob, SchedulerEvent } from "../../src/index.ts";
 import { applySchedule } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { claimJobs } from "../support/claims.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const work = { report: () => undefined };
 const jobTemplate = { work: "report" };
@@ -122,7 +124,7 @@ async function decided(spec: Partial<CronJob>) {
 it("occurrences that are superseded while the schedule waits emit events", async () => {
   const { store, events, pass } = await decided({ concurrencyPolicy: "Supersede" });
   await pass(1);
-  await store.claimJobs({ works: ["report"], worker: "one", limit: 1, leaseMs: 1e9 });
+  await claimJobs(store, { works: ["report"], worker: "one", limit: 1, leaseMs: 1e9 });
   for (let i = 0; i < 5; i += 1) await pass(1);
   const types = events.map(({ type }) => type);
   expect(types.filter((type) => type === "run.held")).toHaveLength(1);
@@ -133,7 +135,7 @@ it("a run that started under Allow is tracked by the next policy, behind any bac
   const { store, apply, pass } = await decided({});
   await pass(1);
   const request = { works: ["report"], worker: "one", leaseMs: 1e9 };
-  const [long] = await store.claimJobs({ ...request, limit: 1 });
+  const [long] = await claimJobs(store, { ...request, limit: 1 });
   await pass(150);
   await pass(0);
   await apply({ concurrencyPolicy: "Queue" });
@@ -144,7 +146,7 @@ it("a run that started under Allow is tracked by the next policy, behind any bac
 it("an unreadable run counts as active", async () => {
   const { store, events, pass } = await decided({ concurrencyPolicy: "Skip" });
   await pass(1);
-  const [before] = await store.claimJobs({
+  const [before] = await claimJobs(store, {
     works: ["report"],
     worker: "one",
     limit: 1,

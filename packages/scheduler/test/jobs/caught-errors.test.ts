@@ -2,7 +2,7 @@ import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { describe, expect, it } from "vitest";
 import { createScheduler, type HandlerContext, RateLimitError } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 
 const DAY = { timeoutSeconds: 86_400 };
@@ -38,7 +38,7 @@ async function replayOf<T>(error: T, before: unknown[] = [], after = before) {
   await first.enqueue({ work: "a", id: "x" });
   await first.runDue();
   const [job] = await store.loadJobs([{ namespace: "default", id: "x" }]);
-  const stored = JSON.stringify(job && (await store.jobData?.read(job, "step")));
+  const stored = JSON.stringify(job && (await store.jobData.read(job, "step")));
   await first.send("x", "go", null);
   await start(after).runDue();
   return { copy, stored, warnings };

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobDefaults, type SchedulerOptions } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { defaultsContract } from "../contracts/defaults.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 // Rows of "Defaults and caps" in docs/reference/limits.md: the default, then explicit settings.
 

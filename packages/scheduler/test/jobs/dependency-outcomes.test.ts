@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { dependenciesContract } from "../contracts/dependencies.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 dependenciesContract("memory", memoryStore);
 dependenciesContract("SQLite", (now) => sqliteStore(":memory:", { now }));

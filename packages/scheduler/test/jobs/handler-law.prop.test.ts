@@ -1,7 +1,6 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { onStore, onTestScheduler } from "../contracts/handler-law/execute.ts";
 import { handlerLaw } from "../contracts/handler-law/law.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 handlerLaw("the test scheduler", () => onTestScheduler, 200, { hasWorkers: false });
 // A store for each program keeps a long run from slowing down.

@@ -1,10 +1,11 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
-import { type SqliteDatabase, type SqliteDriver, sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import type { SqliteDatabase, SqliteDriver } from "../../src/sqlite.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import type { StoreAt } from "../contracts/flow.ts";
 import { checkBytesOfChildren, mailboxContract, worldOf } from "../contracts/mailbox.ts";
 import { START } from "../support/exchange.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { connectionTo, newFile } from "../support/sqlite.ts";
 
 mailboxContract("memory", memoryStore);

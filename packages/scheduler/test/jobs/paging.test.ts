@@ -1,8 +1,9 @@
 import { expect, it } from "vitest";
 import type { JobsQuery } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { pagingContract } from "../contracts/paging.ts";
 import { serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { meteredSqlite } from "../support/metered-sqlite.ts";
 
 pagingContract("memory", memoryStore);
@@ -21,7 +22,7 @@ it.each<[object, RegExp]>([
   const { scheduler } = await serviceOn((now) => {
     const store = memoryStore(now);
     const scan = () => Promise.reject(new Error("it has read"));
-    return { ...store, manage: store.manage && { ...store.manage, scan } };
+    return intercept(store, { manage: { scan } }, { mayBeUnused: true });
   });
   const page = scheduler.jobs(query as JobsQuery);
   await expect(page).rejects.toThrow(message);

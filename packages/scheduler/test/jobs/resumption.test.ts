@@ -3,9 +3,9 @@ import { readFile } from "node:fs/promises";
 import { setTimeout } from "node:timers/promises";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { defineWork } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { resumptionContract } from "../contracts/resumption.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { schedulerOf } from "../support/one-handler.ts";
 import { itExceptOnBun } from "../support/runtime.ts";
 

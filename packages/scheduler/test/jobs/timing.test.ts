@@ -6,9 +6,9 @@ import {
   type SchedulerEvent,
   type WorkDefinition,
 } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { timingContract } from "../contracts/timing.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { itExceptOnBun } from "../support/runtime.ts";
 
 timingContract("memory", memoryStore);

@@ -1,17 +1,12 @@
 import { expect, it } from "vitest";
 import { defineWork, type HandlerContext, type WorkDefinition } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { retriedTreesContract } from "../contracts/retried-trees.ts";
 import { waitsContract } from "../contracts/waits.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 waitsContract("memory", memoryStore);
 waitsContract("SQLite", (now) => sqliteStore(":memory:", { now }));
-retriedTreesContract("a wrapped store", (now) => {
-  const store = sqliteStore(":memory:", { now });
-  const waits = store.waits as NonNullable<typeof store.waits>;
-  return { ...store, waits: { ...waits, children: (...given) => waits.children(...given) } };
-});
 retriedTreesContract("memory", memoryStore);
 retriedTreesContract("SQLite", (now) => sqliteStore(":memory:", { now }));
 

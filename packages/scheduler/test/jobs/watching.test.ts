@@ -1,4 +1,5 @@
 // When a handler's promises are watched, and that watching changes no result.
+
 import { setTimeout } from "node:timers/promises";
 import { promiseHooks } from "node:v8";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
@@ -8,8 +9,9 @@ import {
   type Middleware,
   RateLimitError,
 } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { WAIT } from "../support/exchange.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import {
   schedulerOf,
   unwatchedSchedulerOf,
@@ -83,7 +85,7 @@ describe.skipIf(isBun)("a handler that does not wait", () => {
     await scheduler.enqueue({ work: "a", id: "x" });
     await scheduler.runDue();
     const [job] = await store.loadJobs([{ namespace: "default", id: "x" }]);
-    const outer = job && (await store.jobData?.read(job, "step"))?.at(-1);
+    const outer = job && (await store.jobData.read(job, "step"))?.at(-1);
     // A replay would otherwise wait for the inner step, which it never calls.
     expect(JSON.parse(`${outer?.value}`).position).toMatchObject({
       order: 2,
@@ -148,7 +150,7 @@ describe.skipIf(isBun)("a first wait", () => {
         return step("remind", () => {}, { delaySeconds: 60 });
       }
       const scheduler = createScheduler({
-        store: { ...store, async close() {} },
+        store: intercept(store, { async close() {} }),
         work: { a: { handler } },
         onEvent: ({ type }) => void (type === "job.snoozed" && scheduler.stop()),
       });

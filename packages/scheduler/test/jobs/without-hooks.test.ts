@@ -1,20 +1,20 @@
 // Bun and Deno have no promise hooks.
-import { promiseHooks } from "node:v8";
-import { beforeAll, expect, it } from "vitest";
-import type { HandlerContext } from "../../src/index.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
-import { waitsContract } from "../contracts/waits.ts";
 
-beforeAll(() => {
-  const { createHook } = promiseHooks;
-  // The `AsyncLocalStorage` of Node.js itself needs them.
-  promiseHooks.createHook = (hooks) => {
-    if (new Error().stack?.split("\n")[2]?.includes("with-hooks.ts")) {
-      throw new Error("not implemented");
-    }
-    return createHook(hooks);
+import { beforeEach, expect, it, vi } from "vitest";
+import { watchers } from "../../src/handlers/calls/calls.ts";
+import type { HandlerContext } from "../../src/index.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { waitsContract } from "../contracts/waits.ts";
+import { memoryStore } from "../support/internal-stores.ts";
+
+beforeEach(() => {
+  const withHooks = vi.spyOn(watchers, "withHooks").mockReturnValue(undefined);
+  const withoutHooks = vi.spyOn(watchers, "withoutHooks");
+  return () => {
+    const runs = withoutHooks.mock.calls.length;
+    for (const spy of [withHooks, withoutHooks]) spy.mockRestore();
+    expect(runs, "handlers that ran without hooks").toBeGreaterThan(0);
   };
-  return () => Reflect.set(promiseHooks, "createHook", createHook);
 });
 
 waitsContract("a runtime without promise hooks", memoryStore);

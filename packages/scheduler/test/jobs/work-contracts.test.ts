@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import * as z from "zod";
 import { createScheduler, defineWork } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
 import { workContracts } from "../contracts/work-contracts.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 workContracts("memory", memoryStore);
 workContracts("SQLite", (now) => sqliteStore(":memory:", { now }));

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { takeCensus } from "../../src/monitor/census.ts";
-import type { MonitorStore, QueuedCount } from "../../src/stores/monitor.ts";
+import type { QueuedCount } from "../../src/stores/monitor.ts";
 
 type Counts = Partial<Record<QueuedCount["state"] | "unexamined", number>>;
 
@@ -26,11 +26,9 @@ it.each<[read: Counts, sample: Counts, expected: Counts]>([
   [{ delayed: 25, dependency: 40 }, {}, { delayed: 70, dependency: 40 }],
   [{ due: 2 }, { dependency: 1 }, { due: 2, dependency: 108 }],
 ])("reading %j beside a sample of %j gives %j", async (read, sample, expected) => {
-  const monitor: MonitorStore = {
+  const monitor: Parameters<typeof takeCensus>[0] = {
     countQueued: async () => rowsOf(read),
     sampleQueued: async () => rowsOf(sample),
-    rollups: async () => [],
-    async addRollups() {},
   };
   const censuses = await takeCensus(monitor, new Map(WORKS.map((work) => [work, 110])));
   const { rows = [], unexamined } = censuses.get("work-0") ?? {};

@@ -1,9 +1,10 @@
 import { AggregationTemporality } from "@opentelemetry/sdk-metrics";
 import { expect, it } from "vitest";
 import type { Scheduler } from "../../src/index.ts";
-import type { Store } from "../../src/stores/store.ts";
-import { memoryStore } from "../../src/testing.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { FAR_FUTURE, gaugeOf, startWorker } from "../support/gauges.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { installSdk } from "../support/opentelemetry.ts";
 import { eventually } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -52,12 +53,12 @@ it("a store that cannot be read keeps its last values and hides no other store",
   const sdk = installSdk();
   const inner = memoryStore(Date.now);
   let failures: number | undefined;
-  const waitingWorks: Store["waitingWorks"] = async () => {
+  const waitingWorks: InternalStore["waitingWorks"] = async () => {
     if (failures === undefined) return inner.waitingWorks();
     failures += 1;
     throw new Error("down");
   };
-  const failing = await startWorker({ mail() {} }, { ...inner, waitingWorks });
+  const failing = await startWorker({ mail() {} }, intercept(inner, { waitingWorks }));
   const other = await startWorker({ report() {} });
   await failing.enqueue({ work: "mail", startAt: FAR_FUTURE });
   const mail = gaugeOf(sdk, "mesh.queue.waiting", "mail");

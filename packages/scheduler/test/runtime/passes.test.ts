@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { createScheduler, type JobHandlers, type SchedulerEvent } from "../../src/index.ts";
+import { createScheduler, type SchedulerEvent } from "../../src/index.ts";
 import { passTime, unknownWork } from "../../src/jobs/maintenance.ts";
 import { applySchedule, resumeAll, suspendAll } from "../../src/schedules/edit.ts";
 import { decideDue, scheduleDecider } from "../../src/schedules/tick.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { started } from "../support/started.ts";
 
 function timed(start: string) {
@@ -85,23 +85,6 @@ it.each([
     expect(await scheduler.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(text);
   },
 );
-
-it.each([
-  [{}, /; it waits: this process has no handler for report$/],
-  [{ report() {} }, /; it waits$/],
-])("`why` explains a waiting run on a store without flow control", async (work, text) => {
-  const { clock, store, runtime } = timed("2026-10-13T01:59:50Z");
-  const { flow: _, ...withoutFlow } = store;
-  const scheduler = createScheduler({ store: withoutFlow, work: work as JobHandlers });
-  await scheduler.apply({
-    name: "nightly",
-    schedule: "0 2 * * *",
-    jobTemplate: { work: "report" },
-  });
-  clock.now += 10_000;
-  await decideDue(runtime);
-  expect(await scheduler.why("nightly", { at: "2026-10-13T02:00Z" })).toMatch(text);
-});
 
 it("`why` does not blame the policy for a schedule that no process has evaluated", async () => {
   const { clock, store } = timed("2026-10-13T00:00Z");

@@ -1,6 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
 import {
   expectUnchangedSyncToWriteNothing,
   hourly,
@@ -8,6 +7,7 @@ import {
   owner,
   syncContract,
 } from "../contracts/keys-and-sync.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 
 for (const contract of [keysContract, syncContract]) {
   contract("the test scheduler");

@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { timingContract } from "../contracts/timing.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 timingContract("memory", memoryStore);
 timingContract("SQLite", (now) => sqliteStore(":memory:", { now }));

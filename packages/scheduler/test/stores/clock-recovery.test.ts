@@ -1,7 +1,6 @@
 import { expect, it } from "vitest";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/stores/memory/store.ts";
 import { clockContract } from "../contracts/clock.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { schedulerOn } from "../support/sqlite.ts";
 
 const START = Date.parse("2026-10-23T12:00Z");
@@ -27,7 +26,7 @@ it("the memory store counts a backoff again after the clock was set back", async
   await scheduler.runDue();
   now -= 3_600_000;
   await store.wakeAhead();
-  expect(await store.nextDueAt(["a"], "waiting")).toBe(now + 60_000);
+  expect(await store.waitingWorks()).toEqual([{ work: "a", since: now + 60_000 }]);
 });
 
 it("a reading from before the store was open is no step of its clock", async () => {

@@ -1,10 +1,9 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
 import { createScheduler } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { byteBoundContract } from "../contracts/byte-bounds.ts";
 import { largeInputContract } from "../contracts/large-inputs.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { meteredSqlite } from "../support/metered-sqlite.ts";
 
 largeInputContract("memory", memoryStore);

@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, onTestFinished } from "vitest";
-import { sqliteStore } from "../../src/sqlite.ts";
 import { jobViewContract } from "../contracts/job-view.ts";
 import { releasedErrorsContract } from "../contracts/released-errors.ts";
 import { releasedQueueContract } from "../contracts/released-queue.ts";
@@ -19,6 +18,7 @@ import {
   type TestDatabase,
 } from "../contracts/released-store.ts";
 import { releasedWaitsContract } from "../contracts/released-waits.ts";
+import { sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { applyRetention } from "../../src/jobs/maintenance.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import {
   deleteExpiredContract,
   retentionContract,
   retentionWorld,
 } from "../contracts/retention.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();
@@ -38,6 +38,6 @@ it.each([
     clock.now += tookMs;
     return { isBusy: false, hasMore: false, undecided: [] };
   };
-  const next = await applyRetention({ ...runtime, store: { ...store, deleteExpired } });
+  const next = await applyRetention({ ...runtime, store: intercept(store, { deleteExpired }) });
   expect(next).toBe(clock.now + pauseMs);
 });

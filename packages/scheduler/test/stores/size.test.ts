@@ -5,10 +5,9 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished } from "vitest";
 import { applySchedule } from "../../src/schedules/edit.ts";
 import { decideDue } from "../../src/schedules/tick.ts";
-import { passOnce } from "../../src/service/run-once.ts";
+import { passOnce, virtualWorker } from "../../src/service/run-once.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/stores/memory/store.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 const START = Date.parse("2026-10-13T00:00:30Z");
 const minutely = (i: number) => ({
@@ -27,10 +26,10 @@ it("a normal run takes at most 1500 bytes, including its ledger row and evidence
   await store.open();
   const runtime = runtimeOf({ store });
   for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
-  const handlers = new Map([["report", () => (runs += 1)]]);
+  const worker = virtualWorker(new Map([["report", () => (runs += 1)]]));
   for (let next: number | undefined = now; next !== undefined && next <= START + 3_600_000; ) {
     now = Math.max(now, next);
-    next = await passOnce(runtime, handlers);
+    next = await passOnce(runtime, worker);
   }
   await store.close();
   expect(runs).toBe(20 * 60);

@@ -19,11 +19,7 @@ for (const [name, make] of Object.entries({ memory, sqlite })) {
   handlerContract(name, make);
   adapterContract(name, make);
   manageContract(name, make);
-  assignmentContract(name, make);
   phaseContract(name, make);
   attentionContract(name, make);
 }
-attentionContract("a store without the optional calls", async () => {
-  const { store, end } = await memory();
-  return { store: { ...store, loadSchedules: undefined, listSuccesses: undefined }, end };
-});
+assignmentContract("SQLite", sqlite);

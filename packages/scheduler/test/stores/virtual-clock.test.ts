@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { virtualClockContract } from "../contracts/virtual-clock.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
 useVirtualTime();

@@ -1,12 +1,12 @@
 import { expect } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits } from "../../src/index.ts";
 import { endOf, prepareEvent } from "../../src/jobs/transitions.ts";
 import { sumOf } from "../../src/model/collections.ts";
 import { flowOf } from "../../src/model/job-state.ts";
 import type { JobRecord, JobWrite } from "../../src/model/records.ts";
 import { runtimeOf } from "../../src/service/runtime.ts";
-import type { QueueStore } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { releaseOf } from "../../src/worker/reserved-jobs.ts";
 import {
   type Allowed,
@@ -53,7 +53,7 @@ export function newQueue(limits: FlowLimits, handlers: number): ModelQueue {
 }
 
 export async function claimWorld(
-  store: Store,
+  store: InternalStore,
   clock: { now: number },
   queues: readonly ModelQueue[],
 ) {
@@ -110,7 +110,7 @@ export async function claimWorld(
     const ownOf = ({ works }: ModelQueue) => works.filter((work) => worker.works.includes(work));
     const served = queues.filter((queue) => ownOf(queue).length > 0);
     const writes = served.flatMap((queue) => settle(queue, worker, outcomes));
-    const result = await (store.queues as QueueStore).exchange({
+    const result = await store.exchange({
       leaseMs: LEASE_MS,
       worker: worker.id,
       startsAtOnce: true,
@@ -206,7 +206,10 @@ export async function claimWorld(
   };
 }
 
-async function declareQueue(store: Store, { name, limits, works }: ModelQueue): Promise<void> {
+async function declareQueue(
+  store: InternalStore,
+  { name, limits, works }: ModelQueue,
+): Promise<void> {
   const isShared = works.length > 1;
   const definition = { ...(isShared ? { queue: name } : limits), handler() {} };
   const handlers = Object.fromEntries(works.map((work) => [work, definition]));

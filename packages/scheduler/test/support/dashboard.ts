@@ -1,12 +1,8 @@
 import { expect, onTestFinished } from "vitest";
-import {
-  createScheduler,
-  type JobHandlers,
-  type SchedulerOptions,
-  type Store,
-} from "../../src/index.ts";
+import { createScheduler, type JobHandlers, type SchedulerOptions } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 
-export type MakeStore = (now: () => number) => Store;
+export type MakeStore = (now: () => number) => InternalStore;
 type Options = Omit<SchedulerOptions<JobHandlers>, "store">;
 type Query = Record<string, string | undefined>;
 
@@ -16,7 +12,7 @@ export const START = Date.parse("2026-10-13T12:00Z");
 export async function serviceOn(make: MakeStore, options: Options = {}) {
   const clock = { now: START };
   const store = make(() => clock.now);
-  const connect = (more: Options = {}) => {
+  const connect = (more: Partial<SchedulerOptions<JobHandlers>> = {}) => {
     const defaults = { authorize: () => true, onEvent() {}, graceSeconds: 0, leaseSeconds: 3600 };
     const replica = createScheduler({ store, ...defaults, ...options, ...more });
     onTestFinished(() => replica.stop());

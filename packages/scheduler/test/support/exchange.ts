@@ -1,9 +1,10 @@
 import { onTestFinished } from "vitest";
 import { definitionsOf } from "../../src/handlers/definitions.ts";
-import { createScheduler, type FlowLimits, type Store } from "../../src/index.ts";
+import { createScheduler, type FlowLimits } from "../../src/index.ts";
 import type { JobRecord } from "../../src/model/records.ts";
 import { firstSuccess } from "../../src/model/writes.ts";
-import type { ExchangeResult, QueueStore } from "../../src/stores/exchange.ts";
+import type { ExchangeResult } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
 
 export const START = Date.UTC(2026, 9, 13, 12);
 export const HOUR_MS = 3_600_000;
@@ -17,13 +18,13 @@ export type NewJob = Parameters<Producer["enqueueMany"]>[0][number];
 type Queues = Readonly<Record<string, FlowLimits>>;
 
 /** Stores the limits of these queues. */
-export async function declare(store: Store, queues: Queues): Promise<void> {
+export async function declare(store: InternalStore, queues: Queues): Promise<void> {
   const work = Object.entries(queues).map(([name, limits]) => [name, { ...limits, handler() {} }]);
   await definitionsOf(store, Object.fromEntries(work)).declare(() => {});
 }
 
 /** Declares the queues, and calls the store's exchange as a worker would, with its cursors. */
-export async function driverOf(store: Store, queues: Queues) {
+export async function driverOf(store: InternalStore, queues: Queues) {
   await store.open();
   const producer: Producer = createScheduler({ store, onEvent() {} });
   onTestFinished(() => producer.stop());
@@ -37,7 +38,7 @@ export async function driverOf(store: Store, queues: Queues) {
   async function exchange(slots: number, ended = running): Promise<ExchangeResult> {
     const success = { at: store.now(), keepSeconds: 86_400, result: undefined };
     const { keepsReservations, mayReserve, startsAtOnce } = request;
-    const result = await (store.queues as QueueStore).exchange({
+    const result = await store.exchange({
       keepsReservations,
       startsAtOnce,
       worker: "driver",

@@ -1,6 +1,7 @@
 import { DatabaseSync } from "@photostructure/sqlite";
-import { type SqliteDatabase, sqliteStore } from "../../src/sqlite.ts";
+import type { SqliteDatabase } from "../../src/sqlite.ts";
 import { bytesIn, type MakeMeteredStore } from "../contracts/byte-bounds.ts";
+import { sqliteStore } from "./internal-stores.ts";
 
 export const meteredSqlite: MakeMeteredStore = (now, meter) => {
   /** The parameters of the open transaction. */

@@ -5,6 +5,7 @@ import {
   type SchedulerEvent,
   type SchedulerOptions,
 } from "../../src/index.ts";
+import { internalOf } from "../../src/stores/store.ts";
 import { memoryStore } from "../../src/testing.ts";
 import { waitUntil } from "./time.ts";
 
@@ -16,7 +17,7 @@ export async function started(
   { concurrency, prefetch, ...options }: Partial<SchedulerOptions> & StartOptions = {},
 ) {
   const events: SchedulerEvent[] = [];
-  const { store = memoryStore(Date.now) } = options;
+  const store = internalOf(options.store ?? memoryStore(Date.now));
   const onEvent = (event: SchedulerEvent) => void events.push(event);
   const scheduler = createScheduler({ onEvent, graceSeconds: 0.1, ...options, store, work });
   onTestFinished(() => scheduler.stop());

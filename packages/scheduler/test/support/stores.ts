@@ -2,9 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import type { StoreUnderTest } from "../contracts/jobs.ts";
+import { memoryStore, sqliteStore } from "./internal-stores.ts";
 
 export const memory = async (): Promise<StoreUnderTest> => {
   const store = memoryStore(Date.now);

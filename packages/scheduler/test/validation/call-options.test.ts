@@ -1,7 +1,10 @@
 import { runInNewContext } from "node:vm";
 import { describe, expect, it } from "vitest";
-import { createScheduler, type Store } from "../../src/index.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createScheduler } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 
 const NOW = "2026-10-13T00:00Z";
 const LATER = "2026-10-14T00:00Z";
@@ -199,11 +202,13 @@ it.each<[string, string, (test: Test) => Promise<unknown>]>([
 it("apply hands the caller's transaction to the store", async () => {
   const memory = memoryStore(Date.now);
   const seen: unknown[] = [];
-  const editSchedule: Store["editSchedule"] = (key, edit, transaction) => {
+  const editSchedule: InternalStore["editSchedule"] = (key, edit, transaction) => {
     seen.push(transaction);
     return memory.editSchedule(key, edit);
   };
   const transaction = Symbol("transaction");
-  await createScheduler({ store: { ...memory, editSchedule } }).apply(nightly, { transaction });
+  await createScheduler({ store: intercept(memory, { editSchedule }) }).apply(nightly, {
+    transaction,
+  });
   expect(seen).toEqual([transaction]);
 });

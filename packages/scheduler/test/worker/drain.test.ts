@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import type { JobContext, SchedulerEvent, Store } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import type { JobContext, SchedulerEvent } from "../../src/index.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { gate, started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -138,13 +139,13 @@ it("a perProcess above the worker's slots warns, once for each number of slots",
 
 it("an override above the worker's slots warns once for each change", async () => {
   const inner = memoryStore(Date.now);
-  const flow = inner.flow as NonNullable<Store["flow"]>;
+  const { flow } = inner;
   let reads = 0;
   const handlers: typeof flow.handlers = (...given) => {
     reads += 1;
     return flow.handlers(...given);
   };
-  const store = { ...inner, flow: { ...flow, handlers } };
+  const store = intercept(inner, { flow: { handlers } });
   const work = { thumbnail: { handler() {}, concurrency: { perProcess: 3 } } };
   const { scheduler, events } = await started(work, { store, leaseSeconds: 3 });
   for (const perProcess of [24, 24, 30, 5, 30]) {

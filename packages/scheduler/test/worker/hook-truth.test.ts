@@ -9,6 +9,7 @@ import {
   PermanentError,
 } from "../../src/index.ts";
 import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { claimJobs } from "../support/claims.ts";
 import { started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -168,7 +169,7 @@ it("a lost worker is never called a node", async () => {
   const jobTemplate = { work: "w", countsLost: true };
   await scheduler.apply({ name: "s", schedule: "0 0 1 1 *", jobTemplate });
   const id = await scheduler.trigger("s");
-  await store.claimJobs({ works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
+  await claimJobs(store, { works: ["w"], worker: "dead", limit: 1, leaseMs: 1_000 });
   const { work, told } = failing();
   const { events } = await started(work, { store });
   await waitUntil(() => told.errors.length > 0);

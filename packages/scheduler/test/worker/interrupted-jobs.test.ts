@@ -1,6 +1,5 @@
-import { sqliteStore } from "../../src/sqlite.ts";
-import { memoryStore } from "../../src/testing.ts";
 import { interruptedJobsContract } from "../contracts/interrupted-jobs.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 
 interruptedJobsContract("memory", memoryStore);
 interruptedJobsContract("SQLite", (now) => sqliteStore(":memory:", { now }));

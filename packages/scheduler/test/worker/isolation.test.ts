@@ -1,8 +1,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
-import { type JobContext, type Store, StoreError } from "../../src/index.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { type JobContext, StoreError } from "../../src/index.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { intercept } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { gate, started } from "../support/started.ts";
 import { waitUntil } from "../support/time.ts";
 import { blockEventLoop, useVirtualTime } from "../support/virtual-time.ts";
@@ -115,9 +118,9 @@ describe("an expired lease", () => {
     const { scheduler, store, reaches, eventOf } = await started({ block }, { leaseSeconds: 0.5 });
     await scheduler.enqueue({ work: "block", id: "a" });
     expect((await eventOf("worker.blocked")).message).toContain("while running block");
-    const leaseLeft = async () => Number(await store.nextDueAt(["block"], "claimed")) - Date.now();
+    const leaseLeft = async () => Number(await store.nextLeaseEnd(["block"])) - Date.now();
     await waitUntil(async () => (await leaseLeft()) > 1_000);
-    const listings = async () => (await store.flow?.workers()) ?? [];
+    const listings = async () => (await store.flow.workers()) ?? [];
     await waitUntil(async () =>
       (await listings()).some((one) => one.expiresAt - one.seenAt > 1_000),
     );
@@ -128,7 +131,9 @@ describe("an expired lease", () => {
 
   it("does not void the success of a handler that never saw an abort", async () => {
     const store = memoryStore(Date.now);
-    const silent: Store = { ...store, keepJobs: () => Promise.reject(new Error("down")) };
+    const silent: InternalStore = intercept(store, {
+      keepJobs: () => Promise.reject(new Error("down")),
+    });
     const end = gate();
     const options = { leaseSeconds: 0.3, concurrency: 1 };
     const first = await started({ w: () => end.opened }, { ...options, store: silent });
@@ -146,11 +151,11 @@ describe("an expired lease", () => {
   it("repeats no work that ended during an outage, and each cause is reported once", async () => {
     const inner = memoryStore(Date.now);
     let error: StoreError | undefined;
-    const store: Store = {
-      ...inner,
+    const store = intercept(inner, {
+      exchange: (request) => (error ? Promise.reject(error) : inner.exchange(request)),
       keepJobs: (...given) => (error ? Promise.reject(error) : inner.keepJobs(...given)),
       saveJobs: (...given) => (error ? Promise.reject(error) : inner.saveJobs(...given)),
-    };
+    });
     let calls = 0;
     const w = () => {
       calls += 1;

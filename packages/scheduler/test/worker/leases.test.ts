@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import type { Store } from "../../src/stores/store.ts";
-import { memoryStore } from "../../src/testing.ts";
+import type { ExchangeRequest } from "../../src/stores/exchange.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept, interceptAll } from "../support/intercept.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
 import { newFile } from "../support/sqlite.ts";
 import { waitUntil } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
@@ -13,23 +14,21 @@ useVirtualTime();
 /** A memory store, and one process's view of it, in which the `broken` calls fail. */
 function sharedStore() {
   const store = memoryStore(Date.now);
-  const broken = new Set<keyof Store>();
-  const guarded = (["keepJobs", "saveJobs", "insertJobs"] as const).map((name) => {
-    const call = store[name] as (...values: unknown[]) => Promise<unknown>;
-    return [
-      name,
-      async (...values: unknown[]) => {
-        await sleep(5);
-        if (broken.has(name)) throw new Error("unreachable");
-        return call(...values);
-      },
-    ];
+  const broken = new Set<string>();
+  const seen = interceptAll(store, (name, proceed, [request]) => {
+    // A result is stored by an exchange, and by `saveJobs` if that has failed.
+    const isSave = name === "exchange" && (request as ExchangeRequest).writes.length > 0;
+    if (!isSave && !/^(keepJobs|saveJobs|insertJobs)$/.test(name)) return proceed();
+    return sleep(5).then(() => {
+      if (broken.has(isSave ? "saveJobs" : name)) throw new Error("unreachable");
+      return proceed();
+    });
   });
-  return { store, broken, seen: { ...store, ...Object.fromEntries(guarded) } as Store };
+  return { store, broken, seen };
 }
 
 function schedulerOf<W extends Handlers>(
-  store: Store,
+  store: InternalStore,
   work: W,
   options: { leaseSeconds?: number; graceSeconds?: number } = {},
 ) {
@@ -153,7 +152,7 @@ it("a stop releases the SQLite file, even with a call in progress", async () => 
 it("a scheduler whose store opens only after it was stopped does not start", async () => {
   const store = memoryStore(Date.now);
   await createScheduler({ store }).enqueue({ work: "a", id: "one" });
-  const late: Store = { ...store, open: () => sleep(5_500).then(() => undefined) };
+  const late: InternalStore = intercept(store, { open: () => sleep(5_500).then(() => undefined) });
   const done: string[] = [];
   const work = { a: ({ runId }: { runId: string }) => done.push(runId) };
   const { scheduler } = schedulerOf(late, work, { graceSeconds: 0 });

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type SchedulerEvent } from "../../src/index.ts";
-import { createTestScheduler, memoryStore } from "../../src/testing.ts";
+import { createTestScheduler } from "../../src/testing.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { waitUntil } from "../support/time.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 

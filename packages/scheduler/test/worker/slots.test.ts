@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type Handlers, type SchedulerOptions } from "../../src/index.ts";
-import { sqliteStore } from "../../src/sqlite.ts";
-import type { Store } from "../../src/stores/store.ts";
-import { memoryStore } from "../../src/testing.ts";
+import { interceptAll } from "../support/intercept.ts";
+import { memoryStore, sqliteStore } from "../support/internal-stores.ts";
+
 import { waitUntil } from "../support/time.ts";
 import { blockEventLoop, useVirtualTime } from "../support/virtual-time.ts";
 
@@ -23,19 +23,13 @@ async function started<W extends Handlers>(
 
 /** A store whose calls are counted, and whose inserts are slow. */
 function slowStore(insertMs = 0) {
-  const store = memoryStore(Date.now);
   const calls: string[] = [];
-  const counted = Object.entries(store).map(([name, call]) => [
-    name,
-    typeof call !== "function" || name === "now"
-      ? call
-      : async (...values: unknown[]) => {
-          calls.push(name);
-          if (name === "insertJobs") await sleep(insertMs);
-          return call(...values);
-        },
-  ]);
-  return { calls, store: { ...Object.fromEntries(counted), onNews: store.onNews } as Store };
+  const store = interceptAll(memoryStore(Date.now), (name, proceed) => {
+    // These return at once, without a statement.
+    if (!/^(now|clock\.isStale|requests\.wereSeen)$/.test(name)) calls.push(name);
+    return name === "insertJobs" ? sleep(insertMs).then(proceed) : proceed();
+  });
+  return { calls, store };
 }
 
 it("an idle scheduler makes no store calls between polls", async () => {
@@ -45,9 +39,11 @@ it("an idle scheduler makes no store calls between polls", async () => {
   await scheduler.enqueue({ work: "a" });
   await scheduler.enqueue({ work: "a", startAt: Date.now() + 3_600_000 });
   await waitUntil(() => done.length === 1);
-  await sleep(100);
+  // The passes that follow the start and the end of the Job are over by then.
+  await sleep(1_500);
+  expect(calls).toEqual(expect.arrayContaining(["exchange", "flow.saveWorker"]));
   calls.length = 0;
-  await sleep(300);
+  await sleep(2_000);
   expect(calls).toEqual([]);
 });
 

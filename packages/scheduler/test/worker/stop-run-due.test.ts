@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, type JobHandlers } from "../../src/index.ts";
-import { memoryStore } from "../../src/testing.ts";
+import type { InternalStore } from "../../src/stores/store.ts";
+import { interceptAll } from "../support/intercept.ts";
+import { memoryStore } from "../support/internal-stores.ts";
 import { gate } from "../support/started.ts";
 import { useVirtualTime } from "../support/virtual-time.ts";
 
@@ -13,18 +15,11 @@ const JOB_MS = 2_500;
 /** A script with one Job, on a store whose calls take time and are logged as they end. */
 async function script(handler?: JobHandlers[string]) {
   const log: string[] = [];
-  const delayed = <T extends object>(target: T): T =>
-    new Proxy(target, {
-      get(_, name) {
-        const value = Reflect.get(target, name);
-        if (["flow", "queues", "monitor"].includes(String(name))) return delayed(value as object);
-        if (typeof value !== "function") return value;
-        return (...values: unknown[]) => {
-          const result = value.apply(target, values);
-          if (!(result instanceof Promise)) return result;
-          return result.finally(() => sleep(CALL_MS).then(() => log.push(String(name))));
-        };
-      },
+  const delayed = (store: InternalStore): InternalStore =>
+    interceptAll(store, (name, proceed) => {
+      const result = proceed();
+      if (!(result instanceof Promise)) return result;
+      return result.finally(() => sleep(CALL_MS).then(() => log.push(name)));
     });
   const store = memoryStore(Date.now);
   const w = async ({ signal }: JobContext) => {
@@ -65,7 +60,7 @@ it.each([0, 60])("stop with a drain of %i s ends a runDue at any moment", async 
 it("a runDue that is stopped before it begins runs nothing, and is due again at once", async () => {
   const { scheduler, log, run } = await script();
   const [result] = await Promise.all([run(), scheduler.stop()]);
-  expect(result).toEqual({ count: 0, timedOut: false });
+  expect(result).toMatchObject({ count: 0, timedOut: false });
   expect(result.nextDueAt?.getTime()).toBeLessThanOrEqual(Date.now());
   expect(log).not.toContain("started");
 });
@@ -75,10 +70,10 @@ it("a runDue during a stop runs nothing, and a loop of them does not delay the s
   await scheduler.job("a");
   let isStopped = false;
   const stopping = scheduler.stop().then(() => (isStopped = true));
-  while (!isStopped) expect(await run()).toEqual({ count: 0, timedOut: false });
+  while (!isStopped) expect(await run()).toMatchObject({ count: 0, timedOut: false });
   await stopping;
   expect(log.slice(log.indexOf("close"))).toEqual(["close", "runDue"]);
-  expect(await run()).toEqual({ count: 1, timedOut: false });
+  expect(await run()).toMatchObject({ count: 1, timedOut: false });
   expect(await reader.job("a")).toMatchObject({ status: "succeeded" });
 });
 
@@ -122,7 +117,7 @@ it("maxSeconds cuts a drain short", async () => {
   const running = run({ maxSeconds: 1 });
   await sleep(500);
   await scheduler.stop({ drainSeconds: 60 });
-  expect(await running).toEqual({ count: 1, timedOut: true });
+  expect(await running).toMatchObject({ count: 1, timedOut: true });
   expect(await reader.job("a")).toMatchObject({ status: "pending" });
 });
 
@@ -136,5 +131,5 @@ it.each(["ignores its signal", "awaits stop"])("stop outlasts a handler that %s"
   await sleep(500);
   await scheduler.stop();
   expect(log).toContain("runDue");
-  expect(await running).toEqual({ count: 1, timedOut: false });
+  expect(await running).toMatchObject({ count: 1, timedOut: false });
 });

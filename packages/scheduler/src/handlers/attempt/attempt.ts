@@ -1,6 +1,5 @@
 import { mapOf } from "@mesh/input";
 import { currentTask, isJobSpecError } from "@mesh/jobs";
-import { partsOf } from "../../compat/fallbacks.ts";
 import { isCallError, PermanentError } from "../../model/errors.ts";
 import type { CompleteOptions } from "../../model/handler.ts";
 import { readJob } from "../../model/job-state.ts";
@@ -74,16 +73,15 @@ export async function completeWithin(
     throw isEncodingError(error) ? unstorableOutcome("the result", error) : error;
   };
   const complete = async (transaction: unknown): Promise<JobWrite> => {
-    if (store.remoteClock?.isStale()) await store.remoteClock.refresh(transaction);
+    if (store.clock.isStale()) await store.clock.refresh(transaction);
     const state = readJob(record);
     const success = { type: "taskReported", status: "stopped", exitCode: 0 } as const;
     const event = { ...success, taskId: currentTask(state).id, at: store.now() };
     const write = withResult(advanceJob(record, state, event, retention).write, result);
     if (write?.next?.status === "succeeded") {
-      if (await partsOf(store).jobData.saveWithin(transaction, write).catch(refuse)) return write;
+      if (await store.jobData.saveWithin(transaction, write).catch(refuse)) return write;
     }
     throw leaseLost(`${record.id} was not completed`);
   };
-  const bind = store.bindCall ?? store.guardCall;
-  return bind === undefined ? complete(options.transaction) : bind(options.transaction, complete);
+  return store.transactions.bind(options.transaction, complete);
 }

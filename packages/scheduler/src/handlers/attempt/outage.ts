@@ -52,7 +52,6 @@ async function repeatWhile<T>(
 /** The store's current time, after synchronizing with the database's clock if that is stale. */
 export async function currentTime(handle: AttemptHandle): Promise<Instant> {
   const { store } = handle.runtime;
-  const { remoteClock } = store;
-  if (remoteClock?.isStale()) await duringOutage(handle, () => remoteClock.refresh());
+  if (store.clock.isStale()) await duringOutage(handle, () => store.clock.refresh());
   return store.now();
 }

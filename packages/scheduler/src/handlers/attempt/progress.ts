@@ -1,5 +1,4 @@
 import { quote } from "@mesh/input";
-import { partsOf } from "../../compat/fallbacks.ts";
 import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
@@ -28,7 +27,7 @@ export interface Reporter extends Pick<JobContext, "progress" | "log"> {
 export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   const { attempt } = handle;
   const { store } = handle.runtime;
-  const data = partsOf(store).jobData;
+  const data = store.jobData;
   const own: StoredLog = { lines: [], dropped: 0 };
   const unsaved = new Set<"progress" | "log">();
   const warnings = new Set<string>();

@@ -3,7 +3,6 @@
 // are left, it suspends the handler. See docs/internals/waits.md.
 
 import type { Instant } from "@mesh/input";
-import { hasLostRace, storeWinner } from "../../compat/released-races.ts";
 import { readJob } from "../../model/job-state.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { realTimers } from "../../model/real-timers.ts";
@@ -24,6 +23,7 @@ import { type Condition, DROPPED, type Met, type Unmet } from "./call.ts";
 import { type CallState, type Loop, type PendingCall, pendingOf, workingOf } from "./call-state.ts";
 import { isCurrentRound, type Journal, type Position } from "./journal.ts";
 import type { Node } from "./promise-graph.ts";
+import { hasLostRace } from "./stored-races.ts";
 import { MAX_UNWINDING_MS, markHandled, nextTurn } from "./unwinding.ts";
 
 /**
@@ -262,18 +262,13 @@ async function startEarliest(state: CallState): Promise<void> {
 }
 
 function startMet(state: CallState, item: PendingCall, met: Met, now: Instant): void {
-  const { call, condition, node } = item;
+  const { call, condition } = item;
   state.loop.lagMs = Math.max(0, now - Math.max(met.at, (condition as Condition).since));
-  const races = racesOf(node);
   // Warn here too: on a late worker, a loser's call can start without the Job ever being suspended.
   if (state.handle.attempt.record.history === undefined) warnOfRacingBranches(state);
-  const start: Met["run"] = async (control) => {
-    for (const race of races) await storeWinner(state.outcomes.journal as Journal, race, call);
-    return met.run(control);
-  };
   // Children and messages get their position at once, so that no step that ends meanwhile wins the
   // race.
-  item.start?.({ run: start }, call.kind !== "step");
+  item.start?.(met, call.kind !== "step");
   startDeferred(state);
   changed(state);
 }

@@ -39,12 +39,15 @@ const AFTER_RETURN = "a step or a wait was called after the handler had returned
  */
 const allowances = /* @__PURE__ */ new WeakMap<object, Allowance>();
 
+/** The two trackers of promises. A test on Node.js replaces the first, to run the second. */
+export const watchers = { withHooks: watchWithHooks, withoutHooks: watchWithoutHooks };
+
 /** Creates the tracker of promises for one execution of `handler`, the user's own function. */
 export function watcherOf(handler: object, record: JobRecord): Watcher {
   const allowance = allowances.get(handler) ?? { promises: 10_000 };
   allowances.set(handler, allowance);
   if (hasWaited(record)) allowance.promises = Infinity;
-  return watchWithHooks(allowance) ?? watchWithoutHooks();
+  return watchers.withHooks(allowance) ?? watchers.withoutHooks();
 }
 
 /**

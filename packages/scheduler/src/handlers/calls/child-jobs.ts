@@ -1,7 +1,5 @@
 // Creates the Jobs of a call of `children`, and reopens them after a retry of their parent.
 
-import { partsOf } from "../../compat/fallbacks.ts";
-import { readChildren } from "../../compat/wait-reads.ts";
 import {
   childRecords,
   describeEscape,
@@ -16,8 +14,8 @@ import { requestedDeadlineOf } from "../../model/job-state.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { callPrefixOf } from "../../model/waits.ts";
 import { retryWrite } from "../../model/writes.ts";
+import { loadableBatches } from "../../stores/batches.ts";
 import { type ChildSummary, hasFailed } from "../../stores/child-summaries.ts";
-import { loadableBatches } from "../../stores/internal.ts";
 import { type AttemptHandle, asPermanent } from "../attempt/attempt.ts";
 import { duringOutage } from "../attempt/outage.ts";
 import { warn } from "../attempt/warnings.ts";
@@ -130,7 +128,7 @@ export async function loadChildren(
   maxBytes: number,
 ): Promise<{ readonly children: readonly (ChildSummary | undefined)[]; readonly bytes: number }> {
   const { rows, bytes } = await duringOutage(handle, () =>
-    readChildren(handle.runtime.store, handle.attempt.record, call, maxBytes),
+    handle.runtime.store.waits.children(handle.attempt.record, call, maxBytes),
   );
   const children = new Array<ChildSummary | undefined>(count).fill(undefined);
   for (const row of rows) children[row.index] = row;
@@ -156,7 +154,7 @@ async function withChildren(
   save: (write: WriteEntry) => Promise<void>,
 ): Promise<string | undefined> {
   const { runtime, attempt } = list.handle;
-  const { waits, jobData } = partsOf(runtime.store);
+  const { waits, jobData } = runtime.store;
   let taken: JobRecord | undefined;
   try {
     await save(async (parent, entry) => {

@@ -4,7 +4,6 @@
 import { type Instant, mapOf, oneOf, quote } from "@mesh/input";
 import { type ChildrenFacts, decideChildren } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
-import { partsOf } from "../../compat/fallbacks.ts";
 import { fingerprintsOf, firstIndexesOf } from "../../jobs/child-lists.ts";
 import { childIdOf } from "../../jobs/child-records.ts";
 import type { EnqueuedJob } from "../../model/enqueued-job.ts";
@@ -53,7 +52,7 @@ export interface ChildCalls {
 }
 
 export function childCallsOf(handle: AttemptHandle): ChildCalls {
-  const { waits } = partsOf(handle.runtime.store);
+  const { waits } = handle.runtime.store;
   const open = new Set<string>();
   const read = () => duringOutage(handle, () => waits.progress(handle.attempt.record, [...open]));
   return { handle, open, progress: perPoll(read) };
@@ -123,7 +122,7 @@ async function open(given: Given): Promise<Replayed | Condition> {
   const created = entry.value as Created;
   const position = entry.position;
   if (created.count === 0) return { position, read: () => [] };
-  const read = () => partsOf(store).waits.outcome(handle.attempt.record, created.call);
+  const read = () => store.waits.outcome(handle.attempt.record, created.call);
   const json = await duringOutage(handle, read);
   const decided: Decided = json === undefined ? created : JSON.parse(json);
   if (decided.all === undefined && decided.budget !== budget) {

@@ -3,7 +3,6 @@
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
-import { partsOf } from "../../compat/fallbacks.ts";
 import { isSameJob, isStartedAnew } from "../../jobs/transitions.ts";
 import { PermanentError } from "../../model/errors.ts";
 import { readJob, taskAt } from "../../model/job-state.ts";
@@ -105,7 +104,7 @@ export interface Journal {
 
 export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   const { store } = handle.runtime;
-  const { jobData } = partsOf(store);
+  const { jobData } = store;
   const stored = await duringOutage(handle, () => jobData.read(handle.attempt.record, "step"));
   const entries = new Map<string, Entry>();
   const calls = new Set<string>();
@@ -177,7 +176,7 @@ export function dueTime(
 export async function saveEntry(
   handle: AttemptHandle,
   given: Omit<JobDataEntry, "at"> & { readonly at?: Instant },
-  write: WriteEntry = (...entry) => partsOf(handle.runtime.store).jobData.writeStep(...entry),
+  write: WriteEntry = (...entry) => handle.runtime.store.jobData.writeStep(...entry),
 ): Promise<void> {
   const { store } = handle.runtime;
   const entry = { at: store.now(), ...given };

@@ -1,6 +1,4 @@
 import { type Instant, mapOf, quote } from "@mesh/input";
-import { partsOf } from "../../compat/fallbacks.ts";
-import { mailboxOf } from "../../compat/mailbox.ts";
 import { isPermanentError } from "../../model/errors.ts";
 import { jobEvent } from "../../model/events.ts";
 import type { ReceiveOptions } from "../../model/handler-context.ts";
@@ -47,14 +45,14 @@ export function receiverOf(handle: AttemptHandle): Receiver {
     handle,
     oldest: perPoll(async () => {
       const all = await duringOutage(handle, () =>
-        mailboxOf(store).unread(handle.attempt.record, true),
+        store.mailbox.unread(handle.attempt.record, true),
       );
       const ranked = all.map(({ name, sentAt }, rank) => [name, { sentAt, rank }] as const);
       return new Map(ranked.reverse());
     }),
     async watch() {
       if (isWatched) return;
-      await duringOutage(handle, () => partsOf(store).waits.watch(handle.attempt.record));
+      await duringOutage(handle, () => store.waits.watch(handle.attempt.record));
       isWatched = true;
     },
     ends: new Map(),
@@ -105,7 +103,7 @@ interface Receiving {
 function conditionOf(receiver: Receiver, journal: Journal, given: Receiving): Condition {
   const { name, stored, options, now, parse } = given;
   const { handle } = receiver;
-  const { waits } = partsOf(handle.runtime.store);
+  const { waits } = handle.runtime.store;
   const timeout = (): Instant => Math.min(now + durationMs(options.timeoutSeconds), NO_TIMEOUT);
   const due = dueTime(journal, stored, now, timeout);
   const { at: until, since } = due;
@@ -182,7 +180,7 @@ async function dropInvalid(
   parse: ParseMessage,
 ): Promise<boolean> {
   const { store, emit } = handle.runtime;
-  const { waits } = partsOf(store);
+  const { waits } = store;
   for (let hasDropped = false; ; hasDropped = true) {
     const { record } = handle.attempt;
     const message = await duringOutage(handle, () => waits.oldestUnread(record, name));

@@ -16,7 +16,6 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
-import type { InternalPauses } from "../internal.ts";
 import { claimQueues, type QueueTransaction } from "../local-claim.ts";
 import { type NewsListener, pauseNotice, type Topic } from "../notifications.ts";
 import {
@@ -26,16 +25,15 @@ import {
   rateChanges,
   withOverride,
 } from "../queue-directory.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import { hasDueRow, headOf, indexesOf, pickOperations, promoteTurns } from "./claim.ts";
 import { bySerial, groupOf, nextDelayedAt, sameKeyAhead, type WorkIndex } from "./job-table.ts";
 import type { Tables } from "./tables.ts";
 import { addEdge, isHeld } from "./waits.ts";
 
 /** Flow control in memory, and the claims that it governs. */
-export interface MemoryFlow extends Pick<Store, "insertJobs"> {
+export interface MemoryFlow extends Pick<InternalStore, "insertJobs"> {
   readonly flow: FlowStore;
-  readonly extendPause: InternalPauses["extend"];
   claim(request: ExchangeRequest): Promise<Omit<ExchangeResult, "stored">>;
   /**
    * The Jobs that `claim` would lease. It neither advances the round-robin nor uses a rate limit.
@@ -55,7 +53,7 @@ export function memoryFlow(
   all: Tables,
   now: () => Instant,
   notify: NewsListener,
-  save: Store["saveJobs"],
+  save: InternalStore["saveJobs"],
 ): MemoryFlow {
   const { jobs } = all;
   const tables: FlowTables = { jobs, handlers: new Map(), pauses: new Map(), starts: new Map() };
@@ -69,6 +67,9 @@ export function memoryFlow(
     ...claimOperations(tables, now),
     ...enqueueOperations(tables, now, notify),
     ofSharedQueue: () => claimOperations(tables, now),
+    lockKeys: async () => {},
+    holdOutcomes: async () => {},
+    releaseKeys: async () => [],
   };
   /** Each queue's groups in round-robin order. */
   const turns = new Map<string, Set<string>>();
@@ -118,15 +119,11 @@ export function memoryFlow(
         const picked = await claimQueues(async (queue) => previewOf(queue, at), request, at);
         return picked.jobs.map(({ record }) => record);
       }),
-    async extendPause(scope, pause) {
-      const endsAt = pauses.get(pauseKey(scope))?.until ?? -Infinity;
-      if (pause.until > endsAt) pauses.set(pauseKey(scope), { ...scope, ...pause });
-      notify("jobs", [scope.work, pauseNotice(scope)]);
-      return endsAt <= now();
-    },
     flow: {
       transact,
+      findByKey: tx.findByKey,
       handlers: async () => [...handlers.values()],
+      handlersSync: () => [...handlers.values()],
       saveHandlers: (records) => saveRecords(keepingOverrides(records)),
       saveOverride: (queue, limits) => saveRecords(withOverride(queue, limits)),
       async setPause(scope, pause) {
@@ -142,8 +139,23 @@ export function memoryFlow(
         }
         notify("jobs");
       },
+      async extendPause(scope, pause) {
+        const endsAt = pauses.get(pauseKey(scope))?.until ?? -Infinity;
+        if (pause.until > endsAt) pauses.set(pauseKey(scope), { ...scope, ...pause });
+        notify("jobs", [scope.work, pauseNotice(scope)]);
+        return endsAt <= now();
+      },
       pauses: async () => [...pauses.values()].filter(({ until }) => until > now()),
-      starts: async (work) => startsOf(tables, work).filter(({ expiresAt }) => expiresAt > now()),
+      starts: async (queues) =>
+        queues
+          .flatMap((queue) => startsOf(tables, queue))
+          .filter(({ expiresAt }) => expiresAt > now()),
+      stalledGroups: async (groups) =>
+        groups.filter(
+          ({ work, groupKey }) =>
+            groupKey !== NO_GROUP &&
+            (headOf(indexesIn(tables, work), groupKey)?.dueAt ?? 0) > now(),
+        ),
       leases,
       workers: liveWorkers,
       async saveWorker(worker) {
@@ -210,19 +222,18 @@ function pausesOf(tables: FlowTables, queue: string, at: Instant): readonly (Sco
     .sort((a, b) => a.until - b.until);
 }
 
+function indexesIn(tables: FlowTables, queue: string): readonly WorkIndex[] {
+  const own = tables.handlers.get(queue)?.queue === undefined ? [queue] : [];
+  return indexesOf(tables.jobs, [...own, ...membersOf(tables, queue)]);
+}
+
 /** The reads and writes of a claim. `work` is the name of a handler or of a shared queue. */
 function claimOperations(tables: FlowTables, now: () => Instant) {
   const { jobs, handlers, starts } = tables;
-  const indexesIn = (queue: string): readonly WorkIndex[] => {
-    const own = handlers.get(queue)?.queue === undefined ? [queue] : [];
-    return indexesOf(jobs, [...own, ...membersOf(tables, queue)]);
-  };
   return {
-    tryLock: async () => true,
     promote: async () => undefined,
-    saveTurn: async () => undefined,
     async handler(work) {
-      const indexes = indexesIn(work);
+      const indexes = indexesIn(tables, work);
       return {
         limits: limitsInForce(handlers.get(work) ?? { work }),
         isShared: handlers.get(work)?.queue !== undefined,
@@ -232,15 +243,8 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
         nextDelayedAt: nextDelayedAt(indexes, now()),
       };
     },
-    async groups(work, after, limit) {
-      const indexes = indexesIn(work);
-      return [...new Set(indexes.flatMap(({ groups }) => [...groups.keys()]))]
-        .filter((key) => key > after && hasDueRow(indexes, key, now()))
-        .sort()
-        .slice(0, limit);
-    },
     async countLeases(work) {
-      const rows = indexesIn(work).flatMap(({ leased }) => [...leased]);
+      const rows = indexesIn(tables, work).flatMap(({ leased }) => [...leased]);
       const byGroup = groupBy(rows, ({ job }) => groupOf(job));
       return new Map(Array.from(byGroup, ([key, { length }]) => [key, length]));
     },
@@ -248,33 +252,16 @@ function claimOperations(tables: FlowTables, now: () => Instant) {
       const found = pausesOf(tables, work, now()).filter(({ groupKey }) => keys.includes(groupKey));
       return new Map(found.map((pause) => [pause.groupKey, pause]));
     },
-    async stalledGroups(work, keys) {
-      const indexes = indexesIn(work);
-      return keys.filter((key) => key !== NO_GROUP && (headOf(indexes, key)?.dueAt ?? 0) > now());
-    },
     starts: async (work, keys, { through }) =>
       [...new Set(keys)]
         .flatMap((key) => starts.get(work)?.get(key) ?? [])
         .filter(({ expiresAt }) => expiresAt <= through),
     addStarts: async (work, added) => addStarts(tables, work, added),
-    async claim({ work, quotas, isOrdered, worker, leaseMs }) {
-      const at = now();
-      const works = [...new Set([work, ...membersOf(tables, work)])];
-      const { firstJobs, hold } = pickOperations(jobs, { members: works, turns: new Set() }, at);
-      const claimed = new Map<string, readonly JobRecord[]>();
-      for (const [groupKey, limit] of quotas) {
-        const picked = await firstJobs(groupKey, { works, isOrdered, limit });
-        const held = await hold(picked, { worker, at, until: at + leaseMs });
-        const records = Array.from(held.values(), ({ record }) => record);
-        claimed.set(groupKey, records);
-      }
-      return claimed;
-    },
     async predecessors(key) {
       const job = jobs.get(keyText(key));
       if (job === undefined) return {};
       const sameKey = sameKeyAhead(jobs, job)?.id;
-      const first = headOf(indexesIn(queueOf(tables, job.work)), groupOf(job))?.job;
+      const first = headOf(indexesIn(tables, queueOf(tables, job.work)), groupOf(job))?.job;
       return { inGroup: first === job ? undefined : first?.id, sameKey };
     },
   } satisfies Partial<FlowTransaction>;

@@ -4,11 +4,11 @@ import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Edge, EdgeState, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { statusAfterRemoval } from "../job-data.ts";
 import { entryOfDeleted, parentKeyOf, parentMayRun } from "../needed-outcomes.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import type { Tables } from "./tables.ts";
 
 /** The memory store's steps, progress, logs and dependencies. */
-export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobDataStore {
+export function memoryJobData(tables: Tables, saveJobs: InternalStore["saveJobs"]): JobDataStore {
   const { jobs, data, edges, notices } = tables;
   const states = (): readonly EdgeState[] =>
     Array.from(edges.values(), (edge) => {
@@ -20,6 +20,13 @@ export function memoryJobData(tables: Tables, saveJobs: Store["saveJobs"]): JobD
       [...(data.get(keyText(job))?.values() ?? [])].filter(
         (entry) =>
           entry.kind === (kind ?? entry.kind) && !/^(outcome|message|dependent)$/.test(entry.kind),
+      ),
+    progress: async (keys) =>
+      new Map(
+        keys.map(keyText).flatMap((key) => {
+          const entry = data.get(key)?.get("progress ");
+          return entry ? [[key, entry.value] as const] : [];
+        }),
       ),
     values: async (keys) =>
       keys.flatMap(({ namespace, id }) =>

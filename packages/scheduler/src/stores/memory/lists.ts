@@ -1,9 +1,10 @@
 import type { JobStatus } from "@mesh/jobs";
-import { selectOldRuns } from "../../compat/fallbacks.ts";
 import { compare, groupBy } from "../../model/collections.ts";
+import { isClaimed, isFinished } from "../../model/phase.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import {
+  failureGroupOf,
   isInScan,
   type JobPosition,
   type ManageStore,
@@ -13,19 +14,58 @@ import {
   type Steps,
   type Trouble,
 } from "../listing.ts";
-import type { Store } from "../store.ts";
-import type { Tables } from "./tables.ts";
+import type { InternalStore } from "../store.ts";
+import { dueBy, type Tables } from "./tables.ts";
 
 const IS: Readonly<Record<Trouble, (row: LedgerRecord) => boolean>> = {
   failed: ({ finalStatus }) => finalStatus === "failed",
   missed: ({ outcome, reason }) => outcome !== "create" && /^(missed|deadline)$/.test(reason),
 };
 
-/** The memory store's queries of schedules and their runs. */
+/** The memory store's lists of Jobs, schedules and runs. */
 export function listMethods(tables: Tables) {
   const { schedules, ledger, jobs, evidence } = tables;
   const key = ({ namespace, name }: ScheduleKey) => `${namespace} ${name}`;
+  const listJobs: InternalStore["listJobs"] = async ({
+    namespace,
+    only,
+    since = 0,
+    after,
+    except,
+    limit,
+  }) => {
+    const omitted = new Set(except);
+    const own = [...jobs.values()].filter(
+      (job) =>
+        (namespace ?? job.namespace) === job.namespace &&
+        job.createdAt >= since &&
+        !omitted.has(failureGroupOf(job)) &&
+        (after === undefined || byCreation(job, after) < 0) &&
+        (only !== "failed" || job.status === "failed") &&
+        (only !== "active" || isClaimed(job)),
+    );
+    return own.sort((a, b) => byCreation(b, a)).slice(0, limit);
+  };
   return {
+    listJobs,
+    async failureGroups(since, limit) {
+      const failed = await listJobs({ only: "failed", since, limit: Infinity });
+      const keys = [...new Set(failed.map(failureGroupOf))].slice(0, limit);
+      return keys.map((storeKey) => ({ storeKey, indexKey: storeKey }));
+    },
+    async failuresOfGroups(cursors, since, limit) {
+      const failed = await listJobs({ only: "failed", since, limit: Infinity });
+      const byGroup = groupBy(failed, failureGroupOf);
+      return cursors.flatMap((cursor) =>
+        (byGroup.get(cursor.storeKey) ?? [])
+          .filter((job) => byCreation(job, cursor) < 0)
+          .slice(0, limit),
+      );
+    },
+    dueSchedules: async (until, limit) =>
+      dueBy(schedules.values(), until, limit, ({ wakeAt, deletedAt }) =>
+        deletedAt === undefined ? wakeAt : undefined,
+      ),
     async listSchedules(filter) {
       const { uid, namespace, name, declaredName, after, isRemoved = false, limit } = filter;
       const listed = [...schedules.values()].filter(
@@ -42,7 +82,12 @@ export function listMethods(tables: Tables) {
     },
     loadSchedules: async (uids) =>
       uids.flatMap((uid) => schedules.get(uid) ?? []).filter((one) => one.deletedAt === undefined),
-    listOldRuns: async (filter) => selectOldRuns([...jobs.values()], filter),
+    listOldRuns: async ({ scheduleUid, outcome, keep, limit }) =>
+      [...jobs.values()]
+        .filter((job) => job.scheduleUid === scheduleUid && isFinished(job))
+        .filter(({ status }) => (status === "succeeded") === (outcome === "succeeded"))
+        .sort((a, b) => byCreation(b, a))
+        .slice(keep, keep + limit),
     async listSuccesses(occurrences) {
       const namespaces = new Map(occurrences.map((one) => [one.scheduleUid, one.namespace]));
       return [...ledger.values()].filter(({ scheduleUid, jobId: id = "", finalStatus }) => {
@@ -89,7 +134,7 @@ export function listMethods(tables: Tables) {
       const all = (evidence.get(uid) ?? []).filter(({ at }) => at >= from && at <= through);
       return all.slice(-newest).map(({ text }) => text);
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 type RunKey = NonNullable<RunFilter["after"]>;
@@ -163,5 +208,10 @@ function countRuns(
   return [...counts.values()].sort((a, b) => a.lastAt - b.lastAt);
 }
 
+type Creation = Pick<JobPosition, "createdAt" | "id">;
+
+const byCreation = (a: Creation, b: Creation): number =>
+  a.createdAt - b.createdAt || compare(a.id, b.id);
+
 const byPosition = (a: JobPosition, b: JobPosition): number =>
-  a.createdAt - b.createdAt || compare(a.id, b.id) || compare(a.namespace, b.namespace);
+  byCreation(a, b) || compare(a.namespace, b.namespace);

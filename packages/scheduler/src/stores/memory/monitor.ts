@@ -1,11 +1,10 @@
 import type { Instant } from "@mesh/input";
 import { earliest, groupBy } from "../../model/collections.ts";
-import { flowOf } from "../../model/job-state.ts";
+import { flowOf, refusalsOf } from "../../model/job-state.ts";
 import { isDue, isQueued, isRetrying, queuedStateOf } from "../../model/phase.ts";
 import { type JobRecord, keyText } from "../../model/records.ts";
 import { dueSince } from "../../model/waits.ts";
 import type { FlowStore } from "../flow.ts";
-import type { TimedQueuedCount } from "../internal.ts";
 import type { Edge } from "../job-data.ts";
 import {
   type MonitorStore,
@@ -32,7 +31,7 @@ export function memoryMonitor(
     edge.finalStatus === undefined &&
     jobs.get(keyText({ ...edge, id: edge.afterId }))?.status === "failed";
   const count = async (records: readonly JobRecord[]): Promise<readonly QueuedCount[]> => {
-    const counts = new Map<string, TimedQueuedCount>();
+    const counts = new Map<string, QueuedCount>();
     const stuck = new Set([...edges.values()].filter(leadsToFailure).map(keyText));
     for (const job of records) {
       const row = {
@@ -75,6 +74,7 @@ export function memoryMonitor(
           .map(({ job }) => job),
       );
     },
+    listRefused: async () => queued().filter((job) => isQueued(job) && refusalsOf(job)),
     rollups: async ({ stepMs, since }, work) =>
       [...rollups.values()].filter(
         (row) => row.stepMs === stepMs && row.at >= since && row.work === (work ?? row.work),

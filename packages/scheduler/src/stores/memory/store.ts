@@ -1,13 +1,11 @@
 import type { Instant } from "@mesh/input";
-import { isTerminalJob, type JobStatus } from "@mesh/jobs";
-import { claimMethods } from "../../compat/claim-methods.ts";
 import { earliest } from "../../model/collections.ts";
-import { refusalsOf, storedState } from "../../model/job-state.ts";
-import { isActive, isFinished, isQueued, leaseEndOf } from "../../model/phase.ts";
+import { storedState } from "../../model/job-state.ts";
+import { isActive, isFinished, leaseEndOf } from "../../model/phase.ts";
 import type {
+  JobKey,
   JobRecord,
   JobWrite,
-  KeptRecords,
   LedgerRecord,
   Pause,
   ScheduleChange,
@@ -17,21 +15,30 @@ import type {
 import { KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { rewoundDelay } from "../../model/writes.ts";
-import { type Exchange, storedFlags } from "../exchange.ts";
-import { INTERNAL, type InternalStore } from "../internal.ts";
+import { type Exchange, type ExchangeRequest, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
-import type { Store } from "../store.ts";
-import { assignmentMethods, dueBy } from "./assignments.ts";
+import { NO_REQUESTS } from "../requests.ts";
+import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { isKeyTaken, memoryFlow } from "./flow.ts";
 import { memoryJobData, removeJobData } from "./job-data.ts";
 import { jobTable } from "./job-table.ts";
 import { listMethods, memoryManage } from "./lists.ts";
 import { memoryMonitor } from "./monitor.ts";
-import type { Tables } from "./tables.ts";
+import { forget, retentionMethods } from "./retention.ts";
+import { dueBy, type Tables } from "./tables.ts";
 import { memoryWaits, noticeWrite } from "./waits.ts";
 
-/** An in-memory store for tests. It ignores a caller's transaction. */
-export function memoryStore(now: () => Instant): Store {
+export interface MemoryStore extends InternalStore {
+  /**
+   * For tests on a virtual clock: returns the Jobs that a claim would take now, without claiming
+   * them. They are then claimed before other Jobs of the same priority and due time, because a
+   * clock that stands still cannot show that a retry became due after them.
+   */
+  beginRound(request: ExchangeRequest): Promise<readonly JobKey[]>;
+}
+
+/** Builds a store in memory. It ignores a caller's transaction. */
+export function createMemoryStore(now: () => Instant): MemoryStore {
   const tables: Tables = {
     jobs: jobTable(),
     data: new Map(),
@@ -43,48 +50,38 @@ export function memoryStore(now: () => Instant): Store {
     evidence: new Map(),
   };
   const { emit: notify, listen } = emitter<Parameters<NewsListener>>();
-  const { beginRound, pauses, ...ofJobs } = jobMethods(tables, now, notify);
-  const { waits, internal } = memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () =>
-    notify("jobs"),
-  );
-  const store: Store = {
+  const ofJobs = jobMethods(tables, now, notify);
+  return {
+    "~isStore": true,
     open: async () => {},
     openWithin: async () => {},
     close: async () => {},
     now,
+    clock: LOCAL_CLOCK,
     writers: 1,
-    storesFollowUps: true,
-    ignoresTransactions: true,
+    transactions: {
+      mode: "ignored",
+      bind: (transaction, call) => call(transaction),
+      track: () => undefined,
+      statuses: async (handles) => handles.map(() => "committed"),
+    },
     onNews: listen,
+    onWarning: () => () => {},
+    peers: undefined,
+    requests: NO_REQUESTS,
     ...ofJobs,
     jobData: memoryJobData(tables, ofJobs.saveJobs),
-    waits,
-    ...assignmentMethods(tables, now, notify),
+    ...memoryWaits(tables, { now, loadJobs: ofJobs.loadJobs }, () => notify("jobs")),
     ...scheduleMethods(tables, now, notify),
     manage: memoryManage(tables),
     ...listMethods(tables),
     ...retentionMethods(tables, now),
   };
-  const listRefused: InternalStore["listRefused"] = async () =>
-    [...tables.jobs.values()].filter((job) => isQueued(job) && refusalsOf(job));
-  const dueSchedules: InternalStore["dueSchedules"] = async (until, limit) =>
-    dueBy(tables.schedules.values(), until, limit, ({ wakeAt, deletedAt }) =>
-      deletedAt === undefined ? wakeAt : undefined,
-    );
-  return Object.assign(store, {
-    [INTERNAL]: { waits: internal, pauses, beginRound, listRefused, dueSchedules },
-  });
 }
 
 function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: NewsListener) {
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
-  const jobsWith = (only?: "deadlines" | "expiries") =>
-    [...jobs.values()].filter(
-      ({ status, wakeAt }) =>
-        wakeAt !== undefined &&
-        (only === undefined || isTerminalJob(status as JobStatus) === (only === "expiries")),
-    );
-  const saveJobs: Store["saveJobs"] = async (writes) => {
+  const saveJobs: InternalStore["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
     const ended = new Set(
       written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
@@ -99,17 +96,12 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     for (const topic of notificationsOf(written)) notify(topic);
     return written.map(({ before }) => keyOf(before));
   };
-  const { flow, insertJobs, extendPause, ...claims } = memoryFlow(
-    { jobs, ...tables },
-    now,
-    notify,
-    saveJobs,
-  );
-  const waitingWorks: Store["waitingWorks"] = async () =>
+  const { flow, insertJobs, ...claims } = memoryFlow({ jobs, ...tables }, now, notify, saveJobs);
+  const waitingWorks: InternalStore["waitingWorks"] = async () =>
     [...jobs.indexes].flatMap(([work, { byDueAt }]) =>
       byDueAt[0] === undefined ? [] : [{ work, since: byDueAt[0].dueAt }],
     );
-  const beginRound: InternalStore["beginRound"] = async (request) => {
+  const beginRound: MemoryStore["beginRound"] = async (request) => {
     const next = await claims.preview(request);
     for (const job of next) jobs.favor(keyText(job));
     return next;
@@ -120,17 +112,19 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
     if (claimed.queues.some(({ wakes = [] }) => wakes.length > 0)) notify("jobs");
     return { stored, ...claimed };
   };
-  const { claimJobs, nextDueAt } = claimMethods(exchange, { now, waitingWorks, pollMs: Infinity });
   return {
     beginRound,
-    pauses: { extend: extendPause, replaces: flow.setPause },
     flow,
     monitor: memoryMonitor({ jobs, ...tables }, flow, now),
     insertJobs,
-    claimJobs,
     saveJobs,
     waitingWorks,
-    queues: { exchange, replaces: { claimJobs, saveJobs } },
+    exchange,
+    canReserve: false,
+    // Each exchange tries every group, so none can drop out of the round-robin.
+    wakeGroups: async () => [],
+    lockedJobs: async () => [],
+    largeSizes: async () => [],
     loadJobs: async (keys) => keys.flatMap((key) => jobs.get(keyText(key)) ?? []),
     async lapsedJobs(works, limit, options) {
       const claimed = [...jobs.values()].filter(
@@ -139,8 +133,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
       );
       return dueBy(claimed, now(), limit, leaseEndOf);
     },
-    async nextDueAt(works, of) {
-      if (of === "waiting") return nextDueAt(works);
+    async nextLeaseEnd(works) {
       const all = [...jobs.values()].filter(
         ({ work, worker }) => works.includes(work) && worker !== undefined,
       );
@@ -154,9 +147,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
       for (const job of kept) jobs.set(keyText(job), { ...job, dueAt: now() + leaseMs });
       return kept.map(keyOf);
     },
-    wakingJobs: async (limit, only) => dueBy(jobsWith(only), now(), limit, ({ wakeAt }) => wakeAt),
-    nextWakeAt: async (only) => earliest(jobsWith(only).map(({ wakeAt }) => wakeAt)),
-  } satisfies Partial<Store> & Pick<InternalStore, "beginRound" | "pauses">;
+  } satisfies Partial<MemoryStore>;
 }
 
 const isUnchanged = (read: JobRecord, stored: JobRecord | undefined): boolean =>
@@ -265,7 +256,7 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
       if (change?.record.wakeAt !== undefined) notify("schedules");
       return result;
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 function applyChange(tables: Tables, { record, ...change }: ScheduleChange): void {
@@ -295,47 +286,4 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     jobs.set(keyText(job), next);
     notify("jobs");
   }
-}
-
-function retentionMethods(
-  tables: Tables,
-  now: () => Instant,
-): Pick<Store, "longKeptJobs" | "pruneHistory"> {
-  const order = (a: JobRecord, b: JobRecord): number =>
-    a.createdAt - b.createdAt || keyText(a).localeCompare(keyText(b));
-  return {
-    async longKeptJobs({ keepMs, after, limit }) {
-      const found = [...tables.jobs.values()].filter(
-        (job) =>
-          isFinished(job) &&
-          job.createdAt <= now() - keepMs &&
-          (after === undefined || order(job, after) > 0),
-      );
-      return found.sort(order).slice(0, limit);
-    },
-    async pruneHistory(keep) {
-      for (const record of tables.schedules.values()) {
-        forget(tables, record, now(), keep);
-        if (record.deletedAt === undefined || record.waitsForRun) continue;
-        const wakeAt = Math.min(record.wakeAt ?? Infinity, record.deletedAt + keep.ledgerMs);
-        tables.schedules.set(record.uid, { ...record, wakeAt });
-      }
-      return false;
-    },
-  };
-}
-
-function forget(
-  { ledger, evidence }: Tables,
-  { uid }: ScheduleRecord,
-  now: Instant,
-  { ledgerMs, evidenceMs }: KeptRecords,
-): void {
-  for (const [key, row] of ledger) {
-    if (row.scheduleUid === uid && Math.max(row.lastAt, row.decidedAt) < now - ledgerMs)
-      ledger.delete(key);
-  }
-  const kept = (evidence.get(uid) ?? []).filter(({ at }) => at >= now - evidenceMs);
-  if (kept.length > 0) evidence.set(uid, kept);
-  else evidence.delete(uid);
 }

@@ -17,3 +17,16 @@ export interface Tables {
   /** The stored inputs of each schedule's decisions, with their times, by the schedule's uid. */
   readonly evidence: Map<string, readonly { readonly at: Instant; readonly text: string }[]>;
 }
+
+/**
+ * Up to `limit` records whose time, as `of` returns it, is at or before `at`; the earliest first.
+ */
+export function dueBy<T>(
+  records: Iterable<T>,
+  at: Instant,
+  limit: number,
+  of: (one: T) => unknown,
+): T[] {
+  const due = [...records].filter((one) => Number(of(one) ?? Infinity) <= at);
+  return due.sort((a, b) => Number(of(a)) - Number(of(b))).slice(0, limit);
+}

@@ -3,8 +3,7 @@ import { sumOf } from "../../model/collections.ts";
 import { parentOf } from "../../model/job-state.ts";
 import { dueAtOf } from "../../model/phase.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
-import { summarizeChildren } from "../child-summaries.ts";
-import type { InternalWaits, Mailbox, WaitParts } from "../internal.ts";
+import { summarizeChild } from "../child-summaries.ts";
 import type { Edge, JobDataEntry } from "../job-data.ts";
 import {
   DELETED_CHILD,
@@ -12,12 +11,12 @@ import {
   parentMayRun,
   rowOfDeleted,
 } from "../needed-outcomes.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import {
   deadlineNameOf,
   entryNameOf,
   MAX_UNREAD,
-  messageNameOf,
+  type Mailbox,
   type Notice,
   unreadMessageOf,
   type WaitStore,
@@ -31,9 +30,9 @@ const hasEnded = (job: JobRecord | undefined): boolean =>
 /** Children, messages and notices in memory. */
 export function memoryWaits(
   tables: Tables,
-  { now, loadJobs }: Pick<Store, "now" | "loadJobs">,
+  { now, loadJobs }: Pick<InternalStore, "now" | "loadJobs">,
   notify: () => void,
-): WaitParts {
+): Pick<InternalStore, "waits" | "mailbox"> {
   const { jobs, data, watched, notices } = tables;
   const entryOf = (job: JobKey, kind: string, name: string): JobDataEntry | undefined =>
     data.get(keyText(job))?.get(`${kind} ${name}`);
@@ -110,20 +109,20 @@ export function memoryWaits(
       const all = [...childrenOf(parent, (own) => own === call), ...deleted];
       const bytes = sumOf(all, ({ result }) => result?.length ?? 0);
       const rows = bytes <= maxBytes ? all : all.map((child) => ({ ...child, result: undefined }));
-      return { rows, bytes };
+      return { rows: rows.map(summarizeChild), bytes };
     },
+    withChildren: async (keys) =>
+      keys.filter((key) => jobs.childrenOf(key).length + deletedOf(key, DELETED_CHILD).length > 0),
     unfinished: async (parent, exceptPrefix, limit) =>
       childrenOf(parent, (call) => !call.startsWith(exceptPrefix))
         .filter((child) => !hasEnded(child))
         .slice(0, limit),
     outcome: async (parent, call) => entryOf(parent, "outcome", call)?.value,
-    send: async (...given) => (await mailbox.send(...given)).status,
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });
       const entry = unreadOf(job).find((one) => one.name.startsWith(prefix));
       return entry && { name, key: entry.name.slice(prefix.length), value: entry.value };
     },
-    unreadNames: async (job) => unreadOf(job).map(messageNameOf),
     markRead: async (job, step, message) =>
       writeEntry(tables, job, step) &&
       writeEntry(tables, job, {
@@ -135,12 +134,7 @@ export function memoryWaits(
     notices: async (limit) => [...notices].slice(0, limit),
     dismiss: async (found) => found.filter((notice) => notices.delete(notice)),
   };
-  const children: InternalWaits["children"] = async (parent, call, maxBytes) =>
-    summarizeChildren(await waits.children(parent, call, maxBytes), maxBytes);
-  const withChildren: InternalWaits["withChildren"] = async (keys) =>
-    keys.filter((key) => jobs.childrenOf(key).length + deletedOf(key, DELETED_CHILD).length > 0);
-  const replaces = { loadJobs, send: waits.send, children: waits.children };
-  return { waits, internal: { mailbox, children, withChildren, replaces } };
+  return { waits, mailbox };
 }
 
 function firstTaken(

@@ -3,7 +3,7 @@ import type { Instant } from "@mesh/input";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { leaseEndOf } from "../../model/phase.ts";
 import type { Run } from "../database.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import type { Calls } from "./calls.ts";
 import { within } from "./transaction.ts";
 
@@ -137,7 +137,7 @@ export function databaseClock(calls: Calls, { isWorker, onStep }: ClockUser) {
  * expired. Another process may have written it after a clock step that this process has not
  * noticed.
  */
-export function withDatabaseClock(store: Store, clock: DatabaseClock): Store {
+export function withDatabaseClock(store: InternalStore, clock: DatabaseClock): InternalStore {
   const confirmed = async <T>(reading: Promise<readonly T[]>): Promise<readonly T[]> => {
     const found = await reading;
     if (found.length > 0) await clock.readAgain();
@@ -145,11 +145,11 @@ export function withDatabaseClock(store: Store, clock: DatabaseClock): Store {
   };
   return {
     ...store,
-    remoteClock: { isStale: clock.isStale, refresh: clock.refresh },
+    clock: { isStale: clock.isStale, refresh: clock.refresh },
     lapsedJobs: async (...query) =>
       (await confirmed(store.lapsedJobs(...query))).filter(
         (job) => (leaseEndOf(job) ?? job.reservedUntil ?? -Infinity) <= clock.earliest(),
       ),
-    wakingJobs: (...query) => confirmed(store.wakingJobs(...query)),
+    overdueJobs: (limit) => confirmed(store.overdueJobs(limit)),
   };
 }

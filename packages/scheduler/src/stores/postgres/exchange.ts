@@ -11,8 +11,8 @@ import {
   type ExchangeResult,
   type QueueReport,
   type QueueRequest,
-  queueNames,
   type ReservedJob,
+  type ServedQueue,
   storedFlags,
 } from "../exchange.ts";
 import { fairnessOf, isInTimeWindow, type LeftFor, withOffers } from "../fairness.ts";
@@ -320,3 +320,10 @@ export const LOCK_QUEUE = `select pg_try_advisory_xact_lock(hashtextextended($1,
 /** Waits for the locks named in the JSON array $1, and holds them until commit. */
 export const AWAIT_QUEUES = `select count(pg_advisory_xact_lock(hashtextextended(name, 0)))
   from json_array_elements_text($1::json) name`;
+
+/** Returns a function that maps a handler to the name of its queue. */
+function queueNames(queues: readonly ServedQueue[]): (work: string) => string {
+  const names = new Map<string, string>();
+  for (const { name, works = [] } of queues) for (const work of works) names.set(work, name);
+  return (work) => names.get(work) ?? work;
+}

@@ -1,4 +1,3 @@
-import { keepsLatestRuns } from "../../model/records.ts";
 import type { Database, Dialect } from "../database.ts";
 import { INDEX_ORDER, keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
@@ -36,7 +35,7 @@ export function postgresExpiry(database: Database, isClockReal: boolean): Expiry
       // deletion's snapshot, the deletion sees neither the lock nor the new dependencies.
       const [{ hold = null } = {}] = await database.run(oldest, []);
       const values = [now, from, limit, lockName, ...keptValues(kept), hold];
-      const options = { isClockReal, keepsLatest: keepsLatestRuns(kept) };
+      const options = { isClockReal, keepsLatest: kept.keepsLatestRuns === true };
       const rows = await database.run(deleteExpiredStatement(database, options), values);
       const hasMore = rows[0]?.has_more === true;
       if (hasMore) cursor = Number(rows[0]?.next_from ?? START);

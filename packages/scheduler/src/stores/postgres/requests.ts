@@ -2,6 +2,7 @@ import { isJobSpecError } from "@mesh/jobs";
 import { isCallError } from "../../model/errors.ts";
 import type { Columns, Run } from "../database.ts";
 import type { Converter, RequestScope, RequestsLeft, StoredRequest } from "../requests.ts";
+import { yieldToRequests } from "../requests.ts";
 import { INDEX_ORDER, select } from "../sql/builder.ts";
 import type { JobDriver, Lookup, SqlDatabase } from "../sql/dialect.ts";
 import { UNIQUE_KEY } from "../sql/flow-statements.ts";
@@ -111,6 +112,7 @@ export function postgresRequests(
   let converter: Converter | undefined;
   let wereSeen = false;
   return {
+    yieldTo: yieldToRequests,
     wereSeen: () => wereSeen,
     noteProbe(hasRequests) {
       wereSeen = hasRequests;

@@ -24,7 +24,7 @@ interface Call {
   readonly connection: Connection;
   /**
    * The name of a transaction-local setting, and the random value (mark) that this call stores in
-   * it to recognize its transaction. Absent if a wrapper of the store bypassed `guardCall`.
+   * it to recognize its transaction. Absent for a connection that did not come from `guardCall`.
    */
   readonly mark?: readonly [setting: string, mark: string];
   /**
@@ -55,7 +55,7 @@ const NO_ROWS: Statement = ["select where false", []];
 const calls = /* @__PURE__ */ new WeakMap<object, Call>();
 
 /**
- * Runs `work` at once, with a proxy of `transaction` whose statements take effect only in the
+ * Runs `work` at once, with a handle for `transaction` whose statements take effect only in the
  * transaction that is open now, and never in a later one on the same connection.
  */
 export async function guardCall<T>(
@@ -66,14 +66,13 @@ export async function guardCall<T>(
   try {
     connection = connectionOf(transaction);
   } catch {
-    // Pass an unknown object on unguarded. A wrapper of the store may know its kind; otherwise the
-    // first statement rejects it.
+    // Pass an unknown object on, so that the call checks its other arguments before it rejects it.
     return work(transaction);
   }
   const random = randomInt(2 ** 47, 2 ** 48);
   const mark = [`mesh.calls_${random % SETTINGS}`, random.toString(36)] as const;
   const call: Call = { connection, mark };
-  const guarded = aliasOf(transaction as object);
+  const guarded = {};
   calls.set(guarded, call);
   const result = work(guarded);
   // Await the marking statement too, so that a call which fails early leaves no statement running.
@@ -122,22 +121,6 @@ async function keepsXid(run: Run): Promise<boolean> {
   const [first] = await run(text, []);
   const [second] = await run(text, []);
   return first?.xid === second?.xid;
-}
-
-/**
- * A proxy that behaves like `transaction` but has its own identity, so that it can key one call. A
- * wrapper of the store may use it for its own writes.
- */
-function aliasOf(transaction: object): object {
-  return new Proxy(transaction, {
-    get(target, name) {
-      const value: unknown = Reflect.get(target, name);
-      const isMethod =
-        typeof value === "function" && name !== "constructor" && !Object.hasOwn(target, name);
-      // Bind methods to the target, because its private fields are not visible through a proxy.
-      return isMethod ? value.bind(target) : value;
-    },
-  });
 }
 
 async function runGuarded(call: Call, statement: Statement): Promise<readonly Row[]> {

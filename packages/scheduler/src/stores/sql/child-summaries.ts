@@ -1,14 +1,9 @@
 import type { JobReason } from "@mesh/jobs";
 import type { JobKey } from "../../model/records.ts";
-import {
-  type ChildSummary,
-  childErrorOf,
-  hasFailed,
-  summarizeChildren,
-} from "../child-summaries.ts";
+import { type ChildSummary, childErrorOf, hasFailed, summarizeChild } from "../child-summaries.ts";
 import type { Row } from "../database.ts";
-import type { InternalWaits } from "../internal.ts";
 import { deletedChildrenOf, rowOfDeleted } from "../needed-outcomes.ts";
+import type { WaitStore } from "../waits.ts";
 import { INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
@@ -23,7 +18,7 @@ const ERRORS_PER_PAGE = 250;
  * Reads a summary of each child Job that one call of a parent has created. The `run` and `history`
  * columns can be large, so SQL extracts only the fields that are needed.
  */
-export function sqlChildSummaries(database: SqlDatabase): InternalWaits["children"] {
+export function sqlChildSummaries(database: SqlDatabase): WaitStore["children"] {
   const { run } = database;
   const sql = summaryStatements(database);
   const withErrors = async ({ namespace }: JobKey, children: readonly ChildSummary[]) => {
@@ -52,21 +47,15 @@ export function sqlChildSummaries(database: SqlDatabase): InternalWaits["childre
   };
 }
 
-/**
- * A query for the outcomes that a parent keeps of its deleted children: the columns `id`, `status`,
- * `ended_at` and `result`, and two nulls. $1 and $2 are the parent's key, and $5 is the prefix of
- * the entries' names.
- */
-export const deletedChildrenIn = (data: string): string =>
-  `select name, 'deleted', at, value, null, null from ${data}
-    where namespace = $1 and id = $2 and kind = 'outcome' and substr(name, 1, length($5)) = $5`;
-
-export const deletedChildOf = ({ id, result, ended_at }: Row): ReturnType<typeof rowOfDeleted> =>
-  rowOfDeleted({ name: id as string, value: (result ?? "") as string, at: ended_at as number });
-
 function summaryOf(row: Row): ChildSummary {
-  if (row.status === "deleted")
-    return summarizeChildren({ rows: [deletedChildOf(row)], bytes: 0 }, 0).rows[0] as ChildSummary;
+  if (row.status === "deleted") {
+    const entry = {
+      name: row.id as string,
+      value: (row.result ?? "") as string,
+      at: row.ended_at as number,
+    };
+    return summarizeChild(rowOfDeleted(entry));
+  }
   return {
     index: numberAtStart(row.place) as number,
     id: row.id as string,
@@ -107,7 +96,8 @@ function summaryStatements({ table, rows, indexedBy, strpos, lastFailure }: SqlD
   return {
     /**
      * Lists the children that the call $3 of the parent ($1, $2) has created, including deleted
-     * ones. Their results are omitted if together they exceed $4 bytes.
+     * ones, whose outcomes are entries with the prefix $5. Their results are omitted if together
+     * they exceed $4 bytes.
      */
     summaries: `select id, status, ended_at, place, completed, bytes,
         case when bytes <= $4 then result end as result
@@ -120,7 +110,9 @@ function summaryStatements({ table, rows, indexedBy, strpos, lastFailure }: SqlD
             and status in ('cancelled', 'failed', 'pending', 'running', 'succeeded')
           order by status) stored
           union all
-          ${deletedChildrenIn(table("job_data"))}) found) sized
+          select name, 'deleted', at, value, null, null from ${table("job_data")}
+          where namespace = $1 and id = $2 and kind = 'outcome'
+            and substr(name, 1, length($5)) = $5) found) sized
       ${INDEX_ORDER}`,
 
     errors: `select j.id, j.status, ${lastFailure} as failure

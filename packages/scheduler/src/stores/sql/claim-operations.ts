@@ -1,9 +1,9 @@
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import type { Row, Rows, Run } from "../database.ts";
-import type { FlowTransaction, RateStarts, Scope, WorkPause } from "../flow.ts";
+import type { FlowTransaction, RateStarts, WorkPause } from "../flow.ts";
 import { select } from "./builder.ts";
-import { type ClaimStatements, GROUP, SCOPE } from "./claim-statements.ts";
+import { type ClaimStatements, GROUP } from "./claim-statements.ts";
 
 const groupRows = (keys: readonly string[]): Rows => ({
   columns: GROUP,
@@ -30,7 +30,6 @@ export function claimOperations(
       lastLimits?.set(work, limits);
       return {
         limits: (limits || undefined) as string | undefined,
-        lastGroup: (row.last_group ?? undefined) as string | undefined,
         isShared: Boolean(row.is_shared),
         hasPauses: Boolean(row.has_pauses),
         hasDebouncedJobs: Boolean(row.has_debounced),
@@ -53,10 +52,6 @@ export function claimOperations(
     },
     starts: (work, keys, { after, through }) =>
       select<RateStarts>(send, sql.starts, [groupRows(keys), work, after, through]),
-    async stalledGroups(work, keys) {
-      const groups = keys.map((groupKey) => ({ work, groupKey }));
-      return (await selectStalledGroups(send, sql, groups, now())).map(({ groupKey }) => groupKey);
-    },
     addStarts: async (work, items) =>
       void (await send(sql.addStarts, [{ columns: GROUP, items }, work])),
     async predecessors({ namespace, id }) {
@@ -69,12 +64,3 @@ export function claimOperations(
     },
   } satisfies Partial<FlowTransaction>;
 }
-
-/** Returns the groups that are stalled: the waiting Job that was enqueued first is not due yet. */
-export const selectStalledGroups = (
-  send: Run,
-  sql: ClaimStatements,
-  groups: readonly Scope[],
-  now: Instant,
-): Promise<readonly Scope[]> =>
-  select(send, sql.stalledGroups, [{ columns: SCOPE, items: groups }, now]);

@@ -87,7 +87,7 @@ export type ClaimStatements = ReturnType<typeof statementsOf>;
 
 /**
  * The claim statements for single-handler and for shared queues, each named after the method of
- * `FlowTransaction` that runs it.
+ * `FlowTransaction` or `FlowStore` that runs it.
  */
 export function claimStatements(dialect: SqlDialect): Record<"single" | "shared", ClaimStatements> {
   const { single, shared } = queueSql(dialect);
@@ -124,7 +124,6 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
     handler: `select
       (select case when override = '{}' then '' else coalesce(override, limits, '') end
         from ${handlers} where work = $1) as limits,
-      (select last_group from ${handlers} where work = $1) as last_group,
       (select queue from ${handlers} where work = $1) as is_shared,
       exists (select 1 from ${table("work_pauses")}
         where ${has("work", "$1")} and until_at > $2) as has_pauses,
@@ -201,7 +200,7 @@ function statementsOf(dialect: SqlDialect, queues: QueueSql) {
 }
 
 /** Builds the query for a column of the waiting Job that was enqueued first in a group. */
-export const firstOfGroupIn =
+const firstOfGroupIn =
   ({ seq }: SqlDialect, { first }: QueueSql) =>
   (column: string, queue: string, groupKey: string): string =>
     `select ${column} ${first({

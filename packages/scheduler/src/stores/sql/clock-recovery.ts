@@ -9,7 +9,7 @@ import { rewoundDelay } from "../../model/writes.ts";
 import type { Row } from "../database.ts";
 import { isCutBySize } from "../listing.ts";
 import { emitter, type StoreWarning } from "../notifications.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";
@@ -62,8 +62,8 @@ export function watchedClock(read: () => Instant) {
 export function clockRecovery(
   database: SqlDatabase,
   clock: WatchedClock,
-  jobs: Pick<Store, "saveJobs" | "waitingWorks">,
-): Required<Pick<Store, "wakeAhead" | "onWarning">> {
+  jobs: Pick<InternalStore, "saveJobs" | "waitingWorks">,
+): Pick<InternalStore, "wakeAhead" | "onWarning"> {
   const { run, now } = database;
   const sql = clockStatements(database);
   const hasFutureTimestamps = futureTimestampCheck(database, sql.findAhead);

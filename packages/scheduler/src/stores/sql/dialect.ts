@@ -7,18 +7,13 @@
 import type { Instant } from "@mesh/input";
 import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Columns, Database, Dialect, Row, Run } from "../database.ts";
-import type { Exchange, QueueStore } from "../exchange.ts";
-import type { FlowTransaction } from "../flow.ts";
-import type { ClaimMethods, ClaimOptions } from "../internal.ts";
+import type { Exchange } from "../exchange.ts";
 import type { JobDataStore, NewEdge } from "../job-data.ts";
-import type { FilterScan } from "../listing.ts";
+import type { JobScan } from "../listing.ts";
 import type { RequestScope, RequestStore } from "../requests.ts";
-import type { InsertOptions, Store } from "../store.ts";
+import type { InsertOptions, InternalStore } from "../store.ts";
 
-/**
- * A database connection with the full SQL dialect. Only its parts `Database` and `Dialect` are
- * public API.
- */
+/** A database connection with the full SQL dialect. */
 export interface SqlDatabase extends Database, SqlDialect {
   /**
    * Waits until the synchronous standbys have every commit that is visible now. A repeated call
@@ -169,19 +164,19 @@ export interface Listing {
    * A table expression `j` of the Jobs in `source` that meet `conditions`. It has at least the
    * first `count` by creation time, and all that tie with the last of them.
    */
-  jobs(source: string, query: FilterScan, conditions: string, count: string): string;
+  jobs(source: string, query: JobScan, conditions: string, count: string): string;
   /**
    * The predicate of the partial index for this status. A statement must repeat the predicate to
    * use the index.
    */
-  statusPredicate(status: FilterScan["status"]): string;
+  statusPredicate(status: JobScan["status"]): string;
   /** True if a check that is cheaper than the scan proves that the scan would find no Job. */
-  isKnownEmpty?(run: Run, query: FilterScan): Promise<boolean>;
+  isKnownEmpty?(run: Run, query: JobScan): Promise<boolean>;
   /**
    * A subquery that is cheaper to scan than the jobs table, or undefined. It may read `query.works`
    * from $1.
    */
-  findSource?(run: Run, query: FilterScan): Promise<string | undefined>;
+  findSource?(run: Run, query: JobScan): Promise<string | undefined>;
 }
 
 /**
@@ -236,12 +231,9 @@ export interface JobDriver {
   readonly adaptJobData?: ((data: JobDataStore) => JobDataStore) | undefined;
   readonly requests?: RequestDriver;
   readonly exchange: Exchange;
-  readonly wakeGroups: NonNullable<QueueStore["wakeGroups"]>;
-  /** Implements the deprecated claim methods of `FlowTransaction` on the transaction `run`. */
-  readonly groupClaims: (run: Run) => Pick<FlowTransaction, "groups" | "claim" | "saveTurn">;
-  /** Builds the claim methods of the public `Store` on an exchange. */
-  readonly claimMethods: (exchange: Exchange, options: ClaimOptions) => ClaimMethods;
-  readonly peers?: QueueStore["peers"];
+  readonly wakeGroups: InternalStore["wakeGroups"];
+  readonly peers?: InternalStore["peers"];
+  readonly transactions: InternalStore["transactions"];
   readonly deleteExpired: ExpiryDriver;
   /** The limits that claims last read for each handler, where this process remembers them. */
   readonly lastLimits?: Map<string, unknown>;
@@ -292,7 +284,7 @@ export interface JobDriver {
   ): Promise<readonly JobKey[]> | undefined;
 }
 
-type DeleteExpired = NonNullable<Store["deleteExpired"]>;
+type DeleteExpired = InternalStore["deleteExpired"];
 
 /**
  * A database's own implementation of `deleteExpired`. Returns undefined if it cannot parse a Job of

@@ -1,5 +1,6 @@
 import type { Columns } from "../database.ts";
-import type { IndexedFailureGroup, InternalStore } from "../internal.ts";
+import type { IndexedFailureGroup } from "../listing.ts";
+import type { InternalStore } from "../store.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { jobOf } from "./job-rows.ts";

@@ -13,7 +13,6 @@ import type {
   WorkerRecord,
   WorkPause,
 } from "../flow.ts";
-import type { InternalPauses } from "../internal.ts";
 import type { NewEdge } from "../job-data.ts";
 import { HAS_DEPENDENCIES, pauseNotice } from "../notifications.ts";
 import {
@@ -24,8 +23,8 @@ import {
   withOverride,
 } from "../queue-directory.ts";
 import { fields, insert, recordOf, select } from "./builder.ts";
-import { claimOperations, selectStalledGroups } from "./claim-operations.ts";
-import { claimStatements, GROUP } from "./claim-statements.ts";
+import { claimOperations } from "./claim-operations.ts";
+import { claimStatements, GROUP, SCOPE } from "./claim-statements.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { flowStatements, HANDLER, KEY_LOCK, UNIQUE_KEY } from "./flow-statements.ts";
 import { NEW_EDGE } from "./job-data-statements.ts";
@@ -46,8 +45,6 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
   const ofJobs = jobStatements(database);
   const ofClaims = claimStatements(database);
   const saveRecords = recordSaver(database, driver);
-  const startsOfQueues = (queues: readonly string[]): Promise<readonly (Scope & RateStarts)[]> =>
-    select(run, sql.allStarts, [{ columns: WORK, items: queues.map((work) => ({ work })) }, now()]);
   return {
     async transact(work, transaction, insert) {
       /** The handlers for which this transaction has queued a Job. Their workers are notified. */
@@ -58,8 +55,6 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
           ...claimOperations(send, ofClaims.single, now, driver.lastLimits),
           ofSharedQueue: () => claimOperations(send, ofClaims.shared, now, driver.lastLimits),
           ...enqueueOperations(send, { database, driver, sql, ofJobs, works, transaction, kept }),
-          ...driver.groupClaims(send),
-          tryLock: async (name) => (await driver.tryLock?.(send, name)) ?? true,
         });
       const caller = transaction === undefined ? undefined : database.within(transaction);
       const own = (insert && database.forEnqueue?.(insert.isOneCall)) ?? database;
@@ -85,14 +80,31 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
       else await run(sql.pause, [work, groupKey, pause.until, pause.reason ?? null]);
       await database.notify("jobs", undefined, [work]);
     },
+    // Each statement compares and writes under the row's lock, so no call can shorten a pause.
+    async extendPause(scope, { until, reason }) {
+      const { work, groupKey } = scope;
+      const values = [work, groupKey, until, reason ?? null];
+      const replace = async (endsBy: number): Promise<boolean> =>
+        (await run(sql.extendPause, [...values, endsBy])).length > 0;
+      const hasBegun = await replace(Math.min(now(), until));
+      if (!hasBegun) await replace(until - 1);
+      await database.notify("jobs", undefined, [work, pauseNotice(scope)]);
+      return hasBegun;
+    },
     pauses: async () =>
       (await run(sql.allPauses, [now()])).map(
         (row) => ({ ...row, reason: row.reason ?? undefined }) as Scope & WorkPause,
       ),
-    starts: async (work) => (await startsOfQueues([work])).map(({ work: _, ...starts }) => starts),
-    startsOfQueues,
-    stalledGroups: (groups, isShared) =>
-      selectStalledGroups(run, ofClaims[isShared ? "shared" : "single"], groups, now()),
+    async starts(queues) {
+      if (queues.length === 0) return [];
+      const items = queues.map((work) => ({ work }));
+      return select<Scope & RateStarts>(run, sql.allStarts, [{ columns: WORK, items }, now()]);
+    },
+    async stalledGroups(items, isShared) {
+      if (items.length === 0) return [];
+      const text = ofClaims[isShared ? "shared" : "single"].stalledGroups;
+      return select<Scope>(run, text, [{ columns: SCOPE, items }, now()]);
+    },
     leases: () => select<LeasedJob>(run, sql.leases, []),
     workers: async () =>
       (await run(sql.workers, [now()])).map(
@@ -120,27 +132,6 @@ export function sqlFlow(database: SqlDatabase, driver: JobDriver): FlowStore {
         sql.prune.map((text) => [text, [now()]]),
         [],
       ),
-  };
-}
-
-/**
- * Extends the pause of a queue or group. Each statement compares and writes under the row's lock,
- * so concurrent calls can never shorten a pause.
- */
-export function sqlPauses(database: SqlDatabase, flow: FlowStore): InternalPauses {
-  const sql = flowStatements(database);
-  return {
-    replaces: flow.setPause,
-    async extend(scope, { until, reason }) {
-      const { work, groupKey } = scope;
-      const values = [work, groupKey, until, reason ?? null];
-      const replace = async (endsBy: number): Promise<boolean> =>
-        (await database.run(sql.extendPause, [...values, endsBy])).length > 0;
-      const hasBegun = await replace(Math.min(database.now(), until));
-      if (!hasBegun) await replace(until - 1);
-      await database.notify("jobs", undefined, [work, pauseNotice(scope)]);
-      return hasBegun;
-    },
   };
 }
 
@@ -249,15 +240,17 @@ function enqueueOperations(send: Run, context: EnqueueContext) {
       const rows = await send(sql.successors, [keyRows(jobs)]);
       return rows.filter(({ laterId }) => laterId !== null) as never;
     },
-    ...(outcomeHold && { holdOutcomes: async () => void (await send(outcomeHold.take, [])) }),
-    ...(database.isShared && {
-      async lockKeys(names) {
-        const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
-        for (const text of sql.lockKeys) await send(text, [rows]);
-      },
-      releaseKeys: async (jobs) =>
-        (await send(sql.releaseKeys, [keyRows(jobs), database.now()])) as never,
-    }),
+    async holdOutcomes() {
+      if (outcomeHold) await send(outcomeHold.take, []);
+    },
+    async lockKeys(names) {
+      const rows = { columns: KEY_LOCK, items: names.map((name) => ({ name })) };
+      if (database.isShared) for (const text of sql.lockKeys) await send(text, [rows]);
+    },
+    releaseKeys: async (jobs) =>
+      database.isShared
+        ? select<JobKey>(send, sql.releaseKeys, [keyRows(jobs), database.now()])
+        : [],
   } satisfies Partial<FlowTransaction>;
 }
 

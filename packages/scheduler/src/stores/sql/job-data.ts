@@ -1,12 +1,11 @@
 import { groupBy } from "../../model/collections.ts";
 import { byKeyText, type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 import type { Row, Run } from "../database.ts";
-import type { InternalProgress } from "../internal.ts";
 import type { Edge, JobDataEntry, JobDataStore } from "../job-data.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf } from "../notifications.ts";
 import { select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
-import { entryValues, jobDataStatements, SPENT_EDGE } from "./job-data-statements.ts";
+import { entryValues, SPENT_EDGE } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { removeWithin, writeAndWake } from "./jobs.ts";
@@ -19,6 +18,8 @@ const DEPENDENCY_LOCK = "";
 /** The most dependency edges that one statement of the background pass changes. */
 const EDGES = 2_000;
 
+type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "value">;
+
 /** Steps, reports and dependencies on a SQL database. */
 export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataStore {
   const { run } = database;
@@ -30,6 +31,18 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
   return {
     read: ({ namespace, id, createdAt }, kind) =>
       select<JobDataEntry>(run, sql.read, [namespace, id, createdAt, kind ?? ""]),
+    async progress(jobs) {
+      if (jobs.length === 0) return new Map();
+      const valuesOf = (field: keyof JobKey): string =>
+        JSON.stringify([...new Set(jobs.map((job) => job[field]))]);
+      const rows = await select<ProgressRow>(run, sql.progress, [
+        valuesOf("namespace"),
+        valuesOf("id"),
+      ]);
+      const wanted = byKeyText(jobs);
+      const own = rows.filter((row) => wanted.get(keyText(row))?.createdAt === row.createdAt);
+      return new Map(own.map((row) => [keyText(row), row.value]));
+    },
     values: (keys) => byKeys(sql.values, keys),
     writeStep: async (job, entry) => (await run(sql.writeStep, entryValues(job, entry))).length > 0,
     writeReport: async (job, entry) => void (await run(sql.writeReport, entryValues(job, entry))),
@@ -94,23 +107,5 @@ export function sqlJobData(database: SqlDatabase, driver: JobDriver): JobDataSto
       });
     },
     forget: async (items) => void (await run(sql.forget, [{ columns: SPENT_EDGE, items }])),
-  };
-}
-
-type ProgressRow = JobKey & Pick<JobRecord, "createdAt"> & Pick<JobDataEntry, "value">;
-
-export function sqlProgress(database: SqlDatabase, { read }: JobDataStore): InternalProgress {
-  const { progress } = jobDataStatements(database);
-  return {
-    replaces: read,
-    async read(jobs) {
-      const valuesOf = (field: keyof JobKey): string =>
-        JSON.stringify([...new Set(jobs.map((job) => job[field]))]);
-      const values = [valuesOf("namespace"), valuesOf("id")];
-      const rows = await select<ProgressRow>(database.run, progress, values);
-      const wanted = byKeyText(jobs);
-      const own = rows.filter((row) => wanted.get(keyText(row))?.createdAt === row.createdAt);
-      return new Map(own.map((row) => [keyText(row), row.value]));
-    },
   };
 }

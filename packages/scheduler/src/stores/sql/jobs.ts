@@ -9,7 +9,7 @@ import { statusAfterRemoval } from "../job-data.ts";
 import { oversizeOf } from "../listing.ts";
 import { entryOfDeleted, parentKeyOf } from "../needed-outcomes.ts";
 import { HAS_NOTICES, mayAddNotice, notificationsOf, worksOf } from "../notifications.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import { firstInstant, LEDGER, RUN_KEY, RUN_RESULT, SCHEDULE_KEY, select } from "./builder.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { JOB_STATUS, PARENT_ENTRY } from "./job-data-statements.ts";
@@ -26,12 +26,6 @@ import { type JobStatements, jobStatements } from "./job-statements.ts";
 import { readListed } from "./large-jobs.ts";
 import { newestJobs } from "./manage.ts";
 import { readConverted } from "./requested.ts";
-
-/**
- * The poll interval for a queue that a limit blocks. A Job that completes in another process frees
- * room without a notification.
- */
-const BLOCKED_POLL_MS = 250;
 
 /** The store's methods for Jobs that run in the scheduler's own processes. */
 export function jobMethods(database: SqlDatabase, driver: JobDriver) {
@@ -70,16 +64,9 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     const last = await exchangeOnce({ ...request, writes: parts.at(-1) ?? [] });
     return { ...last, stored: [...stored, ...last.stored] };
   };
-  const waitingWorks: Store["waitingWorks"] = (except = []) =>
-    select<WaitingWork>(run, sql.waitingHandlers, [JSON.stringify(except)]);
-  const claims = driver.claimMethods(exchange, { now, waitingWorks, pollMs: BLOCKED_POLL_MS });
-  const replaced = {
-    claimJobs: claims.claimJobs,
-    // Prefetch nothing if a wrapper such as `{ ...store, claimJobs }` has replaced `claimJobs`,
-    // because that method must see every Job.
-    async reserveJobs(this: Store | undefined, request, isShort) {
-      return this?.claimJobs === claims.claimJobs ? claims.reserveJobs(request, isShort) : [];
-    },
+  return {
+    exchange,
+    canReserve: true,
     async saveJobs(all) {
       let written: readonly JobKey[] = [];
       for (const writes of splitWrites(all)) {
@@ -91,16 +78,6 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
         written = written.concat(keys);
       }
       return written;
-    },
-  } satisfies Partial<Store>;
-  return {
-    ...replaced,
-    storesFollowUps: true,
-    queues: {
-      exchange,
-      replaces: replaced,
-      wakeGroups: driver.wakeGroups,
-      peers: driver.peers,
     },
     async insertJobs(jobs, transaction, options) {
       const isOneCall = jobs.length === 1 || options?.isOneCall === true;
@@ -127,10 +104,8 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
       const values = [JSON.stringify(works), now(), limit, ofAllHandlers];
       return readListed(database, await run(sql.expiredLeases, values));
     },
-    nextDueAt: async (works, of) =>
-      of === "waiting"
-        ? claims.nextDueAt(works)
-        : firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
+    nextLeaseEnd: async (works) =>
+      firstInstant(await run(sql.nextLeaseEnd, [JSON.stringify(works)])),
     async listJobs(filter) {
       const rows = await run(...newestJobs(database, filter));
       const isListed = ({ status }: JobRecord): boolean =>
@@ -139,7 +114,7 @@ export function jobMethods(database: SqlDatabase, driver: JobDriver) {
     },
     waitingWorks: (except = []) =>
       select<WaitingWork>(run, sql.waitingOrRequested, [JSON.stringify(except)]),
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 /** The parameter of the statement `insert`. */

@@ -1,8 +1,14 @@
 import type { LedgerRecord, ScheduleRecord } from "../../model/records.ts";
 import type { Columns, Row, Statement } from "../database.ts";
-import type { DueSchedule, InternalStore } from "../internal.ts";
-import type { ListedRun, RunCount, RunFilter, ScheduleFilter, Trouble } from "../listing.ts";
-import type { Store } from "../store.ts";
+import type {
+  DueSchedule,
+  ListedRun,
+  RunCount,
+  RunFilter,
+  ScheduleFilter,
+  Trouble,
+} from "../listing.ts";
+import type { InternalStore } from "../store.ts";
 import { INDEX_ORDER, LEDGER, recordOf, SCHEDULE, SCHEDULE_KEY } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED, IS_FINISHED, JOB_COLUMNS, jobOf } from "./job-rows.ts";
@@ -25,7 +31,12 @@ export function listMethods(database: SqlDatabase) {
       const rows = await run(...listSchedules(database, filter));
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
     },
+    async dueSchedules(until, limit) {
+      const rows = await run(sql.dueSchedules, [until, limit * EXAMINED_PER_DUE, limit]);
+      return rows.map((row) => recordOf<DueSchedule>(SCHEDULE, row));
+    },
     async loadSchedules(uids) {
+      if (uids.length === 0) return [];
       const items = uids.map((uid) => ({ uid }));
       const rows = await run(sql.loadSchedules, [{ columns: SCHEDULE_KEY, items }]);
       return rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
@@ -35,6 +46,7 @@ export function listMethods(database: SqlDatabase) {
       return readListed(database, await run(sql.listOldRuns, values));
     },
     async listSuccesses(occurrences) {
+      if (occurrences.length === 0) return [];
       const latestFirst = occurrences.toSorted((a, b) => b.lastAt - a.lastAt);
       const earliest = new Map(latestFirst.map((one) => [one.scheduleUid, one]));
       const items = occurrences.map((one) => ({
@@ -57,19 +69,11 @@ export function listMethods(database: SqlDatabase) {
       const rows = await run(sql.listEvidence, [uid, from, through, newest]);
       return [...rows].reverse().flatMap(({ evidence }) => (evidence as string).split("\n"));
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 /** `dueSchedules` examines this many times its limit, because it filters out some due schedules. */
 const EXAMINED_PER_DUE = 10;
-
-export function dueSchedulesReader(database: SqlDatabase): InternalStore["dueSchedules"] {
-  const { dueSchedules } = listStatements(database);
-  return async (until, limit) => {
-    const rows = await database.run(dueSchedules, [until, limit * EXAMINED_PER_DUE, limit]);
-    return rows.map((row) => recordOf<DueSchedule>(SCHEDULE, row));
-  };
-}
 
 export function listStatements({ table, rows, outcomeHold }: SqlDialect) {
   /**

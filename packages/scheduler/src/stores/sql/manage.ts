@@ -3,11 +3,11 @@ import { DEFAULT_INPUT_BYTES } from "../../model/input.ts";
 import type { JobRecord } from "../../model/records.ts";
 import type { Statement } from "../database.ts";
 import {
-  type FilterScan,
   isCutBySize,
   isInScan,
   type JobFilter,
   type JobPosition,
+  type JobScan,
   type ManageStore,
   type StatusCount,
 } from "../listing.ts";
@@ -84,13 +84,13 @@ interface Page {
  * The predicate of the partial index that fits the scan. A statement must repeat the predicate to
  * use the index.
  */
-const indexPredicate = ({ listing }: Source, { groupKey, status }: FilterScan): string =>
+const indexPredicate = ({ listing }: Source, { groupKey, status }: JobScan): string =>
   groupKey === undefined ? listing.statusPredicate(status) : "group_key <> ''";
 
 const tightest = (pick: typeof Math.min, a?: number, b?: number): number | undefined =>
   a === undefined || b === undefined ? (a ?? b) : pick(a, b);
 
-/** The statement of `Store.listJobs`, which can also select claimed Jobs or omit failure groups. */
+/** The statement of `store.listJobs`, which can also select claimed Jobs or omit failure groups. */
 export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   const { namespace, only, since, after, except = [], omitsAttempts, limit } = filter;
   const jobs = dialect.table("jobs");
@@ -117,7 +117,7 @@ export function newestJobs(dialect: SqlDialect, filter: JobFilter): Statement {
   return [text, [...query.values, limit]];
 }
 
-async function sourceOf(database: SqlDatabase, query: FilterScan): Promise<Source> {
+async function sourceOf(database: SqlDatabase, query: JobScan): Promise<Source> {
   const { listing, run, table, indexedBy } = database;
   const jobs = query.parent
     ? `${table("jobs")} ${indexedBy("jobs_children")}`
@@ -142,13 +142,13 @@ function countJobs(dialect: SqlDialect, namespace: string | undefined): Statemen
   return [text, conditions.values];
 }
 
-function listJobs(source: Source, query: FilterScan, end: JobPosition | undefined): Statement {
+function listJobs(source: Source, query: JobScan, end: JobPosition | undefined): Statement {
   const page = { columns: LISTED_COLUMNS, offset: 0, end };
   return selectInOrder(source, query, page);
 }
 
 /** The position of the last Job that a search reads; no row if fewer Jobs are left. */
-function endOfSearch(source: Source, query: FilterScan): Statement {
+function endOfSearch(source: Source, query: JobScan): Statement {
   const page = { columns: `created_at as "createdAt", id, namespace`, offset: SEARCHED_JOBS - 1 };
   return selectInOrder(source, { ...query, hint: undefined, limit: 1 }, page);
 }
@@ -157,11 +157,7 @@ function endOfSearch(source: Source, query: FilterScan): Statement {
  * Builds the query for a page of Jobs by creation time. It reads an index, and sorts only the page
  * and the Jobs that tie with it.
  */
-function selectInOrder(
-  source: Source,
-  query: FilterScan,
-  { columns, offset, end }: Page,
-): Statement {
+function selectInOrder(source: Source, query: JobScan, { columns, offset, end }: Page): Statement {
   const { order } = query;
   const { text, values } = conditionsOf(source, query, end);
   const limit = `cast($${values.length + 1} as int)`;
@@ -182,7 +178,7 @@ function selectInOrder(
  */
 function selectChildren(
   source: Source,
-  query: FilterScan,
+  query: JobScan,
   columns: string,
   end?: JobPosition,
 ): Statement {
@@ -193,7 +189,7 @@ function selectChildren(
   return [statement, values];
 }
 
-function conditionsOf(source: Source, query: FilterScan, end: JobPosition | undefined) {
+function conditionsOf(source: Source, query: JobScan, end: JobPosition | undefined) {
   const { after, order, hint, parent, works, due } = query;
   const [later, earlier] = order === "asc" ? [">", "<"] : ["<", ">"];
   const [oldest, newest] = order === "asc" ? [after, end] : [end, after];

@@ -3,7 +3,7 @@ import { groupBy, sumOf } from "../../model/collections.ts";
 import { groupKeyOf } from "../../model/flow-keys.ts";
 import { REFUSALS_PREFIX } from "../../model/job-state.ts";
 import type { Columns, Statement } from "../database.ts";
-import type { InternalStore, RefusedJob, TimedQueuedCount } from "../internal.ts";
+import type { RefusedJob } from "../monitor.ts";
 import {
   type MonitorStore,
   type QueuedCount,
@@ -30,7 +30,7 @@ const RETRY_WINDOW: Columns = [...WORK, ["window", "window", "int"]];
 /** The size of the sample of queued Jobs, in pages on PostgreSQL and runs of ten rows on SQLite. */
 const SAMPLE_BLOCKS = 1_000;
 
-type CountRow = TimedQueuedCount & { readonly failed: number };
+type CountRow = QueuedCount & { readonly failed: number };
 
 export function sqlMonitor(database: SqlDatabase): MonitorStore {
   const { run, now } = database;
@@ -44,7 +44,7 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
   };
   const count = async (text: string, values: Parameters<typeof run>[1]) =>
     (await select<CountRow>(run, text, values)).map(
-      ({ work, groupKey, state, count, failed, dueSince, requested }): TimedQueuedCount => ({
+      ({ work, groupKey, state, count, failed, dueSince, requested }): QueuedCount => ({
         work,
         groupKey: requested ? requestedGroupKey(groupKey) : groupKey,
         state,
@@ -83,6 +83,8 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
         database,
         await run(sql.listRetries, [{ columns: RETRY_WINDOW, items }, now(), limit]),
       ),
+    listRefused: (items) =>
+      select<RefusedJob>(run, sql.listRefused, [{ columns: RETRY_WINDOW, items }, now()]),
     rollups: ({ stepMs, since, until = FOREVER }, work) =>
       work === undefined
         ? select<Rollup>(run, sql.list, [stepMs, since, until])
@@ -103,12 +105,6 @@ export function sqlMonitor(database: SqlDatabase): MonitorStore {
         await database.sendAll(send, [[sql.save, [{ columns: ROLLUP, items }]], ...prunes], []);
       }),
   };
-}
-
-export function refusedJobsReader(database: SqlDatabase): InternalStore["listRefused"] {
-  const { run, now } = database;
-  const { listRefused } = retryStatements(database);
-  return (items) => select<RefusedJob>(run, listRefused, [{ columns: RETRY_WINDOW, items }, now()]);
 }
 
 /**

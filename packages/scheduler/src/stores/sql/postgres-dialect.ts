@@ -73,7 +73,6 @@ export function postgresDialect(table: SqlDialect["table"]): SqlDialect {
     lastFailure: LAST_FAILURE,
     skipLocked: " for update skip locked",
     locked: " for update",
-    impatient: ", (select set_config('lock_timeout', '500', true)) soon",
     withRelease: `, (select set_config('${RELEASE_SETTING}', '${ROUTINES_VERSION}', true)) release`,
     lockName: "select pg_advisory_xact_lock(hashtextextended($1, 0))",
     requests,
@@ -149,7 +148,7 @@ const SHORT_QUEUE = 10_000;
  * filter may match few Jobs, so a scan by creation time would be long.
  */
 const SORTED_QUEUE = 100_000;
-/** A condition for `FilterScan.works`, as a JSON array in $1. */
+/** A condition for `JobScan.works`, as a JSON array in $1. */
 const OF_WORKS = "work = any(array(select json_array_elements_text($1::text::json)))";
 /**
  * `CLAIMED`, `BLOCKED` and `QUEUED` are the predicates of the partial indexes that together hold

@@ -1,6 +1,5 @@
-import { keepsLatestRuns } from "../../model/records.ts";
 import { isCutBySize } from "../listing.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import { firstInstant, INDEX_ORDER } from "./builder.ts";
 import type { ExpiryDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_FINISHED, IS_UNFINISHED } from "./job-rows.ts";
@@ -14,23 +13,16 @@ import { latestRunConditions } from "./latest-runs.ts";
 const UNDECIDED = 200;
 
 /** The store calls that find deadlines and expiries, and apply retention settings. */
-export function retentionMethods(
-  database: SqlDatabase,
-  deletePage: ExpiryDriver,
-  saveJobs: Store["saveJobs"],
-) {
+export function retentionMethods(database: SqlDatabase, deletePage: ExpiryDriver) {
   const { run, now } = database;
   const sql = retentionStatements(database);
-  const wakingJobs: Store["wakingJobs"] = async (limit, only) =>
-    readListed(database, await run(sql.waking[only ?? "all"], [now(), limit]));
   return {
-    wakingJobs,
+    overdueJobs: async (limit) =>
+      readListed(database, await run(sql.waking.deadlines, [now(), limit])),
     nextWakeAt: async (only) => firstInstant(await run(sql.nextWake[only ?? "all"], [])),
-    async deleteExpired(this: Store | undefined, query) {
+    async deleteExpired(query) {
       const at = now() - (query.lagMs ?? 0);
-      // Delete in bulk only if `saveJobs` is this store's own. A wrapper that replaces it must see
-      // every deletion, and a wrapper may also call this method without `this`.
-      const page = this?.saveJobs === saveJobs ? await deletePage(query, at) : undefined;
+      const page = await deletePage(query, at);
       if (page !== undefined) return page;
       const limit = Math.min(query.limit, UNDECIDED);
       const undecided = await readListed(database, await run(sql.waking.expiries, [at, limit]));
@@ -39,12 +31,12 @@ export function retentionMethods(
     },
     async pruneHistory(keep, limit) {
       const { ledgerMs, evidenceMs } = keep;
-      const prune = pruneStatements(database, keepsLatestRuns(keep));
+      const prune = pruneStatements(database, keep.keepsLatestRuns === true);
       if ((await run(prune.ledger, [now() - ledgerMs, limit])).length === limit) return true;
       if ((await run(prune.evidence, [now() - evidenceMs, limit])).length === limit) return true;
       return (await run(sql.expireRemovedSchedules, [ledgerMs, limit])).length === limit;
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 function retentionStatements({
@@ -60,8 +52,6 @@ function retentionStatements({
   return {
     /** Each lists up to $2 Jobs whose deadline or expiry (`wake_at`) has come by the time $1. */
     waking: {
-      all: `select ${LISTED_COLUMNS} from ${jobs} j where wake_at <= $1 order by wake_at limit $2`,
-
       deadlines: `select ${LISTED_COLUMNS}
         from ${jobs} j ${indexedBy("jobs_deadlines")}
         where wake_at <= $1 and ${IS_UNFINISHED} and ${isFree}

@@ -11,11 +11,11 @@ import type {
   ScheduleKey,
   ScheduleRecord,
 } from "../../model/records.ts";
-import { byKeyText, KEPT_RUNS, keepsLatestRuns, keyText } from "../../model/records.ts";
+import { byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
 import { withNames } from "../../model/schedule.ts";
 import { type Columns, ignoreEnded, type Row, type Run, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import {
   EVIDENCE,
   firstInstant,
@@ -58,9 +58,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
         const changes = withConflicts === undefined ? first : decide(withConflicts);
         // If the latest runs must be kept, leave the cleanup to `pruneHistory`, because finding
         // them would slow every decision.
-        const cleanup = keepsLatestRuns(keep)
-          ? []
-          : deleteExpiredHistory(sql, changes, now(), keep);
+        const cleanup = keep.keepsLatestRuns ? [] : deleteExpiredHistory(sql, changes, now(), keep);
         await writeChanges(database, send, sql, {
           changes,
           update: sql.updateDecidedSchedules,
@@ -87,7 +85,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
       if (driver.checkHoldsLocks) await driver.checkHoldsLocks(send);
       return editLocked(database, send, sql, { key, edit, query: sql.lockScheduleForCaller });
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 /** A schedule, and the statement that selects it with the wanted lock. */
@@ -103,7 +101,7 @@ interface Lookup {
 const EDIT_ATTEMPTS = 5;
 
 /** The store call that edits many schedules in one transaction. */
-export function scheduleSyncCalls(database: SqlDatabase): Pick<Store, "editSchedules"> {
+export function scheduleSyncCalls(database: SqlDatabase): Pick<InternalStore, "editSchedules"> {
   const sql = { ...scheduleStatements(database), ...syncStatements(database) };
   return {
     async editSchedules({ namespace, owner, names }, edit) {
@@ -162,7 +160,7 @@ export function pauseMethods(database: SqlDatabase) {
       const [row] = await run(sql.getLastPause, []);
       return row && recordOf<Pause>(PAUSE, row);
     },
-  } satisfies Partial<Store>;
+  } satisfies Partial<InternalStore>;
 }
 
 /**

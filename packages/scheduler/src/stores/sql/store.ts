@@ -1,27 +1,32 @@
 import type { JobKey } from "../../model/records.ts";
-import { INTERNAL, type InternalStore } from "../internal.ts";
-import type { Store } from "../store.ts";
-import { assignmentMethods } from "./assignments.ts";
+import { NO_REQUESTS } from "../requests.ts";
+import { type InternalStore, LOCAL_CLOCK } from "../store.ts";
 import { select } from "./builder.ts";
 import { clockRecovery, watchedClock } from "./clock-recovery.ts";
 import type { JobDriver, SqlDatabase } from "./dialect.ts";
 import { failureGroupMethods } from "./failure-groups.ts";
-import { sqlFlow, sqlPauses } from "./flow.ts";
-import { sqlJobData, sqlProgress } from "./job-data.ts";
+import { sqlFlow } from "./flow.ts";
+import { sqlJobData } from "./job-data.ts";
 import { jobDataStatements } from "./job-data-statements.ts";
 import { keyRows } from "./job-rows.ts";
 import { jobMethods } from "./jobs.ts";
 import { largeSizesReader } from "./large-jobs.ts";
-import { dueSchedulesReader, listMethods } from "./lists.ts";
+import { listMethods } from "./lists.ts";
+import { sqlMailbox } from "./mailbox.ts";
 import { sqlManage } from "./manage.ts";
-import { refusedJobsReader, sqlMonitor } from "./monitor.ts";
+import { sqlMonitor } from "./monitor.ts";
 import { retentionMethods } from "./retention.ts";
 import { pauseMethods, scheduleMethods, scheduleSyncCalls } from "./schedules.ts";
 import { sqlSweeps } from "./sweeps.ts";
 import { sqlWaits } from "./waits.ts";
 
-/** Builds a `Store` on a SQL database. Several schedulers of one process can share it. */
-export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
+export interface SqlStore extends InternalStore {
+  /** The database, in which a control plane keeps tables of its own. */
+  readonly database: SqlDatabase;
+}
+
+/** Builds a store on a SQL database. Several schedulers of one process can share it. */
+export function sqlStore(given: SqlDatabase, driver: JobDriver): SqlStore {
   const clock = watchedClock(given.now);
   const { now } = clock;
   const database: SqlDatabase = { ...given, now };
@@ -37,28 +42,11 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     closed = database.close();
     await closed;
   };
-  const flow = sqlFlow(database, driver);
   const jobs = jobMethods(database, driver);
   const plainData = sqlJobData(database, driver);
-  const jobData = driver.adaptJobData?.(plainData) ?? plainData;
   const { locked, latestRuns } = jobDataStatements(database);
-  const { waits, internal: internalWaits } = sqlWaits(database, driver, jobs.loadJobs);
-  const internal: InternalStore = {
-    waits: internalWaits,
-    pauses: sqlPauses(database, flow),
-    listRefused: refusedJobsReader(database),
-    dueSchedules: dueSchedulesReader(database),
-    lockedJobs: database.isShared
-      ? (keys) => select<JobKey>(database.run, locked, [keyRows(keys)])
-      : undefined,
-    largeSizes: largeSizesReader(database),
-    progress: sqlProgress(database, jobData),
-    requests: driver.requests,
-    sweeps: sqlSweeps(database),
-    latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),
-    ...failureGroupMethods(database),
-  };
-  const store: Store = {
+  return {
+    "~isStore": true,
     database,
     async open() {
       users += 1;
@@ -79,11 +67,22 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     onNews: database.onNews,
     writers: database.writers,
     ...jobs,
-    flow,
-    waits,
-    jobData,
-    ...assignmentMethods(database),
-    ...retentionMethods(database, driver.deleteExpired, jobs.saveJobs),
+    flow: sqlFlow(database, driver),
+    waits: sqlWaits(database),
+    mailbox: sqlMailbox(database, driver),
+    jobData: driver.adaptJobData?.(plainData) ?? plainData,
+    requests: driver.requests ?? NO_REQUESTS,
+    sweeps: sqlSweeps(database),
+    transactions: driver.transactions,
+    clock: LOCAL_CLOCK,
+    peers: driver.peers,
+    wakeGroups: driver.wakeGroups,
+    lockedJobs: async (keys) =>
+      database.isShared ? select<JobKey>(database.run, locked, [keyRows(keys)]) : [],
+    largeSizes: largeSizesReader(database),
+    latestRuns: (keys) => select<JobKey>(database.run, latestRuns, [keyRows(keys)]),
+    ...failureGroupMethods(database),
+    ...retentionMethods(database, driver.deleteExpired),
     ...scheduleMethods(database, driver),
     monitor: sqlMonitor(database),
     manage: sqlManage(database),
@@ -92,5 +91,4 @@ export function sqlStore(given: SqlDatabase, driver: JobDriver): Store {
     ...pauseMethods(database),
     ...clockRecovery(database, clock, jobs),
   };
-  return Object.assign(store, { [INTERNAL]: internal });
 }

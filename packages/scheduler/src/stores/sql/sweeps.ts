@@ -1,5 +1,5 @@
 import type { Instant } from "@mesh/input";
-import type { SweepPage, SweepPosition, SweepQuery, SweepStore } from "../internal.ts";
+import type { SweepPage, SweepPosition, SweepQuery, SweepStore } from "../sweeps.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
 import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { IS_CLAIMED } from "./job-rows.ts";

@@ -1,22 +1,19 @@
 import { factsOf } from "../../model/job-state.ts";
 import type { JobKey, JobRecord } from "../../model/records.ts";
 import type { Columns, Run } from "../database.ts";
-import type { InternalWaits, WaitParts } from "../internal.ts";
 import type { JobDataEntry } from "../job-data.ts";
-import { DELETED_CHILD, deletedChildrenOf } from "../needed-outcomes.ts";
+import { DELETED_CHILD } from "../needed-outcomes.ts";
 import { worksOf } from "../notifications.ts";
-import type { Store } from "../store.ts";
-import { type ChildRow, entryNameOf, type Notice, type WaitStore } from "../waits.ts";
+import { entryNameOf, type Notice, type WaitStore } from "../waits.ts";
 import { INDEX_ORDER, select } from "./builder.ts";
-import { deletedChildOf, deletedChildrenIn, sqlChildSummaries } from "./child-summaries.ts";
-import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
+import { sqlChildSummaries } from "./child-summaries.ts";
+import type { SqlDatabase, SqlDialect } from "./dialect.ts";
 import { flowStatements } from "./flow-statements.ts";
 import { entryValues } from "./job-data-statements.ts";
 import { JOB_KEY, keyRows } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 import { insertRows } from "./jobs.ts";
 import { LISTED_COLUMNS, readListed } from "./large-jobs.ts";
-import { sqlMailbox } from "./mailbox.ts";
 
 const CALL: Columns = [...JOB_KEY, ["call", "call", "text"]];
 const TOKEN: Columns = [["token", "token", "text"]];
@@ -25,13 +22,8 @@ const TOKEN: Columns = [["token", "token", "text"]];
  * Children, messages and notices on a SQL database. A notice is a row that a trigger adds when a
  * Job's wait may be over.
  */
-export function sqlWaits(
-  database: SqlDatabase,
-  driver: JobDriver,
-  loadJobs: Store["loadJobs"],
-): WaitParts {
+export function sqlWaits(database: SqlDatabase): WaitStore {
   const { run } = database;
-  const mailbox = sqlMailbox(database, driver);
   const sql = waitStatements(database);
   const ofJobs = jobStatements(database);
   const { queueBehindStopping } = flowStatements(database);
@@ -42,7 +34,7 @@ export function sqlWaits(
   ];
   const writeStep = async (send: Run, job: JobRecord, step: JobDataEntry): Promise<boolean> =>
     (await send(ofJobs.data.writeStep, entryValues(job, step))).length > 0;
-  const waits: WaitStore = {
+  return {
     held: (jobs) => select<JobKey>(run, ofJobs.data.held, [keyRows(jobs)]),
     watch: async (job) => void (await run(sql.watch, identity(job))),
     async addChildren(parent, step, children) {
@@ -78,20 +70,10 @@ export function sqlWaits(
         ]),
       );
     },
-    async children({ namespace, id }, call, maxBytes) {
-      const found = await run(sql.children, [
-        namespace,
-        id,
-        call,
-        maxBytes,
-        deletedChildrenOf(call),
-      ]);
-      const rows = found.map((row) => {
-        if (row.status === "deleted") return deletedChildOf(row);
-        const { id, status, run, result, history } = row;
-        return { id, status, run, result: result ?? undefined, history: history ?? undefined };
-      });
-      return { rows: rows as readonly ChildRow[], bytes: Number(found[0]?.bytes ?? 0) };
+    children: sqlChildSummaries(database),
+    withChildren(jobs, transaction) {
+      const send = transaction === undefined ? run : database.within(transaction);
+      return select<JobKey>(send, sql.withChildren, [keyRows(jobs), DELETED_CHILD]);
     },
     async unfinished({ namespace, id }, exceptPrefix, limit) {
       const rows = await run(sql.unfinished, [namespace, id, exceptPrefix, limit]);
@@ -103,13 +85,11 @@ export function sqlWaits(
       const [row] = await run(sql.entry, [...identity(parent), "outcome", call]);
       return row?.value as string | undefined;
     },
-    send: async (...given) => (await mailbox.send(...given)).status,
     async oldestUnread(job, name) {
       const prefix = entryNameOf({ name, key: "" });
       const [row] = await select<JobDataEntry>(run, sql.oldestUnread, [...identity(job), prefix]);
       return row && { name, key: row.name.slice(prefix.length), value: row.value };
     },
-    unreadNames: async (job) => (await mailbox.unread(job)).map(({ name }) => name),
     markRead: (job, step, message) =>
       database.transact(async (send) => {
         if (!(await writeStep(send, job, step))) return false;
@@ -119,13 +99,6 @@ export function sqlWaits(
     notices: (limit) => select<Notice>(run, sql.notices, [limit]),
     dismiss: (items) => select<Notice>(run, sql.dismiss, [{ columns: TOKEN, items }]),
   };
-  const replaces = { loadJobs, send: waits.send, children: waits.children };
-  const withChildren: InternalWaits["withChildren"] = (jobs, transaction) => {
-    const send = transaction === undefined ? run : database.within(transaction);
-    return select<JobKey>(send, sql.withChildren, [keyRows(jobs), DELETED_CHILD]);
-  };
-  const children = sqlChildSummaries(database);
-  return { waits, internal: { mailbox, children, withChildren, replaces } };
 }
 
 /**
@@ -150,22 +123,6 @@ function waitStatements({ table, rows, seq, indexedBy, among, isUnlocked }: SqlD
         coalesce(${anyChild("running")}, ${anyChild("pending")}) as unfinished,
         coalesce(${anyChild("failed")}, ${anyChild("cancelled")}) as failed
       from ${rows(CALL)} i
-      ${INDEX_ORDER}`,
-
-    /**
-     * Lists the children, including deleted ones, of the parent's `children` call whose id is $3.
-     * Their results are omitted if together they exceed $4 bytes.
-     */
-    children: `select id, status, ended_at, run, bytes,
-        case when bytes <= $4 then result end as result,
-        case when status <> 'succeeded' then history end as history
-      from (select *, sum(length(result)) over () as bytes
-        from (select * from (select id, status, ended_at, result, run, history from ${children}
-          where parent_id = $2 and namespace = $1 and parent_call = $3
-            and status in ('cancelled', 'failed', 'pending', 'running', 'succeeded')
-          order by status) stored
-          union all
-          ${deletedChildrenIn(data)}) found) sized
       ${INDEX_ORDER}`,
 
     /**

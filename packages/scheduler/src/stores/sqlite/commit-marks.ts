@@ -2,7 +2,7 @@
 // (a "mark") into a temporary table on the caller's connection: only a commit keeps that row.
 
 import { randomUUID } from "node:crypto";
-import type { TransactionStatus, TransactionTracker } from "../store.ts";
+import type { CallerTransactions, TransactionStatus } from "../store.ts";
 import { execEach, query, type SqliteDatabase } from "./statement.ts";
 import { checkInTransaction, checkStillOpen, isInTransaction, unbound } from "./transaction.ts";
 
@@ -14,7 +14,7 @@ interface Mark {
   status: TransactionStatus;
 }
 
-export const commitMarks: TransactionTracker<Mark> = {
+export const commitMarks: Pick<CallerTransactions<Mark>, "track" | "statuses"> = {
   track(transaction) {
     const [connection, mark] = [unbound(transaction), randomUUID()];
     checkStillOpen(transaction, CREATE);

@@ -7,7 +7,7 @@ import type { Database, Row, Run } from "../database.ts";
 import { emitter, type NewsListener, type StoreWarning, type Topic } from "../notifications.ts";
 import { isRows } from "../sql/builder.ts";
 import type { SqlDatabase } from "../sql/dialect.ts";
-import type { Store } from "../store.ts";
+import type { InternalStore } from "../store.ts";
 import { watchChanges } from "./changes.ts";
 import { untilFree } from "./commits.ts";
 import { SQLITE_DIALECT } from "./dialect.ts";
@@ -55,7 +55,7 @@ export const pathOf = (file: string): string =>
  * `await`.
  */
 export interface FileDatabase extends SqlDatabase {
-  readonly bindCall: NonNullable<Store["bindCall"]>;
+  readonly bindCall: InternalStore["transactions"]["bind"];
   sendWithin(transaction: unknown, text: string, values: readonly unknown[]): readonly Row[];
   /** Notifies several times over the next half second, for a caller's commit at an unknown time. */
   notifyLater(topic: Topic, works?: readonly string[]): void;

@@ -100,7 +100,6 @@ export const SQLITE_DIALECT: SqlDialect = {
     json_extract(j.history, '$.job.reason', '$.tasks[#-1].message') end`,
   skipLocked: "",
   locked: "",
-  impatient: "",
   withRelease: "",
   isUnlocked: () => "true",
   rowLock: () => "",

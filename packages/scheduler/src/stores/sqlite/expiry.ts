@@ -1,11 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { Instant } from "@mesh/input";
-import {
-  type JobKey,
-  type JobRecord,
-  type KeptJobs,
-  keepsLatestRuns,
-} from "../../model/records.ts";
+import type { JobKey, JobRecord, KeptJobs } from "../../model/records.ts";
 import type { Database, Row, Statement } from "../database.ts";
 import { keptValues } from "../sql/builder.ts";
 import type { ExpiryDriver } from "../sql/dialect.ts";
@@ -25,7 +20,7 @@ export function sqliteExpiry({ transact }: Database): ExpiryDriver {
   return ({ limit, ...kept }, now) =>
     transact(async (run) => {
       const endAt = performance.now() + PAGE_MS;
-      const listDue = dueStatement(keepsLatestRuns(kept) ? `${IS_HELD} or ${IS_LATEST}` : IS_HELD);
+      const listDue = dueStatement(kept.keepsLatestRuns ? `${IS_HELD} or ${IS_LATEST}` : IS_HELD);
       let undecided: readonly JobRecord[] = [];
       let hasMore = true;
       let left = limit;

@@ -2,7 +2,6 @@ import { EventEmitter } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { JobRecord } from "../../../src/model/records.ts";
-import { postgresStore } from "../../../src/postgres.ts";
 import { pooledCalls } from "../../../src/stores/postgres/calls.ts";
 import { databaseClock } from "../../../src/stores/postgres/clock.ts";
 import {
@@ -10,6 +9,8 @@ import {
   type PostgresClient,
   type PostgresPool,
 } from "../../../src/stores/postgres/pool.ts";
+import { internalOf } from "../../../src/stores/store.ts";
+import { postgresStore } from "../../support/internal-stores.ts";
 import { useVirtualTime } from "../../support/virtual-time.ts";
 
 useVirtualTime();
@@ -75,7 +76,7 @@ it("leases are renewed although the listen connection stops responding", async (
       callback(undefined, client as unknown as PostgresClient);
     },
   };
-  const store = await storeOnVirtualTime(pool);
+  const store = internalOf(await storeOnVirtualTime(pool));
   await store.open();
   onTestFinished(store.onNews(() => undefined));
   await sleep(20);

@@ -1,6 +1,7 @@
 import { DatabaseSync } from "@photostructure/sqlite";
-import { type SqliteDriver, sqliteStore } from "../../../src/sqlite.ts";
+import type { SqliteDriver } from "../../../src/sqlite.ts";
 import { attentionByGroupContract, attentionCostContract } from "../../contracts/attention-cost.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 
 /** The `where` of each read of Jobs, schedules, the ledger or dependencies, and a column of it. */
 const READS: readonly (readonly [where: RegExp, column: string])[] = [

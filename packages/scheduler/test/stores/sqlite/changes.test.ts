@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { realTimers } from "../../../src/model/real-timers.ts";
-import { sqliteStore } from "../../../src/sqlite.ts";
 import { pollNearWrites } from "../../../src/stores/sqlite/changes.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 

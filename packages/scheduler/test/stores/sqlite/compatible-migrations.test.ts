@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { migrationSql } from "../../../src/sqlite.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const schemaOf = (file: string): unknown[] =>

@@ -1,8 +1,9 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { migrationSql } from "../../../src/sqlite.ts";
 import { SQLITE_DIALECT } from "../../../src/stores/sqlite/dialect.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const values = {

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createScheduler, type JobContext, RateLimitError } from "../../../src/index.ts";
-import type { Exchange, QueueStore } from "../../../src/stores/exchange.ts";
-import type { Store } from "../../../src/stores/store.ts";
+import type { Exchange } from "../../../src/stores/exchange.ts";
+import type { InternalStore } from "../../../src/stores/store.ts";
+import { intercept } from "../../support/intercept.ts";
+
 import { gate, started } from "../../support/started.ts";
 import { sqlite } from "../../support/stores.ts";
 import { waitUntil } from "../../support/time.ts";
@@ -26,19 +28,17 @@ async function backlog(count = BACKLOG, linkMs = LINK_MS) {
   const seen = { mostHeld: 0 };
   /** `act` runs in each attempt, and gets the Jobs that its worker holds unstarted. */
   function connect(act: (held: ReadonlySet<string>) => unknown = () => {}) {
-    const queues = store.queues as QueueStore;
     const held = new Set<string>();
     const exchange: Exchange = async (request) => {
-      const [result] = await Promise.all([queues.exchange(request), sleep(linkMs)]);
+      const [result] = await Promise.all([store.exchange(request), sleep(linkMs)]);
       for (const { record } of result.jobs) if (!record.worker) held.add(record.id);
       seen.mostHeld = Math.max(seen.mostHeld, held.size);
       return result;
     };
-    const saveJobs: Store["saveJobs"] = (writes, ...rest) => {
+    const saveJobs: InternalStore["saveJobs"] = (writes, ...rest) => {
       for (const { before } of writes) held.delete(before.id);
       return store.saveJobs(writes, ...rest);
     };
-    const replaces = { ...queues.replaces, saveJobs };
     const a = ({ runId }: JobContext) => {
       held.delete(runId);
       ran.push(runId);
@@ -46,7 +46,7 @@ async function backlog(count = BACKLOG, linkMs = LINK_MS) {
     };
     return {
       work: { a },
-      store: { ...store, saveJobs, queues: { ...queues, exchange, replaces } },
+      store: intercept(store, { saveJobs, exchange }, { mayBeUnused: true }),
     };
   }
   function start(concurrency: number, act?: Parameters<typeof connect>[0]) {

@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { expect, it, vi } from "vitest";
-import { sqliteStore } from "../../../src/sqlite.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, inOtherProcess, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });

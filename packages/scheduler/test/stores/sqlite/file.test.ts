@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { afterAll, expect, it, onTestFinished } from "vitest";
 import { createScheduler, isStoreError } from "../../../src/index.ts";
-import { sqliteStore } from "../../../src/sqlite.ts";
 import { fixture } from "../../contracts/released-store.ts";
+import { claimJobs } from "../../support/claims.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, linkTo, onLockWait } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 
@@ -88,7 +89,7 @@ it("the Jobs of a process that died are reclaimed as soon as the file is opened 
   const before = createScheduler({ store });
   const { id } = await before.enqueue({ work: "a" });
   const request = { works: ["a"], worker: "dead", limit: 1, leaseMs: 3_600_000 };
-  expect(await store.claimJobs(request)).toHaveLength(1);
+  expect(await claimJobs(store, request)).toHaveLength(1);
   await before.stop();
   const after = createScheduler({ store, work: { a: () => undefined } });
   onTestFinished(() => after.stop());

@@ -1,6 +1,6 @@
 import { DatabaseSync } from "@photostructure/sqlite";
-import { sqliteStore } from "../../../src/sqlite.ts";
 import { foreignGroupsContract } from "../../contracts/foreign-groups.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 
 const SCAN = /\bfrom mesh_(?:turns|jobs)\b(?: [a-z]\b)?(?: indexed by \w+)?\s+where /g;
 

@@ -1,8 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { migrationSql } from "../../../src/sqlite.ts";
 import { expectResumedAfter } from "../../contracts/deleted-run.ts";
 import { expectNoChildLeft } from "../../contracts/emptied-jobs.ts";
 import { driverOf, START } from "../../support/exchange.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, schedulerOn } from "../../support/sqlite.ts";
 
 const INDEXES =

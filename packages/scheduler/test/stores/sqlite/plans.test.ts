@@ -1,7 +1,6 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
-import { groupClaimStatements } from "../../../src/compat/group-claim.ts";
-import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { migrationSql } from "../../../src/sqlite.ts";
 import { claimStatements } from "../../../src/stores/sql/claim-statements.ts";
 import type { SqlDatabase } from "../../../src/stores/sql/dialect.ts";
 import { flowStatements } from "../../../src/stores/sql/flow-statements.ts";
@@ -9,6 +8,7 @@ import { jobStatements } from "../../../src/stores/sql/job-statements.ts";
 import { listStatements } from "../../../src/stores/sql/lists.ts";
 import { CLAIM, pickStatements } from "../../../src/stores/sqlite/claim-statements.ts";
 import { prepare } from "../../../src/stores/sqlite/statement.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 
 const dialect = sqliteStore(":memory:").database as SqlDatabase;
 const ofJobs = jobStatements(dialect);
@@ -19,7 +19,6 @@ const statements = {
   ...flowStatements(dialect),
   ...listStatements(dialect),
   ...claimStatements(dialect).single,
-  ...groupClaimStatements(dialect),
   ...CLAIM,
   ...byPriority,
   firstPlainJobs,
@@ -43,9 +42,6 @@ const jobIndexes = (statement: string): string =>
   [...new Set(planOf(statement).match(/(?<=INDEX mesh_jobs_)\w+/g))].sort().join(" ");
 
 it.each([
-  ["claimByPriority", "debounced sorted"],
-  ["claimUngrouped", "debounced queue sorted"],
-  ["claimInOrder", "debounced ordered"],
   ["firstJobs", "debounced sorted"],
   ["firstPlainJobs", "queue"],
   ["orderedHead", "debounced ordered"],
@@ -54,7 +50,6 @@ it.each([
   ["markOrderedTurns", "debounced ordered"],
   ["orderedTurns", "debounced ordered"],
   ["members", "queue"],
-  ["groups", "sorted"],
   ["stalledGroups", "ordered"],
   ["handler", "debounced queue sorted"],
   ["promote", "queue"],

@@ -4,9 +4,11 @@ import { existsSync, statSync, utimesSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { realTimers } from "../../../src/model/real-timers.ts";
-import { migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { migrationSql } from "../../../src/sqlite.ts";
 import { quietPeriods } from "../../../src/stores/sqlite/quiet-periods.ts";
+import { claimJobs } from "../../support/claims.ts";
 import { serviceOn } from "../../support/dashboard.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 import { waitUntil } from "../../support/time.ts";
 
@@ -160,7 +162,7 @@ it("a log that has grown large is emptied before the next write", async () => {
 
 it("commits of others are announced, and heartbeats do not ask for heartbeats", async () => {
   const { store, other } = await withOneJob();
-  await store.claimJobs({ works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 });
+  await claimJobs(store, { works: ["a"], worker: "w", limit: 1, leaseMs: 60_000 });
   const seen: string[] = [];
   onTestFinished(store.onNews((topic, works) => void seen.push([topic, works].join())));
   const topicsAfter = async (sql: string): Promise<string[]> => {

@@ -1,8 +1,9 @@
 import { copyFileSync } from "node:fs";
 import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { lockSqlite, migrationSql, sqliteStore } from "../../../src/sqlite.ts";
+import { lockSqlite, migrationSql } from "../../../src/sqlite.ts";
 import { fixture } from "../../contracts/released-store.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, linkTo, newFile, onLockWait, schedulerOn } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });

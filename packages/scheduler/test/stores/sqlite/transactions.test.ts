@@ -1,8 +1,9 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createScheduler, defineWork, type Scheduler } from "../../../src/index.ts";
-import { type SqliteDatabase, sqliteStore } from "../../../src/sqlite.ts";
+import type { SqliteDatabase } from "../../../src/sqlite.ts";
 import { cancelInTransactionContract } from "../../contracts/cancel-in-transaction.ts";
+import { sqliteStore } from "../../support/internal-stores.ts";
 import { connectionTo, newFile } from "../../support/sqlite.ts";
 
 vi.setConfig({ testTimeout: 30_000 });

@@ -1,15 +1,14 @@
-import type { CronJob } from "@mesh/scheduler";
-import {
-  applySchedule,
-  passTime,
-  type Runtime,
-  readJob,
-  runtimeOf,
-  type Sending,
-  scheduleDecider,
-  sendEvents,
-} from "@mesh/scheduler/engine";
-import { sqliteStore } from "@mesh/scheduler/sqlite";
+// Writes hours of history into a SQLite file, for the lab's tests of the dashboard.
+
+import { passTime } from "../../src/jobs/maintenance.ts";
+import { type PendingEvent, sendEvents } from "../../src/jobs/transitions.ts";
+import { readJob } from "../../src/model/job-state.ts";
+import type { Runtime } from "../../src/runtime/context.ts";
+import { applySchedule, type CronJob } from "../../src/schedules/edit.ts";
+import { scheduleDecider } from "../../src/schedules/tick.ts";
+import { runtimeOf } from "../../src/service/runtime.ts";
+import { claimJobs } from "./claims.ts";
+import { sqliteStore } from "./internal-stores.ts";
 
 /** How an attempt ends, and after how long. */
 export interface Ending {
@@ -44,7 +43,7 @@ export async function openPast(
   await store.open();
   const runtime = runtimeOf({ store, onEvent: () => undefined });
   const decide = scheduleDecider(runtime);
-  let running: readonly Sending[] = [];
+  let running: readonly PendingEvent[] = [];
   return {
     apply: (cronJob) => applySchedule(runtime, cronJob, "default"),
     async live(until) {
@@ -56,7 +55,8 @@ export async function openPast(
         const begun = await begin(runtime, works);
         running = [...running, ...begun];
         if (ended.length + begun.length > 0) continue;
-        times.push(await store.nextDueAt(Object.keys(works), "waiting"));
+        for (const { work, since } of await store.waitingWorks())
+          if (work in works) times.push(since);
         const next = [...times, ...running.map(({ event }) => event.at)].filter(
           (at) => at !== undefined,
         );
@@ -77,9 +77,9 @@ export async function openPast(
 async function begin(
   { store }: Runtime,
   works: Readonly<Record<string, Work>>,
-): Promise<readonly Sending[]> {
+): Promise<readonly PendingEvent[]> {
   const claim = { works: Object.keys(works), worker: "past", limit: 100, leaseMs: DAY };
-  const claimed = await store.claimJobs(claim);
+  const claimed = await claimJobs(store, claim);
   return claimed.map((record) => {
     const state = readJob(record);
     const task = state.tasks.at(-1);

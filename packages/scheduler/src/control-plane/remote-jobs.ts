@@ -1,13 +1,36 @@
-import { interleave } from "../../model/collections.ts";
-import { type JobRecord, keyText } from "../../model/records.ts";
-import { assignmentOf, successorOf } from "../../model/writes.ts";
-import type { Columns, Rows, Run } from "../database.ts";
-import type { PlacedWork, Store } from "../store.ts";
-import { select } from "./builder.ts";
-import type { SqlDatabase } from "./dialect.ts";
-import { JOB_COLUMNS, jobOf, WORK } from "./job-rows.ts";
-import { jobStatements } from "./job-statements.ts";
-import { insertRows, writeJobs } from "./jobs.ts";
+import { interleave } from "../model/collections.ts";
+import { type JobRecord, keyText } from "../model/records.ts";
+import { assignmentOf, successorOf } from "../model/writes.ts";
+import type { Columns, Rows, Run } from "../stores/database.ts";
+import { select } from "../stores/sql/builder.ts";
+import type { SqlDatabase } from "../stores/sql/dialect.ts";
+import { JOB_COLUMNS, jobOf, WORK } from "../stores/sql/job-rows.ts";
+import { jobStatements } from "../stores/sql/job-statements.ts";
+import { insertRows, writeJobs } from "../stores/sql/jobs.ts";
+
+/** The store's side of Jobs that run on remote workers. */
+export interface RemoteJobs {
+  /** Locks due Jobs of these handlers, and assigns them to the workers that `choose` picks. */
+  place(
+    request: { readonly works: readonly string[]; readonly limit: number },
+    choose: (
+      due: readonly JobRecord[],
+    ) => readonly { readonly job: JobRecord; readonly worker: string }[],
+  ): Promise<readonly JobRecord[]>;
+  /** Lists the Jobs assigned to a worker, or only those that must stop. */
+  list(worker: string, only?: "stopping"): Promise<readonly JobRecord[]>;
+  /** Counts the Jobs assigned to these workers, by worker and handler. */
+  count(workers: readonly string[]): Promise<readonly PlacedWork[]>;
+  /** Renames the finished Job `before` to `id`, and stores the new `job`. False on a conflict. */
+  replace(before: JobRecord, id: string, job: JobRecord): Promise<boolean>;
+}
+
+/** How many Jobs of one handler are assigned to a remote worker. */
+export type PlacedWork = {
+  readonly worker: string;
+  readonly work: string;
+  readonly count: number;
+};
 
 const WORKER: Columns = [["worker", "worker", "text"]];
 
@@ -39,8 +62,7 @@ function assignmentStatements({ table, rows, forEachRow, skipLocked }: SqlDataba
   };
 }
 
-/** The store's methods for Jobs that run on remote workers. */
-export function assignmentMethods(database: SqlDatabase) {
+export function remoteJobs(database: SqlDatabase): RemoteJobs {
   const { run, now } = database;
   const ofJobs = jobStatements(database);
   const sql = assignmentStatements(database);
@@ -70,7 +92,7 @@ export function assignmentMethods(database: SqlDatabase) {
     return interleave([...found.values()]).slice(0, limit);
   };
   return {
-    async placeJobs({ works, limit }, choose) {
+    async place({ works, limit }, choose) {
       if (works.length === 0) return [];
       return database.transact(async (send) => {
         const due = await lockDue(send, [...new Set(works)], limit);
@@ -80,15 +102,13 @@ export function assignmentMethods(database: SqlDatabase) {
         return writes.flatMap(({ next }) => (written.has(keyText(next)) ? [next] : []));
       });
     },
-    async placedJobs(workers, { isToStop = false } = {}) {
-      if (workers.length === 0) return [];
-      return (await run(isToStop ? sql.toStop : sql.assigned, ofWorkers(workers))).map(jobOf);
-    },
-    async placedWorks(workers) {
+    list: async (worker, only) =>
+      (await run(only ? sql.toStop : sql.assigned, ofWorkers([worker]))).map(jobOf),
+    async count(workers) {
       if (workers.length === 0) return [];
       return await select<PlacedWork>(run, sql.countAssigned, ofWorkers(workers));
     },
-    replaceJob: (before, id, job) =>
+    replace: (before, id, job) =>
       database.transact(async (send) => {
         const renamed = await send(sql.rename, [id, before.namespace, before.id, before.version]);
         if (renamed.length === 0) return false;
@@ -96,5 +116,5 @@ export function assignmentMethods(database: SqlDatabase) {
         await database.notify("jobs", send);
         return true;
       }),
-  } satisfies Partial<Store>;
+  };
 }
