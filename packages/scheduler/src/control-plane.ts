@@ -1,18 +1,16 @@
 // The scheduler for the fleet's server, which assigns Jobs to remote workers.
 // Not an entry of the published package: the server bundles it.
 
-export type { AssignmentOperations, DueJob } from "./control-plane/assignments.ts";
+export type { DueJob } from "./control-plane/assignments.ts";
 export type { Connection, Migration, MigrationContext } from "./control-plane/connection.ts";
-export type { Controller, ControlPlane, ControlPlaneOptions } from "./control-plane/create.ts";
+export type { Controller, ControlPlane } from "./control-plane/create.ts";
 export { createControlPlane } from "./control-plane/create.ts";
 export type {
-  DashboardOperations,
   DashboardOptions,
   DashboardRoute,
 } from "./control-plane/dashboard.ts";
 export type { ImportedEvidence, ImportedJob, ImportOperations } from "./control-plane/import.ts";
 export type {
-  JobOperations,
   JobTransition,
   NameSearch,
   TransitionResult,
@@ -20,20 +18,15 @@ export type {
 export { isActive, isDue, newStoredJob, type StoredJob } from "./control-plane/jobs.ts";
 export type {
   BlockedSchedule,
-  FailedRun,
-  MonitoringOperations,
-  ScheduleOperations,
-  ScheduleSummary,
   StoredRun,
 } from "./control-plane/schedules.ts";
 export type { Naming } from "./inspect/job-page.ts";
 export type { RunFacts, WorkSpec, WorkState } from "./model/job-state.ts";
 export { factsOf, readJob } from "./model/job-state.ts";
-export type { JobKey, JobRecord, LedgerRecord, ScheduleRecord } from "./model/records.ts";
+export type { JobKey, LedgerRecord, ScheduleRecord } from "./model/records.ts";
 export { keyText } from "./model/records.ts";
 export { randomId } from "./runtime/ids.ts";
 export type { Edited } from "./schedules/edit.ts";
-export type { SchedulePreview } from "./schedules/preview.ts";
 export type { Columns, Row, Run } from "./stores/database.ts";
 export type { JobFilter } from "./stores/listing.ts";
 export type { Topic } from "./stores/notifications.ts";

@@ -36,7 +36,6 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       if (limits !== null) checkLimits(queue, limits);
       const runtime = await ready();
       const { store, emit } = runtime;
-      const { flow } = store;
       const records = await knownRecords(runtime);
       // A handler keeps its override while it is in another queue, in case of a rollback.
       const isReset = limits === null && records.some((one) => one.work === queue && one.override);
@@ -44,7 +43,7 @@ export function queueCalls(ready: () => Promise<Runtime>): QueueCalls {
       const override = limits && { ...limits, ordered: limits.ordered ?? declared.ordered };
       if (override !== null) checkLimits(queue, override);
       const text = override === null ? undefined : (limitsText(override) ?? NO_LIMITS);
-      await flow.saveOverride(queue, text);
+      await store.flow.saveOverride(queue, text);
       const change = text === undefined ? "reset to those of the code" : `overridden with ${text}`;
       const message = `the limits of ${queue} were ${change}`;
       emit({ type: "work.changed", at: store.now(), work: queue, message });

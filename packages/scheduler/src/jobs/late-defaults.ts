@@ -55,7 +55,6 @@ export async function catchUpWithDefinitions(
   works: readonly string[],
 ): Promise<void> {
   const { store, definitions } = runtime;
-  const { manage } = store;
   const hasPriority = (work: string): boolean => Boolean(definitions?.defaultsOf(work)?.priority);
   const affected = works.filter((work) => hasPriority(work) || definitions?.hasOnFailed(work));
   if (affected.length === 0) return;
@@ -65,7 +64,7 @@ export async function catchUpWithDefinitions(
   const pages = async function* (work: string, status: "pending" | "failed") {
     let after: JobPosition | undefined;
     do {
-      const page = await manage.scan({ ...bounds, work, status, after });
+      const page = await store.manage.scan({ ...bounds, work, status, after });
       yield page.records;
       after = page.next;
     } while (after !== undefined);

@@ -42,7 +42,6 @@ export async function followNotices(runtime: Runtime): Promise<boolean> {
 
 async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promise<boolean> {
   const { store } = runtime;
-  const { waits } = store;
   const loaded = await store.mailbox.loadJobs([...byKeyText(notices).values()]);
   const jobs = byKeyText(loaded.map(({ record }) => record));
   const now = store.now();
@@ -65,7 +64,9 @@ async function followBatch(runtime: Runtime, notices: readonly Notice[]): Promis
   for (const key of await decideBlocked(runtime, dependents)) open.add(key);
   // Emit `job.blocked` only for the notices (requests to check a Job) that this call has deleted,
   // so that two processes never report the same failed dependency.
-  for (const notice of await waits.dismiss(notices.filter((one) => !open.has(keyText(one))))) {
+  for (const notice of await store.waits.dismiss(
+    notices.filter((one) => !open.has(keyText(one))),
+  )) {
     const job = jobs.get(keyText(notice));
     if (job && notice.afterId) reportBlocked(runtime, job, notice.afterId);
   }

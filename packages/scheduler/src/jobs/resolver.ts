@@ -40,8 +40,7 @@ export function resolveDependencies(runtime: Runtime): Promise<PassState> {
 
 async function resolvePage(runtime: Runtime): Promise<PassState> {
   const { store } = runtime;
-  const { jobData } = store;
-  const found = await jobData.settle(PAGE);
+  const found = await store.jobData.settle(PAGE);
   if (found === undefined) return "none";
   const { settled, hasNotices } = found;
   const hasMore = (hasNotices && (await followNotices(runtime))) || found.hasMore;

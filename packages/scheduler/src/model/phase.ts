@@ -1,5 +1,5 @@
-// `JobRecord` is a released type whose `dueAt` is a due time, the end of a lease, one of two marks
-// for remote workers, or absent. Other code asks this file which of these it is.
+// A `JobRecord`'s `dueAt` is a due time, the end of a lease, one of two marks for remote workers,
+// or absent. Other code asks this file which of these it is.
 
 import type { Instant } from "@mesh/input";
 import { factsOf, storedState, type WorkState } from "./job-state.ts";

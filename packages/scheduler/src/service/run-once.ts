@@ -180,8 +180,7 @@ async function runAttempt(
 
 /** Follows the notices only if a parent has ended, because each child's end adds one too. */
 async function cancelOrphans(runtime: Runtime): Promise<void> {
-  const { waits } = runtime.store;
-  while ((await waits.notices(NOTICES)).some(({ cause }) => cause === "ended")) {
+  while ((await runtime.store.waits.notices(NOTICES)).some(({ cause }) => cause === "ended")) {
     if (!(await followNotices(runtime))) return;
   }
 }

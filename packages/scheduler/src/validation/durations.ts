@@ -5,7 +5,7 @@ import type { When } from "../model/enqueued-job.ts";
 import { optionalInstantOf } from "./instants.ts";
 
 // Callers compute durations from dates, so they can be negative and have any fraction. They are
-// normalized here, because a Job's spec, the stores and earlier releases accept neither.
+// normalized here, because a Job's spec and the stores accept neither.
 
 /** About 31 years, which is less than any current timestamp. */
 const MAX_SECONDS = 1_000_000_000;

@@ -52,9 +52,11 @@ export interface ChildCalls {
 }
 
 export function childCallsOf(handle: AttemptHandle): ChildCalls {
-  const { waits } = handle.runtime.store;
   const open = new Set<string>();
-  const read = () => duringOutage(handle, () => waits.progress(handle.attempt.record, [...open]));
+  const read = () =>
+    duringOutage(handle, () =>
+      handle.runtime.store.waits.progress(handle.attempt.record, [...open]),
+    );
   return { handle, open, progress: perPoll(read) };
 }
 

@@ -1,5 +1,5 @@
 // The journal holds the stored outcomes of a Job's calls, as entries of the kind `step` that one
-// statement reads. Earlier releases read only the field `value` of an entry.
+// statement reads.
 
 import { type Instant, quote } from "@mesh/input";
 import { currentTask } from "@mesh/jobs";
@@ -104,8 +104,9 @@ export interface Journal {
 
 export async function loadJournal(handle: AttemptHandle): Promise<Journal> {
   const { store } = handle.runtime;
-  const { jobData } = store;
-  const stored = await duringOutage(handle, () => jobData.read(handle.attempt.record, "step"));
+  const stored = await duringOutage(handle, () =>
+    store.jobData.read(handle.attempt.record, "step"),
+  );
   const entries = new Map<string, Entry>();
   const calls = new Set<string>();
   let lastOrder = 0;
