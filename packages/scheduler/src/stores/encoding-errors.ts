@@ -26,3 +26,10 @@ export const unstorableArgument = (cause: unknown): Error =>
 /** The error that fails a Job after an encoding error. A retry would be rejected too. */
 export const unstorableOutcome = (subject: string, cause: unknown): PermanentError =>
   new PermanentError(describe(subject, cause));
+
+/** Writes each character beyond ASCII as a `\u` escape, which leaves the value of JSON unchanged. */
+export const escapeNonAscii = (text: string): string =>
+  text.replaceAll(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );

@@ -109,7 +109,7 @@ describe.each([
     expect(problems).toMatchObject(client === "UTF8" ? [] : [{ code: "clientEncoding" }]);
   });
 
-  it("drops rejected progress and log lines, and stores later lines", async () => {
+  it("keeps progress and log lines with rejected characters", async () => {
     const { scheduler } = schedulerOn(await installed(server, client), {
       handler({ progress, log }) {
         for (const line of ["before", TEXT, "after"]) log(line);
@@ -120,10 +120,9 @@ describe.each([
     await scheduler.start();
     expect((await scheduler.waitFor("logs")).status).toBe("succeeded");
     const job = await scheduler.job("logs");
-    expect(job?.progress).toBeUndefined();
+    expect(job?.progress).toBe(TEXT);
     expect(job).toMatchObject({
-      logs: [{ text: "before" }, { text: "after" }],
-      droppedLogs: 1,
+      logs: [{ text: "before" }, { text: TEXT }, { text: "after" }],
     });
   });
 

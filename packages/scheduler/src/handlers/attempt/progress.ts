@@ -3,7 +3,7 @@ import { typeError } from "../../model/errors.ts";
 import type { JobContext } from "../../model/handler.ts";
 import { inNeutralContext } from "../../model/neutral-context.ts";
 import { errorOf } from "../../model/values.ts";
-import { isEncodingError } from "../../stores/encoding-errors.ts";
+import { escapeNonAscii, isEncodingError } from "../../stores/encoding-errors.ts";
 import { logOf, type StoredLine, type StoredLog } from "../../stores/job-data.ts";
 import type { AttemptHandle } from "./attempt.ts";
 import { encodeOrWarn } from "./warnings.ts";
@@ -12,7 +12,6 @@ const FLUSH_MS = 250;
 const MAX_PROGRESS_BYTES = 4 * 1024;
 const MAX_LINES = 200;
 const MAX_LINE_LENGTH = 1_000;
-const NOT_ASCII = /\P{ASCII}/u;
 
 /**
  * Stores the progress and log of one attempt: the first call at once, and later ones in batches.
@@ -32,7 +31,6 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
   const unsaved = new Set<"progress" | "log">();
   const warnings = new Set<string>();
   let earlier: StoredLog | undefined;
-  let storedLines: ReadonlySet<StoredLine> = new Set();
   let progress = "";
   let writing: Promise<void> = Promise.resolve();
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -47,30 +45,20 @@ export function reporterOf(handle: AttemptHandle, number: number): Reporter {
     const dropped = earlier.dropped + own.dropped + Math.max(0, lines.length - MAX_LINES);
     return JSON.stringify({ lines: lines.slice(-MAX_LINES), dropped });
   };
-  /**
-   * Drops the lines that the database's encoding may have rejected, so that later lines can be
-   * stored. Returns whether there were any.
-   */
-  const dropRejectedLines = (): boolean => {
-    const kept = own.lines.filter((line) => storedLines.has(line) || !NOT_ASCII.test(line.text));
-    const count = own.lines.length - kept.length;
-    own.lines.splice(0, Infinity, ...kept);
-    own.dropped += count;
-    return count > 0;
-  };
   const write = async (): Promise<void> => {
-    const kinds = [...unsaved];
-    for (const kind of kinds) {
+    for (const kind of [...unsaved]) {
       unsaved.delete(kind);
-      const lines = [...own.lines];
+      const save = (value: string): Promise<void> =>
+        data.writeReport(attempt.record, { kind, name: "", value, at: store.now() });
       try {
         const value = kind === "log" ? await wholeLog() : progress;
-        await data.writeReport(attempt.record, { kind, name: "", value, at: store.now() });
-        if (kind === "log") storedLines = new Set(lines);
-      } catch (error) {
+        await save(value).catch((error: unknown) => {
+          if (!isEncodingError(error)) throw error;
+          return save(escapeNonAscii(value));
+        });
+      } catch {
         // Try again at the next flush. Progress and logs are not worth failing the attempt for.
-        if (!isEncodingError(error)) unsaved.add(kind);
-        else if (kind === "log" && dropRejectedLines()) kinds.push(kind);
+        unsaved.add(kind);
       }
     }
   };
