@@ -23,8 +23,13 @@ export type JobsByDefinition<Jobs, Named> = CheckedList<
   IfSome<Jobs, { readonly work: object }, ValidJobs<Jobs, Named>>
 >;
 
-/** The list if it is valid, and otherwise a type that makes the compiler name the wrong field. */
-type CheckedList<List, Valid> = List extends Valid ? List : NoInfer<Valid>;
+/**
+ * The list if it is valid, and otherwise a type that makes the compiler name the wrong field. That
+ * type is mutable, because the compiler explains an error by the alternative with the most members.
+ */
+type CheckedList<List, Valid> = List extends Valid
+  ? List
+  : NoInfer<{ -readonly [I in keyof Valid]: Valid[I] }>;
 
 export type ScheduleByDefinition<D> = D extends Defined
   ? Omit<CronJobInput, "jobTemplate"> & {
