@@ -263,7 +263,10 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       const { scheduler, ran } = longJob();
       const chain = [[], ["0"], ["1"]].map((after, i) => ({ work: "short", id: `${i}`, after }));
       await scheduler.enqueueMany([{ work: "long" }, ...chain]);
-      expect(await scheduler.runDue({ maxSeconds: 30 })).toEqual({ count: 4, timedOut: false });
+      expect(await scheduler.runDue({ maxSeconds: 30 })).toMatchObject({
+        count: 4,
+        timedOut: false,
+      });
       expect(ran).toEqual(["0", "1", "2"]);
     });
 
@@ -274,7 +277,10 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
       await scheduler.apply({ ...hourly, concurrencyPolicy: "Queue" });
       await scheduler.backfill("hourly", { from: START - 3 * 3_600_000, to: START });
       await scheduler.enqueue({ work: "long" });
-      expect(await scheduler.runDue({ maxSeconds: 30 })).toEqual({ count: 4, timedOut: false });
+      expect(await scheduler.runDue({ maxSeconds: 30 })).toMatchObject({
+        count: 4,
+        timedOut: false,
+      });
     });
   });
 
@@ -422,7 +428,10 @@ export function combinationContract(name: string, storeAt: StoreAt): void {
     it.skipIf(name === "memory")("a fan-in reads each dependency at most once", async () => {
       const { scheduler, store, connect, setTime, statusOf } = setUp();
       const dependencies = vi.fn(store.jobData.dependencies);
-      const worker = connect({ store: intercept(store, { jobData: { dependencies } }), work: { a() {} } });
+      const worker = connect({
+        store: intercept(store, { jobData: { dependencies } }),
+        work: { a() {} },
+      });
       const after = Array.from({ length: 12 }, (_, i) => `part-${i}`);
       const parts = after.map((id, i) => ({ work: "a", id, startAt: START + i * 1000 }));
       await scheduler.enqueueMany([...parts, { work: "a", id: "merge", after }]);

@@ -55,8 +55,10 @@ function setUp(storeAt: StoreAt) {
 }
 
 function countingReads(store: InternalStore, onRead: () => void): InternalStore {
-  return interceptAll(store, (name, proceed) => {
-    if (/^(list|load)/.test(name)) onRead();
+  return interceptAll(store, (name, proceed, [first]) => {
+    // An empty list costs no statement.
+    const isEmpty = Array.isArray(first) && first.length === 0;
+    if (/^(list|load)/.test(name) && !isEmpty) onRead();
     return proceed();
   });
 }

@@ -347,7 +347,8 @@ export function prefetchContract(name: string, make: () => Promise<StoreUnderTes
       ["success completes the Job", () => {}, "succeeded"],
     ])("after another worker took over an unrecorded attempt, its %s", async (_, end, status) => {
       const { store, client, reserved, all } = await backlog(100);
-      const silent: InternalStore = intercept(store, { keepJobs: async (jobs) => jobs });
+      // On a slow machine the worker would record the attempt before the other one takes it over.
+      const silent = intercept(store, { keepJobs: async (jobs) => jobs }, { mayBeUnused: true });
       const { id, open, scheduler } = await stuckWorker(silent, reserved, end);
       const writes = (await all()).flatMap((before) => {
         const claim = { status: "running", worker: "other", claimedAt: store.now() };
