@@ -166,7 +166,7 @@ const unauthorized: Readonly<Record<Given, { readonly message: string; readonly 
   },
 };
 
-/** The error for a refused request. One without a code, as of old servers, has `http.status`. */
+/** The error for a refused request. One without a code, as from a proxy, has `http.status`. */
 export function apiError(status: number, body: unknown, given: Given = "token"): ApiError {
   const error = (body as Partial<ErrorAnswer> | undefined)?.error;
   if (status === 401) {

@@ -197,7 +197,7 @@ export function planEdit(
   }
   const { record } = facts;
   const hasSameNames = record.declaredName === identity.declaredName && record.key === identity.key;
-  // A rollback of the migration leaves a schedule with only its id. This edit restores the rest.
+  // A stored schedule can lack its declared name and key, which this edit then adds.
   if (record.declaredName !== undefined && !hasSameNames) {
     const what = `${identity.name} is the id of the schedule ${scheduleLabel(record)}`;
     throw rangeError("invalidArgument", `${what}: use its name and key, or another name`);
