@@ -151,7 +151,7 @@ export async function syncNode(fleet: Fleet, node: string): Promise<void> {
   feed.emit(nodeEvent(node, "node.synced", "gets the server's modules"));
 }
 
-/** Completes a declaration that was stored for an outdated agent, without its steps with secrets. */
+/** Completes a declaration stored for an outdated agent, which lacks steps with secrets. */
 export async function addWithheldSteps(fleet: Fleet, node: string): Promise<void> {
   const containers = await declaredContainers(fleet, node);
   if (!containers.some(({ resource }) => resource.secrets?.length)) return;

@@ -27,7 +27,7 @@ export const unstorableArgument = (cause: unknown): Error =>
 export const unstorableOutcome = (subject: string, cause: unknown): PermanentError =>
   new PermanentError(describe(subject, cause));
 
-/** Writes each character beyond ASCII as a `\u` escape, which leaves the value of JSON unchanged. */
+/** Writes each character beyond ASCII as a `\u` escape, which does not change a JSON value. */
 export const escapeNonAscii = (text: string): string =>
   text.replaceAll(
     /[\u0080-\uffff]/g,

@@ -10,8 +10,16 @@ import { CONTEXT, OWN_FILES, SHARED } from "./surroundings.ts";
 const LIBRARIES = [
   ...["common", "core", "platform-express", "testing"].map((name) => `@nestjs/${name}`),
   ...["express", "node", "pg"].map((name) => `@types/${name}`),
-  ...["@photostructure/sqlite", "date-fns", "date-fns-tz", "express", "fastify", "hono"],
-  ...["piscina", "reflect-metadata", "rxjs", "zod"],
+  "@photostructure/sqlite",
+  "date-fns",
+  "date-fns-tz",
+  "express",
+  "fastify",
+  "hono",
+  "piscina",
+  "reflect-metadata",
+  "rxjs",
+  "zod",
 ];
 const compilerOptions = {
   strict: true,
