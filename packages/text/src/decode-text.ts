@@ -1,6 +1,8 @@
 import { getBOMEncoding, TextDecoder } from "@exodus/bytes/encoding-lite.js";
 
-const HELP = "save it as UTF-8, or convert it, as in: iconv -f WINDOWS-1252 -t UTF-8";
+const HELP =
+  "save it as UTF-8, or run iconv -t UTF-8 on it with its encoding, " +
+  "such as -f WINDOWS-1252 or -f UTF-16LE";
 
 /**
  * The text of a user's file, without its byte order mark and with LF line endings. For bytes that

@@ -51,6 +51,7 @@ describe("mesh validate", () => {
     const path = file("later.json", JSON.stringify(manifest));
     const [plain, strict] = [await validate(path), await validate("--strict", path)];
     expect([plain.exitCode, strict.exitCode]).toEqual([0, 2]);
+    expect(strict.err).toContain("because --strict counts warnings");
     expect(plain.err).toContain(`warning[${code}]`);
     expect(strict.err).toContain("error: 1 error");
   });

@@ -62,6 +62,9 @@ export function addValidateCommand(program: Command, surroundings: Surroundings)
         if (!context.json) for (const line of lines) surroundings.terminal.err(line);
         return;
       }
-      throw badText(diagnostics, [...warnings, ...errors], { message: errorCount(failed) });
+      const reason = failed > errors.length ? ", because --strict counts warnings" : "";
+      throw badText(diagnostics, [...warnings, ...errors], {
+        message: errorCount(failed) + reason,
+      });
     });
 }
