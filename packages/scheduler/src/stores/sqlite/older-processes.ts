@@ -3,8 +3,8 @@
 
 import { isStoreError, StoreError } from "../../model/errors.ts";
 import { realTimers, sleep } from "../../model/real-timers.ts";
+import type { StoreWarning } from "../notifications.ts";
 import { hasTable } from "./compatible-migrations.ts";
-import type { FileUser } from "./file.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
 
 /** How long opening waits for older processes. It exceeds the default grace period of a `stop`. */
@@ -32,7 +32,7 @@ export function usedByOlderProcess(database: SqliteDatabase, file: string): Stor
  */
 export async function outwaitOlderProcesses(
   open: () => Promise<void>,
-  { warn, canWarn }: FileUser,
+  { warn, canWarn }: { warn(warning: StoreWarning): void; canWarn(): boolean },
 ): Promise<void> {
   const since = realTimers.now();
   const hadListener = canWarn();
