@@ -18,15 +18,18 @@ function watched(store: SqlStore, seen: { texts: Set<string>; asked: number }): 
   const count = <T extends object>(part: T): T =>
     Object.fromEntries(
       Object.entries(part).map(([name, call]) => {
-        if (typeof call !== "function" || /^(now|notify|on|table|rows|open|close)/.test(name)) {
+        if (typeof call !== "function" || /^(notify|open|close)/.test(name)) {
           return [name, call];
         }
         return [
           name,
           (...values: unknown[]) => {
+            const result = call(...values);
+            // The other functions of a database only build SQL.
+            if (!(result instanceof Promise)) return result;
             seen.asked += 1;
             if (typeof values[0] === "string") seen.texts.add(values[0]);
-            return call(...values);
+            return result;
           },
         ];
       }),
