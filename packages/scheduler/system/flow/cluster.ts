@@ -1,4 +1,3 @@
-import { intercept } from "../../test/support/intercept.ts";
 import type { FlowLimits } from "@mesh/concurrency";
 import { expect, onTestFinished, vi } from "vitest";
 import {
@@ -11,6 +10,7 @@ import {
 } from "../../src/index.ts";
 import type { Exchange } from "../../src/stores/exchange.ts";
 import type { InternalStore } from "../../src/stores/store.ts";
+import { intercept } from "../../test/support/intercept.ts";
 import { postgresStore } from "../../test/support/internal-stores.ts";
 import { waitUntil } from "../../test/support/time.ts";
 import { postgresFixture, serverUrl } from "../postgres-fixture.ts";

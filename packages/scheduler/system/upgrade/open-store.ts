@@ -1,6 +1,7 @@
 // open-store LOCATION: migrates the store at a PostgreSQL URL or in a SQLite file, and exits.
-import type { InternalStore } from "../../src/stores/store.ts";
+
 import pg from "pg";
+import type { InternalStore } from "../../src/stores/store.ts";
 import { postgresStore, sqliteStore } from "./library.ts";
 
 const location = process.argv[2] as string;

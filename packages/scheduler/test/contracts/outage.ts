@@ -1,7 +1,7 @@
-import { intercept } from "../support/intercept.ts";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
 
 const MINUTE = 60_000;
 const iso = (at: number) => new Date(at).toISOString();

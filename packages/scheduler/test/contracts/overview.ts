@@ -1,9 +1,9 @@
-import { intercept } from "../support/intercept.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ActivitySeries, Overview } from "@mesh/views";
 import { describe, expect, it } from "vitest";
 import { defineWork } from "../../src/index.ts";
 import { failWith, hang, type MakeStore, START, serviceOn } from "../support/dashboard.ts";
+import { intercept } from "../support/intercept.ts";
 import { waitUntil } from "../support/time.ts";
 
 const HOUR = 3_600_000;
@@ -260,7 +260,10 @@ function charts(make: MakeStore): void {
         isDenied ? Promise.reject(new Error("denied")) : store.monitor.addRollups(...values);
       return intercept(store, { monitor: { addRollups } });
     };
-    const { scheduler, get } = await serviceOn(denying, { work, onEvent: ({ code }) => codes.push(code) });
+    const { scheduler, get } = await serviceOn(denying, {
+      work,
+      onEvent: ({ code }) => codes.push(code),
+    });
     await scheduler.enqueue({ work: "ok" });
     await scheduler.runDue();
     expect(codes).toContain("rollupsNotStored");

@@ -1,6 +1,6 @@
-import { interceptAll } from "../support/intercept.ts";
 import { expect, it, onTestFinished } from "vitest";
 import { createScheduler } from "../../src/index.ts";
+import { interceptAll } from "../support/intercept.ts";
 import { memoryStore } from "../support/internal-stores.ts";
 
 const NOON = Date.parse("2026-10-13T12:00Z");
