@@ -85,8 +85,9 @@ export function sessionOn(client: PostgresClient, timeouts: Timeouts, isPrepared
     }
   };
   const classify = async (error: unknown): Promise<never> => {
-    if (isEncodingError(error)) throw unstorableArgument(error);
-    if (isStoreError(error) || !(await isLostAfter(error))) throw error;
+    if (isStoreError(error)) throw error;
+    if (!(await isLostAfter(error)))
+      throw isEncodingError(error) ? unstorableArgument(error) : error;
     isBroken = true;
     throw lostConnection(error);
   };
