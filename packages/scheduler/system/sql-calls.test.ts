@@ -376,7 +376,7 @@ it.each([true, false])("works through PgBouncer, with listen: %s", async (hasLis
 it("a notification starts the conversion without the probe", async () => {
   const { newPool, schema, enqueue, count } = await sqlCallsFixture();
   const store = postgresStore(newPool(), { schema });
-  const jobData = store.jobData && { ...store.jobData, settle: async () => undefined };
+  const jobData = { settle: async () => undefined };
   const worker = createScheduler({ store: intercept(store, { jobData }), work: { mail() {} } });
   onTestFinished(() => worker.stop());
   await worker.start();
