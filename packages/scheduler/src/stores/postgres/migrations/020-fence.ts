@@ -55,8 +55,8 @@ const skipReplicatedSteps = (schema: string): string => `begin
       declare
         is_recorded boolean;
       begin
-        execute format('select exists (select from %I.steps where step = $1)', tg_table_schema)
-          into is_recorded using new.step;
+        execute format('select exists (select from %I.steps where step = %s)',
+          tg_table_schema, new.step) into is_recorded;
         return case when not is_recorded then new end;
       end $$;
       create trigger skip_recorded_step before insert on ${schema}.steps for each row
