@@ -42,11 +42,15 @@ function setUp() {
     return intercept(store, { exchange });
   };
   const open = (options: Partial<Parameters<typeof createScheduler>[0]> = {}) => {
-    const scheduler = createScheduler({ store: newStore(), onEvent() {}, ...options });
+    const scheduler = createScheduler({
+      onEvent() {},
+      ...options,
+      store: options.store ?? newStore(),
+    });
     onTestFinished(() => scheduler.stop());
     return scheduler;
   };
-  const client = open();
+  const client = open({ store: postgresStore(newPool(), { schema }) });
   const count = async (condition: string): Promise<number> =>
     (await admin.query(`select count(*)::int from ${schema}.jobs where ${condition}`)).rows[0]
       .count;
