@@ -17,9 +17,9 @@ const arrows = {
   concurrency: ["input", "cron"],
   declaration: ["input", "cron", "jobs", "concurrency"],
   protocol: ["views", "jobs", "concurrency", "declaration"],
-  scheduler: ["input", "views", "dashboard", "cron", "jobs", "concurrency"],
+  scheduler: ["input", "views", "dashboard", "cron", "jobs", "concurrency", "zones"],
   nestjs: ["scheduler"],
-  kubernetes: ["input", "declaration", "cron"],
+  kubernetes: ["input", "declaration", "cron", "jobs"],
   fleet: [
     ...["input", "cron", "jobs", "concurrency", "declaration", "placement", "protocol"],
     ...["scheduler", "text", "views", "zones"],

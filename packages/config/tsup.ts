@@ -7,8 +7,8 @@ const INTERNAL_ENTRIES: RegExp[] = [/^@mesh\/[a-z]+\/internal$/];
 
 /**
  * A published package: ESM, CJS and declarations for each entry. Dependencies stay external; what
- * is only a development dependency (`@mesh/input`, `@mesh/views` and `@mesh/dashboard`) is
- * bundled in, types too.
+ * is only a development dependency (such as `@mesh/input`, `@mesh/zones` or `@mesh/dashboard`)
+ * is bundled in, types too.
  */
 export function packageBuild(entry: string[]): Options {
   return {

@@ -43,6 +43,13 @@ describe.runIf(BUN)("bun:sqlite", () => {
     expect(await inBun(newFile(), body)).toMatchObject({ status: "succeeded", received: input });
   });
 
+  it("runs schedules by the newest time zone data", async () => {
+    const body = `const timing = { schedule: "0 9 15 2 *", timezone: "America/Vancouver" };
+      await scheduler.apply({ name: "a", ...timing, jobTemplate: { work: "a" } });
+      return (await scheduler.schedules())[0].nextRunAt.getUTCHours();`;
+    expect(await inBun(newFile(), body)).toBe(16);
+  });
+
   it("is the default in a bundle", async () => {
     const file = newFile();
     writeFileSync(`${file}.mjs`, programOf(file, `await enqueue("a", new Database(file))`));

@@ -13,6 +13,12 @@ const TRACING = `import { trace } from "@opentelemetry/api";
   const startActiveSpan = (name, _, run) =>
     run({ setAttributes() {}, end: () => console.log(name) });
   trace.setGlobalTracerProvider({ getTracer: () => ({ startActiveSpan }) });`;
+const ZONED = `import { createTestScheduler } from "@mesh/scheduler/testing";
+  const test = createTestScheduler({ now: "2027-01-01T00:00Z", work: { a() {} } });
+  const timing = { schedule: "0 9 15 2 *", timezone: "America/Vancouver" };
+  test.apply({ name: "a", ...timing, jobTemplate: { work: "a" } })
+    .then(() => test.schedules())
+    .then(([{ nextRunAt }]) => console.log(nextRunAt.toISOString()));`;
 
 let bare: Consumer;
 let traced: Consumer;
@@ -57,6 +63,11 @@ describe.each([
 
   it("runs Jobs and serves the dashboard without optional peers", async () => {
     expect(linesOf(process.execPath, await bundle(bare, service))).toEqual(["handled", ...SERVED]);
+  });
+
+  it("carries its own time zone data", async () => {
+    const file = await bundle(bare, ZONED);
+    expect(linesOf(process.execPath, file)).toEqual(["2027-02-15T16:00:00.000Z"]);
   });
 
   it("traces attempts if OpenTelemetry is installed", async () => {

@@ -1,1 +1,1 @@
-export { staleZonesWarning, systemZones } from "./system-zones.ts";
+export { lazySystemZones, staleZonesWarning, systemZones } from "./system-zones.ts";

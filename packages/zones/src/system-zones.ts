@@ -4,6 +4,18 @@ import { type TzifFiles, tzifZones } from "@mesh/cron/tzif";
 import bundled from "./tzdata.json";
 import { readZoneFolder } from "./zone-folder.ts";
 
+let loaded: ZoneSource | undefined;
+
+/** `systemZones()`, called once per process, when the data or its version is first needed. */
+export const lazySystemZones: ZoneSource = {
+  get version() {
+    return load().version;
+  },
+  zoneNames: () => load().zoneNames(),
+  findZone: (name) => load().findZone(name),
+  zoneOffsets: (name, window) => load().zoneOffsets(name, window),
+};
+
 /** The newest of three releases of the tz database: Node's, the system's and the bundled one. */
 export function systemZones({
   folder = process.env.TZDIR || "/usr/share/zoneinfo",
@@ -43,6 +55,11 @@ export function staleZonesWarning(
     message: `the time zone data (${version}) is stale, so local times may be wrong`,
     help: "update the system's tzdata package, Node.js or Mesh, and restart",
   };
+}
+
+function load(): ZoneSource {
+  loaded ??= systemZones();
+  return loaded;
 }
 
 function bundledFiles(): TzifFiles {

@@ -3,35 +3,54 @@ import type { Mark, ScheduleRow } from "@mesh/views";
 import { dateTime, HOUR, MINUTE, SECOND } from "./times.ts";
 
 type Spec = ScheduleRow["spec"];
+type TimedRow = Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">;
+
+interface Timing {
+  words(): string;
+  readonly next: number | undefined;
+  readonly hasEnded: boolean;
+  upcoming(through: number, limit: number): readonly number[];
+  marks(span: Span, after?: number): readonly Drawn[];
+}
 
 /** Occurrences within one step of a timeline share a mark. In the last hour, a step is 15 s. */
 export const TIMELINE_STEPS = 280;
 
 /** A schedule's description and its future occurrences, computed as the server does. */
-export function timingOf(row: Pick<ScheduleRow, "spec" | "nextAt" | "nextRunAt">, now: number) {
-  const { spec, nextRunAt = row.nextAt } = row;
+export function timingOf(row: TimedRow, now: number): Timing {
+  const { spec, nextRunAt } = row;
   try {
     const times = timetable(spec);
+    const known = Date.parse(nextRunAt ?? "");
+    // The server's next run is no occurrence here if the browser has other time zone data.
+    if (known > 0 && times.first(known - 1) !== known) return serverTiming(row, now);
     const next = times.first(now);
     return {
       words: () => describe(spec),
       next: spec.suspended ? undefined : next,
       hasEnded: next === undefined,
-      upcoming: (through: number, limit: number): readonly number[] =>
-        spec.suspended ? [] : times.between(now, through, limit),
-      marks: (span: Span, after = now): readonly Drawn[] =>
-        spec.suspended ? [] : upcomingMarks(times, spec, span, after),
+      upcoming: (through, limit) => (spec.suspended ? [] : times.between(now, through, limit)),
+      marks: (span, after = now) => (spec.suspended ? [] : upcomingMarks(times, spec, span, after)),
     };
   } catch {
-    // An old browser may not know a new zone: then only the server can say what is next.
+    // An old browser may not know a new zone.
     return {
+      ...serverTiming(row, now),
       words: () => describeTiming(spec, { keepExpression: true }),
-      next: nextRunAt === undefined ? undefined : Date.parse(nextRunAt),
-      hasEnded: false,
-      upcoming: () => [],
-      marks: () => [],
     };
   }
+}
+
+/** The timing of a schedule that the browser cannot evaluate: only the next run is known. */
+function serverTiming({ spec, nextAt, nextRunAt = nextAt }: TimedRow, now: number): Timing {
+  const next = nextRunAt === undefined ? undefined : Date.parse(nextRunAt);
+  return {
+    words: () => describe(spec),
+    next,
+    hasEnded: false,
+    upcoming: (through) => (next !== undefined && next > now && next <= through ? [next] : []),
+    marks: () => [],
+  };
 }
 
 /** Whether occurrences can fall between whole minutes. */

@@ -5,6 +5,16 @@ import { DAY } from "../../src/format/times.ts";
 const now = Date.parse("2027-01-01T00:00Z");
 const daily = { schedule: "0 9 * * *" };
 
+it("the server's next run wins over a browser with other time zone data", () => {
+  const spec = { ...daily, timezone: "Asia/Tokyo" };
+  const agreed = timingOf({ spec, nextRunAt: "2027-01-02T00:00Z" }, now);
+  expect(agreed.upcoming(now + 3 * DAY, 10)).toHaveLength(3);
+  const at = Date.parse("2027-01-01T23:00Z");
+  const timing = timingOf({ spec, nextRunAt: new Date(at).toISOString() }, now);
+  expect([timing.next, timing.upcoming(now + 3 * DAY, 10)]).toEqual([at, [at]]);
+  expect(timing.marks({ from: now, to: now + 3 * DAY })).toEqual([]);
+});
+
 it.each([
   [{ schedule: "", everySeconds: 15 }, "Every 15 seconds"],
   [{ schedule: "*/5 * * * * *", dialect: "cron-parser" as const }, "Every 5 seconds"],

@@ -66,7 +66,7 @@ export interface SchedulerOptions<W extends WorkByName = Handlers> {
   readonly leaseSeconds?: number | undefined;
   /** How long a handler may run after its signal is aborted; 20 by default. */
   readonly graceSeconds?: number | undefined;
-  /** The source of time zone data; the JavaScript runtime's by default. */
+  /** Time zone data; by default the newest of the package's, the system's and the runtime's. */
   readonly zones?: ZoneSource | undefined;
 }
 

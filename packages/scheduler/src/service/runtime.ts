@@ -1,3 +1,4 @@
+import { lazySystemZones } from "@mesh/zones";
 import { convertInLookups } from "../jobs/requests.ts";
 import type { SchedulerEvent } from "../model/events.ts";
 import { ownerOfHook } from "../model/failure-hook.ts";
@@ -24,7 +25,7 @@ export function runtimeOf(
   definitions?: Definitions,
 ): Runtime {
   const store = internalOf(options.store);
-  const { onEvent, keepDays = {}, zones, work = {} } = options;
+  const { onEvent, keepDays = {}, zones = lazySystemZones, work = {} } = options;
   const { jobs = 7, succeeded = jobs, failed = jobs, evidence = 30 } = keepDays;
   // Evidence is found through its ledger row.
   const { ledger = Math.max(90, evidence) } = keepDays;
@@ -76,7 +77,7 @@ export function withRecorder(runtime: Runtime): Runtime {
 }
 
 const PROBLEMS =
-  /^(job\.(failed|problem|notStopping|suspected)|schedule\.problem|work\.unknown|worker\.|store\.)/;
+  /^(job\.(failed|problem|notStopping|suspected)|schedule\.(?!clockAhead)|work\.unknown|worker\.|store\.)/;
 
 /** Without `onEvent`, problems become process warnings. */
 function warn({ type, message }: SchedulerEvent): void {
