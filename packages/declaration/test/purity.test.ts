@@ -9,6 +9,7 @@ const LIBRARIES = [
   "@mesh/input",
   "@mesh/cron",
   "@mesh/jobs",
+  "@mesh/jobs/internal",
   "@mesh/concurrency",
   "@mesh/concurrency/internal",
   "@noble/hashes/sha2",

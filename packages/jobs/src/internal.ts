@@ -16,7 +16,7 @@ export {
   startWindowMs,
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
-export { mergeDefaults } from "./policy/defaults.ts";
+export { backoffLimitOf, mergeDefaults } from "./policy/defaults.ts";
 export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { retryDelaySeconds, ruleFor } from "./policy/retry.ts";
 export { decideApplication } from "./queries/apply.ts";

@@ -337,7 +337,7 @@ describe("a slip in the policy of a spec of your own (J1)", () => {
     ["attemptDeadline", "write attemptDeadlineSeconds"],
     ["ttlSecondsAfterFinish", "write ttlSecondsAfterFinished"],
     ["retries", "write backoffLimit"],
-    ["retryDelay", "write backoff, and set backoffLimit: without it there is no retry"],
+    ["retryDelay", "write backoff"],
     ["attempts", "write backoffLimit, which counts the retries: 2 for 3 attempts"],
     ["tries", "write backoffLimit, which counts the retries: 2 for 3 attempts"],
     ["retryCount", "write backoffLimit"],

@@ -102,7 +102,8 @@ describe("what is parsed", () => {
       fc.property(jobSpecs(), (spec) => {
         const { resources, ...kept } = createJob(spec, context).state.job.spec;
         const { resources: given, ...rest } = spec;
-        expect(kept).toEqual({ backoffLimit: 0, ...rest });
+        const backoffLimit = (spec.backoff?.kind ?? "None") === "None" ? 0 : 3;
+        expect(kept).toEqual({ backoffLimit, ...rest });
         expect(resources).toEqual({ cpu: "100m", memory: "128Mi", ...given });
       }),
     );

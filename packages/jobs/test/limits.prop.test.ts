@@ -37,7 +37,10 @@ describe.each([
 ])("$pointer (J1)", ({ pointer, put }) => {
   it("is kept as it is from 0 to 10 000", () => {
     const inside = (spec: JobPolicy, count: number) => {
-      expect(keptOrRefused(put(spec, count))).toEqual({ backoffLimit: 0, ...put(spec, count) });
+      expect(keptOrRefused(put(spec, count))).toEqual({
+        backoffLimit: expect.any(Number),
+        ...put(spec, count),
+      });
     };
     for (const edge of [0, 10_000]) inside({ name: "a" }, edge);
     fc.assert(fc.property(jobPolicies(), fc.nat(10_000), inside));
@@ -137,6 +140,23 @@ function fail(state: JobState, failure: Failure, now: number) {
 }
 
 describe("the retries of any policy (J4, J6, J7)", () => {
+  it("without a limit, a backoff allows three retries, and a limit of 0 allows none", () => {
+    const attemptsOf = (policy: Omit<JobPolicy, "name">): number => {
+      let state = atlas(policy);
+      while (state.job.status === "pending") state = fail(state, {}, START).state as JobState;
+      return state.job.attempts;
+    };
+    fc.assert(
+      fc.property(backoffs(), (backoff) => {
+        const expected = backoff.kind === "None" ? 1 : 4;
+        strictEqual(attemptsOf({ backoff }), expected);
+        strictEqual(attemptsOf({ backoff, backoffLimit: undefined }), expected);
+        strictEqual(attemptsOf({ backoff, backoffLimit: 0 }), 1);
+      }),
+    );
+    strictEqual(attemptsOf({}), 1);
+  });
+
   it("a lost worker is forgiven maxIgnored times, 10 by default, and then counts", () => {
     const losses = fc.constantFrom<Failure>({ isWorkerError: true }, { reason: "nodeLost" });
     const rules = [{ action: "Ignore", onReasons: ["nodeLost"] }] as const;

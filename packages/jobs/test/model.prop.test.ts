@@ -169,7 +169,7 @@ function expectEnd(ending: Ending, model: Model, { policy, start }: Real): void 
   if (ending.status === "stopped" && code === 0 && !model.overdue) close(model, "succeeded");
   else if (isLate || rule?.action === "Fail") close(model, "failed");
   else if (rule?.action === "Ignore" && canIgnore) again(model, "ignored", 0);
-  else if (model.attempts > (policy.backoffLimit ?? 0)) close(model, "failed");
+  else if (model.attempts > retriesOf(policy)) close(model, "failed");
   else again(model, "attempts", delayOf(policy, model.attempts));
 }
 
@@ -272,3 +272,7 @@ it("a Job agrees with a reading of the rules of its own, command by command (J2 
     { numRuns: Number(process.env.FC_RUNS ?? 300) },
   );
 });
+
+function retriesOf({ backoffLimit, backoff }: JobPolicy): number {
+  return backoffLimit ?? ((backoff?.kind ?? "None") === "None" ? 0 : 3);
+}

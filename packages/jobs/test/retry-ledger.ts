@@ -87,7 +87,8 @@ export const failureRuns: fc.Arbitrary<readonly Failure[]> = fc
 
 /** One entry for each failure until the Job fails. Each attempt takes a second. */
 export function retriesOf(policy: Policy, failures: readonly Failure[]): readonly Entry[] {
-  const { backoffLimit = 0, activeDeadlineSeconds = Infinity, failurePolicy } = policy;
+  const waits = (policy.backoff?.kind ?? "None") !== "None";
+  const { backoffLimit = waits ? 3 : 0, activeDeadlineSeconds = Infinity, failurePolicy } = policy;
   const budget = { counted: backoffLimit, ignored: failurePolicy?.maxIgnored ?? 10 };
   const used = { counted: 0, ignored: 0 };
   const entries: Entry[] = [];

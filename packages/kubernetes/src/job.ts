@@ -1,4 +1,5 @@
 import { type JobManifest, type JobTemplate, parseImageReference } from "@mesh/declaration";
+import { backoffLimitOf } from "@mesh/jobs/internal";
 import { mayCorrect } from "./immutable.ts";
 import { checkMounts } from "./mounts.ts";
 import {
@@ -50,12 +51,12 @@ export function jobSpec(
   template: JobTemplate,
 ): object {
   const { name } = owner;
-  const { backoffLimit = 0, activeDeadlineSeconds, ttlSecondsAfterFinished } = template;
+  const { activeDeadlineSeconds, ttlSecondsAfterFinished } = template;
   warnOfDelay(reporter, path, template);
   return {
     parallelism: 1,
     completions: 1,
-    backoffLimit,
+    backoffLimit: backoffLimitOf(template),
     ...(activeDeadlineSeconds === undefined ? {} : { activeDeadlineSeconds }),
     ...(ttlSecondsAfterFinished === undefined ? {} : { ttlSecondsAfterFinished }),
     ...failurePolicy(reporter, [...path, "failurePolicy"], template.failurePolicy),
@@ -85,8 +86,8 @@ function attemptDeadline(
 
 /** Warns that Kubernetes decides the delay before a retry. The number of retries is the same. */
 function warnOfDelay(reporter: Reporter, path: Path, template: JobTemplate): void {
-  const { backoff, backoffLimit = 0 } = template;
-  if (backoffLimit === 0 && backoff === undefined) return;
+  const { backoff } = template;
+  if (backoffLimitOf(template) === 0 && backoff === undefined) return;
   reporter.warn("kubernetes.delay", [...path, backoff === undefined ? "backoffLimit" : "backoff"], {
     message: "Kubernetes waits 10 s before the first retry, and then longer, up to 6 minutes",
     help: "the number of attempts stays the same, but you cannot choose the delay",

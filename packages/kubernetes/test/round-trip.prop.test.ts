@@ -15,7 +15,9 @@ type FailureRule = NonNullable<JobTemplate["failurePolicy"]>["rules"][number];
 
 /** The manifest with only what Kubernetes has too, in the form in which an import writes it. */
 function knownToBoth(template: JobTemplate): JobTemplate {
-  const { backoffLimit = 0, resources = {}, command, environment, secrets, placement } = template;
+  const backoffLimit =
+    template.backoffLimit ?? ((template.backoff?.kind ?? "None") === "None" ? 0 : 3);
+  const { resources = {}, command, environment, secrets, placement } = template;
   const cpu = parseQuantity(resources.cpu ?? "100m", "cpu").canonical;
   const memory = parseQuantity(resources.memory ?? "128Mi", "memory").canonical;
   const backoff = { kind: "Exponential", delaySeconds: 10, factor: 2, maxSeconds: 360 } as const;

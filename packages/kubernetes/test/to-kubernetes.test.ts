@@ -117,6 +117,9 @@ describe("a Job", () => {
     expect(reported(bounded)).toContain("kubernetes.deadline /attemptDeadlineSeconds");
     const own = job({ backoff: { kind: "Constant", delaySeconds: 1 } });
     expect(reported(own)).toContain("kubernetes.delay /backoff");
+    expect(only(own).spec).toMatchObject({ backoffLimit: 3 });
+    const never = job({ backoff: { kind: "Constant", delaySeconds: 1 }, backoffLimit: 0 });
+    expect(only(never).spec).toMatchObject({ backoffLimit: 0 });
   });
 });
 

@@ -161,7 +161,9 @@ function* retries(journal: Journal, judged: Tally): Iterable<string> {
     const [{ runId, tag }] = own as [Attempt];
     const job = journal.requests.get(tag)?.job;
     if (job === undefined || valuesOf(journal, job, "failurePolicy").some(Boolean)) continue;
-    const limit = Math.max(...valuesOf(journal, job, "backoffLimit").map((value) => value ?? 0));
+    const waits = valuesOf(journal, job, "backoff").some((one) => one && one.kind !== "None");
+    const limits = valuesOf(journal, job, "backoffLimit").map((value) => value ?? (waits ? 3 : 0));
+    const limit = Math.max(...limits);
     const failures = own.filter(
       (one, i) => one.outcome === "threw" && !isExcused(journal, one, own[i + 1] ?? one),
     );

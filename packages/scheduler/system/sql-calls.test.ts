@@ -49,6 +49,17 @@ describe("enqueue", () => {
     expect([await count("jobs"), await count("requests"), problems]).toEqual([1, 0, []]);
   });
 
+  it("with a backoff and no limit allows three retries", async () => {
+    const { sql, newWorker } = await sqlCallsFixture();
+    const backoff = { kind: "Constant", delaySeconds: 5 };
+    for (const options of [{ id: "implied" }, { id: "never", backoffLimit: 0 }]) {
+      await sql("select mesh.enqueue('mail', null, $1)", [JSON.stringify({ ...options, backoff })]);
+    }
+    await newWorker().runDue();
+    const limits = "select json_agg(spec::json -> 'backoffLimit' order by id) from mesh.jobs";
+    expect(await sql(limits)).toEqual([3, 0]);
+  });
+
   it("takes natural arguments", async () => {
     const { sql, newWorker, inputs } = await sqlCallsFixture();
     for (const call of [

@@ -51,11 +51,12 @@ export interface FailurePolicy {
 export interface JobPolicy {
   /** A DNS-1123 label: 1 to 63 lower-case letters, digits and inner hyphens. */
   readonly name: string;
-  /** How many times the Job is retried after a failure, from 0 to 10 000. Defaults to 0. */
-  readonly backoffLimit?: number | undefined;
   /**
-   * The delay before a retry. It has no effect without `backoffLimit`, which allows the retries.
+   * How many times the Job is retried after a failure, from 0 to 10 000. Defaults to 3 with a
+   * `backoff` other than `None`, and otherwise to 0.
    */
+  readonly backoffLimit?: number | undefined;
+  /** The delay before a retry. Defaults to no delay. */
   readonly backoff?: Backoff | undefined;
   /** How long the Job may take in all, from its creation. After that it fails without a retry. */
   readonly activeDeadlineSeconds?: number | undefined;

@@ -16,7 +16,8 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { MAX_SECONDS } from "../model/spec.ts";
+import { type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
+import { backoffLimitOf } from "../policy/defaults.ts";
 import { exitCode } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 
@@ -49,7 +50,7 @@ export function fillSpec(spec: unknown, { nameInUse }: { nameInUse: boolean }): 
     );
   }
   if (problems.length > 0) throw new JobSpecError(problems);
-  const filled = { backoffLimit: 0, ...(copy as object) };
+  const filled = { backoffLimit: backoffLimitOf(copy as JobPolicy), ...(copy as object) };
   if (!hasImage(filled)) return filled;
   return { ...filled, resources: { cpu: "100m", memory: "128Mi", ...filled.resources } };
 }
@@ -143,10 +144,7 @@ export function findMisspelled(spec: object, problems: Diagnostic[]): void {
       if (customFields.size < 100) customFields.add(name);
       continue;
     }
-    const unknown = unknownName(name, "", policyNames, suggestion);
-    const lacksLimit = suggestion === "backoff" && !("backoffLimit" in spec);
-    const help = "write backoff, and set backoffLimit: without it there is no retry";
-    problems.push(lacksLimit ? { ...unknown, help } : unknown);
+    problems.push(unknownName(name, "", policyNames, suggestion));
   }
 }
 

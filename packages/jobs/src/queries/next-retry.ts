@@ -20,6 +20,7 @@ import type { Job } from "../model/job.ts";
 import type { JobPolicy } from "../model/spec.ts";
 import { fitDelayMs, floorTime } from "../parse/bounds.ts";
 import { findMisspelled, isPolicyField, shapesOfRetries } from "../parse/spec.ts";
+import { backoffLimitOf } from "../policy/defaults.ts";
 import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
 
 /** The failure that `nextRetry` decides about. */
@@ -78,8 +79,8 @@ const optionsShape: Check = /* @__PURE__ */ later(shapeOfOptions);
 /**
  * Whether to retry work that has just failed, and when. A Job with this policy, and `seed` as its
  * id, does the same if its attempts fail with exit code 1; so only a rule of `failurePolicy` that
- * matches that code applies. There is no retry if its delay would reach the deadline, and none
- * without `backoffLimit`, even with a `backoff`.
+ * matches that code applies. There is no retry if its delay would reach the deadline. Without
+ * `backoffLimit`, a policy with a `backoff` allows 3 retries, and any other policy none.
  *
  * The policy may be a whole spec or template. Unlike in a Job, `backoffLimit` may be `Infinity` and
  * `activeDeadlineSeconds` may have a fraction. Throws a `TypeError` that names each invalid,
@@ -107,7 +108,7 @@ export function nextRetry<Spec extends JobPolicy>(
   const job: Job<JobPolicy> = {
     id: seed ?? "unused",
     namespace: "unused",
-    spec: { ...policy, name: "unused" },
+    spec: { ...policy, name: "unused", backoffLimit: backoffLimitOf(policy) },
     status: "running",
     attempts: failures - ignoredFailures,
     ignoredFailures,

@@ -18,7 +18,6 @@ import {
   withShortestDeadline,
 } from "../validation/durations.ts";
 import { checkInputSize, checkJob } from "../validation/input.ts";
-import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 import { warnOfLosses } from "./input-checks.ts";
 
 /** Validates a Job and builds its record. Throws if the Job is invalid. */
@@ -69,7 +68,6 @@ export function recordOfJob(
     trace: child ? child.trace : runtime.telemetry?.trace(),
   });
   checkInputSize(record.spec, limit);
-  warnOfUnusedBackoff(runtime, spec);
   warnOfLosses(runtime, spec.work, losses);
   return start.waits.after === undefined ? record : asBlocked(record);
 }

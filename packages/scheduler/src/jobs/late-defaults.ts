@@ -1,12 +1,11 @@
 import type { Instant } from "@mesh/input";
 import { deadlineOf } from "@mesh/jobs";
-import { deadlineWithDelay } from "@mesh/jobs/internal";
+import { backoffLimitOf, deadlineWithDelay } from "@mesh/jobs/internal";
 import { factsOf, flowOf, readJob, startTimesOf, type WorkSpec } from "../model/job-state.ts";
 import { isQueued } from "../model/phase.ts";
 import { type JobRecord, keyText } from "../model/records.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { JobPosition } from "../stores/listing.ts";
-import { warnOfUnusedBackoff } from "./backoff-warning.ts";
 import { storeLateHooks } from "./follow-up.ts";
 
 // A Job that is created before any worker has declared its handler is marked `awaitsDefaults`. The
@@ -21,13 +20,18 @@ export const awaitsDefaults = ({ definitions }: Runtime, record: JobRecord): boo
   factsOf(record).awaitsDefaults !== undefined;
 
 /**
- * The Job's spec as its caller gave it: without the `backoffLimit` of 0 that is stored as a
+ * The Job's spec as its caller gave it: without the default `backoffLimit` that is stored as a
  * placeholder until the handler's defaults are known.
  */
 export function givenSpecOf(record: JobRecord): WorkSpec {
   const spec = JSON.parse(record.spec) as WorkSpec;
-  const isImplied = factsOf(record).awaitsDefaults === "all" && spec.backoffLimit === 0;
-  return isImplied ? { ...spec, backoffLimit: undefined } : spec;
+  if (factsOf(record).awaitsDefaults !== "all") return spec;
+  const given = { ...spec, backoffLimit: undefined };
+  if (spec.backoffLimit === 0) return given;
+  // A Job that has used a retry keeps its limit: a lower one could be below its attempts.
+  const isImplied =
+    spec.backoffLimit === backoffLimitOf(given) && readJob(record).job.attempts === 1;
+  return isImplied ? given : spec;
 }
 
 /**
@@ -86,12 +90,14 @@ function withLateDefaults(runtime: Runtime, record: JobRecord): JobRecord | unde
   try {
     const given = givenSpecOf(record);
     const filled = runtime.definitions?.withDefaults(given) ?? given;
-    warnOfUnusedBackoff(runtime, filled);
     const seconds = filled.activeDeadlineSeconds;
     const activeDeadlineSeconds =
       given.activeDeadlineSeconds ??
       (seconds && deadlineWithDelay(seconds, timesOf(record, runtime.store.now())));
-    const { backoffLimit = 0, priority = 0 } = filled;
+    const { priority = 0 } = filled;
+    // The stored limit stays, unless the defaults have a limit or add a backoff.
+    const isSameRetry = filled.backoffLimit === undefined && filled.backoff === given.backoff;
+    const backoffLimit = backoffLimitOf(isSameRetry ? JSON.parse(record.spec) : filled);
     const spec = JSON.stringify({ ...filled, backoffLimit, activeDeadlineSeconds });
     if (spec === record.spec) return undefined;
     const flow = { ...flowOf(record), priority };
