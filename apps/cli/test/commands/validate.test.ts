@@ -35,10 +35,6 @@ describe("mesh validate", () => {
   });
 
   const template = { jobTemplate: { image } };
-  const script = { type: "file", path: "/etc/mesh/site/a.sh", content: "true" };
-  const volumes = [{ source: "/etc/mesh/site", target: "/scripts" }];
-  const step = { type: "container", name: "setup", image, "run-once": true, volumes };
-  const directory = { type: "directory", path: "/etc/mesh/site" };
   const cycle = { everyDays: 14, timezone: "America/Lima", startAt: "2027-03-05T00:00Z" };
   it.each([
     ["timing.cycle-start", { name: "pay", schedule: "0 9 * * *", ...cycle, ...template }],
@@ -46,7 +42,6 @@ describe("mesh validate", () => {
       "schedule.queue-drops-runs",
       { name: "poll", everySeconds: 15, concurrencyPolicy: "Queue", ...template },
     ],
-    ["run.before-file", { module: "site", version: 1, resources: [directory, step, script] }],
   ])("prints %s, which fails --strict", async (code, manifest) => {
     const path = file("later.json", JSON.stringify(manifest));
     const [plain, strict] = [await validate(path), await validate("--strict", path)];

@@ -33,24 +33,28 @@ export function checkModule(manifest: ModuleManifest): readonly Finding[] {
 }
 
 /**
- * Warns if a run-once container mounts a file that the module lists after it. Resources are applied
- * in order, so the container would run before the file is written.
+ * Rejects a run-once container that mounts a directory in which the module lists a later file. That
+ * file waits for the container, which would run without it. A file that is mounted by itself is
+ * allowed, because the host writes it before it starts the container.
  */
 function checkStepOrder(findings: Findings, resources: readonly ModuleResource[]): void {
   const files = resources.flatMap((one, at) => (one.type === "file" ? [{ ...one, at }] : []));
   resources.forEach((step, index) => {
     if (step.type !== "container" || step["run-once"] !== true) return;
+    const sources = step.volumes?.map(({ source }) => source) ?? [];
     const file = files.find(
       ({ path, at }) =>
-        at > index && step.volumes?.some(({ source }) => isPathWithin(path, source)),
+        at > index &&
+        !sources.includes(path) &&
+        sources.some((source) => isPathWithin(path, source)),
     );
     if (file === undefined) return;
     findings.all.push({
       code: "run.before-file",
-      severity: "warning",
       path: ["resources", index, "name"],
-      message: `it can run before ${quote(file.path)} in its volume is written`,
-      help: "list the file before the container",
+      message: `the container would run before ${quote(file.path)} in its volume is written`,
+      help: "list the file before the container, or move it out of the container's volumes",
+      related: [{ message: "the file", path: ["resources", file.at, "path"] }],
     });
   });
 }

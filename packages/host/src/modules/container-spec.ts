@@ -4,7 +4,9 @@ import {
   type HostContainer,
   type HostFile,
   parseQuantity,
+  recordStep,
   renderDeclaration,
+  resourceKey,
 } from "@mesh/declaration";
 import { type RunFacts, runEnvironment } from "@mesh/jobs/internal";
 import type { Accounts } from "../containers/accounts.ts";
@@ -61,7 +63,10 @@ export function createContainerSpecs({
       const mounts = resource.volumes.map(({ source, target, readOnly }): Mount => {
         const file = declaredFile(journal, module, source);
         if (file === undefined) files.ensureVolume(source, user);
-        else if (!files.exists(source, "file") || isAhead(journal, container, file)) {
+        else if (isAhead(journal, container, file)) {
+          markUnapplied(journal, container, file);
+          files.writeFile(source, { ...file, owner: user });
+        } else if (!files.exists(source, "file")) {
           files.writeFile(source, { ...file, owner: user });
         }
         return { source: files.hostPath(source), target, readOnly, isManaged: true };
@@ -83,6 +88,27 @@ export function createContainerSpecs({
 /** Whether a run-once step is listed before a file whose new content it must get. */
 function isAhead(journal: Journal, { module, resource }: ModuleContainer, file: HostFile): boolean {
   return resource["run-once"] && journal.applied(module).every(({ hash }) => hash !== file.hash);
+}
+
+/**
+ * Records that the file's content is unknown, so that it is rewritten or removed if the module
+ * changes before the step has succeeded.
+ */
+function markUnapplied(
+  journal: Journal,
+  { module, account }: ModuleContainer,
+  file: HostFile,
+): void {
+  const applied = { v: 1, generation: 0, resources: journal.applied(module) } as const;
+  const step = {
+    module,
+    account,
+    key: resourceKey(file),
+    action: "create",
+    resource: file,
+  } as const;
+  const { resources } = recordStep(applied, step, { at: 0, hasFailed: true });
+  journal.transaction(() => journal.setApplied(module, resources));
 }
 
 function declaredFile(journal: Journal, module: string, path: string): HostFile | undefined {

@@ -85,6 +85,21 @@ describe("a volume that is one declared file", () => {
     expect(seen).toEqual(["1", "2"]);
   });
 
+  it("gets its old content back if that step fails and the module is rolled back", async () => {
+    const world = createWorld({ files, behave: () => ({ afterMs: 10, exitCode: 1 }) });
+    await world.start();
+    const old = moduleOf("kometa", DIRECTORY, file(source, "1"));
+    const step = { ...web, "run-once": true };
+    const next = moduleOf("kometa", DIRECTORY, step, file(source, "2"));
+    const contents: string[] = [];
+    for (const module of [old, next, old]) {
+      await world.declare(module);
+      await world.clock.advance(500);
+      contents.push(readFileSync(on(source), "utf8"));
+    }
+    expect(contents).toEqual(["1", "2", "1"]);
+  });
+
   it("is written again if a link has taken its place", async () => {
     const world = createWorld({ files, now: "12:00:30" });
     await world.start();
@@ -96,6 +111,22 @@ describe("a volume that is one declared file", () => {
     expect(world.startsOf("kometa-sync")).toHaveLength(1);
     expect(lstatSync(on(source)).isFile()).toBe(true);
   });
+});
+
+it("a stored module with a step before a file in its directory is applied in order", async () => {
+  const path = `${KOMETA}/app.conf`;
+  const seen: boolean[] = [];
+  const behave = () => {
+    seen.push(existsSync(on(path)));
+    return { afterMs: 10 };
+  };
+  const world = createWorld({ files, behave });
+  await world.start();
+  const volumes = [{ source: KOMETA, target: "/data" }];
+  const step = { ...service("init"), "run-once": true, volumes };
+  await world.declare(moduleOf("kometa", DIRECTORY, step, file(path)));
+  await world.clock.advance(1000);
+  expect([problemOf(world), seen, existsSync(on(path))]).toEqual([undefined, [false], true]);
 });
 
 describe("files and directories of a module (R1, R8)", () => {
