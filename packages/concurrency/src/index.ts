@@ -7,8 +7,9 @@
 // too old. The second applies the concurrency policy to that evidence alone, so `replayDecision`
 // can repeat it later without zone data. The caller stores the decision in one transaction.
 //
-// Start with `model/decision.ts`, then `decide/decide.ts` and `decide/policy.ts`. `flow/` is
-// independent of schedules: it decides how many queued Jobs may start within their limits.
+// Start with `model/decision.ts`, then `decide/decide.ts` and `decide/policy.ts`. `decide/turns.ts`
+// says when the created runs start. `flow/` is independent of schedules: it decides how many queued
+// Jobs may start within their limits.
 
 export type { Diagnostic, Instant } from "@mesh/input";
 export {
@@ -22,6 +23,7 @@ export type { DecideOptions } from "./decide/evidence.ts";
 export { nextOccurrenceOf } from "./decide/evidence.ts";
 export type { SimulatedStep } from "./decide/simulate.ts";
 export { simulate } from "./decide/simulate.ts";
+export { catchUpRuns, decideTurns, type TurnRun, type Turns } from "./decide/turns.ts";
 export { checkSchedule } from "./edit/check-schedule.ts";
 export type { ScheduleEdit } from "./edit/schedule.ts";
 export {
@@ -49,7 +51,7 @@ export type {
   ScheduleInput,
   ScheduleSpec,
 } from "./model/spec.ts";
-export type { ScheduleState } from "./model/state.ts";
+export type { Period, ScheduleState, StartOrigin } from "./model/state.ts";
 export { baseOf } from "./model/state.ts";
 export type { Interval } from "./model/window.ts";
 export {

@@ -1,8 +1,10 @@
 // The rules that only Mesh's own runtimes call. This entry is not published: each package that
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
+export { type BackfillPlan, planBackfill } from "./decide/backfill.ts";
 export { overrunAt } from "./decide/overrun.ts";
-export { policyBesideRequestedRun, startableRuns } from "./decide/policy.ts";
+export { policyBesideRequestedRun } from "./decide/policy.ts";
+export { skipAbsence } from "./edit/backlog.ts";
 export { ineffectiveSettings } from "./edit/ineffective-settings.ts";
 export { resolveOccurrence } from "./explain/decision.ts";
 export { explainWait, type RunTimes } from "./explain/wait.ts";
@@ -25,5 +27,7 @@ export {
   secondsSuffix,
   triggerName,
 } from "./model/names.ts";
-export { mayHaveSeconds } from "./model/spec.ts";
+export { defaultMissed, mayHaveSeconds } from "./model/spec.ts";
 export { spreadOffsetMs } from "./model/state.ts";
+export { timesOf } from "./model/window.ts";
+export { checkSettings } from "./parse/settings.ts";

@@ -66,7 +66,7 @@ export function scheduleSpecs(
       concurrencyPolicy: policy,
       missed: fc.constantFrom("All", "All", "Latest", "None"),
       missedScheduleLimit: fc.constantFrom(-1, 0, 1, 2, 3, 10, 100),
-      startingDeadlineSeconds: fc.constantFrom(0, 30, 60, 90, 600, 7200),
+      startingDeadlineSeconds: fc.constantFrom(1, 30, 60, 90, 600, 7200),
       suspended: fc.constantFrom(false, false, false, true),
       successfulJobsHistoryLimit: fc.nat(5),
       failedJobsHistoryLimit: fc.nat(5),

@@ -239,7 +239,7 @@ export function cronJobManifests(): Arbitrary<CronJobManifest> {
       concurrencyPolicy: fc.constantFrom(...POLICIES),
       missed: fc.constantFrom("All", "Latest", "None"),
       missedScheduleLimit: fc.nat(10_000),
-      startingDeadlineSeconds: fc.nat(1_000_000),
+      startingDeadlineSeconds: fc.integer({ min: 1, max: 1_000_000 }),
       suspended: fc.boolean(),
       successfulJobsHistoryLimit: fc.nat(100),
       failedJobsHistoryLimit: fc.nat(100),

@@ -78,6 +78,14 @@ function decideFrom(evidence: Evidence): Decision {
   return baseAt > now && !schedule.spec.suspended ? { ...decision, clockBehind: true } : decision;
 }
 
+/** The schedule with a new checkpoint, and without the periods of its backlog that this ends. */
+function withCheckpoint(schedule: ScheduleState, lastScheduleAt: Instant): ScheduleState {
+  if (schedule.backlog === undefined) return { ...schedule, lastScheduleAt };
+  const { backlog: before, ...rest } = schedule;
+  const backlog = before.filter(({ through }) => through > lastScheduleAt);
+  return { ...rest, lastScheduleAt, ...(backlog.length > 0 && { backlog }) };
+}
+
 /** Adds the outcomes of occurrences that are too old or replaced by a newer one. */
 function addExpiredAndSuperseded(
   { expired, superseded, schedule, now, offsetMs = 0 }: Evidence,
@@ -112,7 +120,7 @@ function advance(
   const heldAt = awaitsStop ? lastOf(held) : undefined;
   const starts = outcomes.some(({ outcome }) => outcome === "create");
   const passedOver = starts ? undefined : passedOverIn(evidence);
-  const next = final === undefined ? schedule : { ...schedule, lastScheduleAt: lastOf(final) };
+  const next = final === undefined ? schedule : withCheckpoint(schedule, lastOf(final));
   if (heldAt === schedule.heldAt && passedOver === schedule.passedOver) return next;
   const { heldAt: _, passedOver: __, ...rest } = next;
   return {
@@ -147,5 +155,5 @@ function withExcluded(decision: Decision, held: Outcome | undefined): Decision {
   const last = excluded.at(-1);
   if (last === undefined) return decision;
   const lastScheduleAt = Math.max(decision.schedule.lastScheduleAt ?? last.lastAt, last.lastAt);
-  return { ...decision, excluded, schedule: { ...decision.schedule, lastScheduleAt } };
+  return { ...decision, excluded, schedule: withCheckpoint(decision.schedule, lastScheduleAt) };
 }

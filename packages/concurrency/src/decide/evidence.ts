@@ -42,7 +42,7 @@ export function nextOccurrenceOf(
   const now = checkInstant(options?.now, "now");
   if (state.spec.suspended) return undefined;
   const after = Math.max(now - spreadOffsetMs(state), baseOf(state));
-  return following(openWindow(state.spec, options.zones), after);
+  return following(openWindow(state, options.zones), after);
 }
 
 const ENGINE_ZONES: ZoneSource = /* @__PURE__ */ engineZones();
@@ -77,7 +77,7 @@ export function collectEvidence(
   }
   if (decided.length > 0) facts.decided = decided;
   if (state.spec.suspended) return facts;
-  const window = openWindow(state.spec, zones, decided);
+  const window = openWindow(state, zones, decided);
   const offsetMs = spreadOffsetMs(state);
   if (offsetMs > 0) facts.offsetMs = offsetMs;
   // `spreadSeconds` delays every run by `offsetMs`, so decide as if it were that much earlier.

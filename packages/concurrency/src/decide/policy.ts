@@ -1,8 +1,7 @@
-import { checkNumber, type Instant } from "@mesh/input";
+import type { Instant } from "@mesh/input";
 import type { Evidence, Outcome } from "../model/decision.ts";
 import { occurrenceName, secondsSuffix } from "../model/names.ts";
 import type { ScheduleSpec } from "../model/spec.ts";
-import { mayHaveSeconds } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 
@@ -68,24 +67,6 @@ export function passedOverIn({ rules, schedule, expired }: Evidence): Interval |
 }
 
 /**
- * How many of the `waiting` backfills and reruns of a schedule may start beside its `active` runs.
- * `Allow` and `Replace` start all of them. The other policies never start a run while one is
- * active, so they start one at a time.
- *
- * @example
- * startableRuns("Queue", { active: 0, waiting: 6 }); // 1
- */
-export function startableRuns(
-  policy: ScheduleSpec["concurrencyPolicy"],
-  runs: { readonly active: number; readonly waiting: number },
-): number {
-  const active = checkNumber(runs?.active, "runs.active");
-  const waiting = checkNumber(runs.waiting, "runs.waiting");
-  if (policy === undefined || policy === "Allow" || policy === "Replace") return waiting;
-  return active > 0 ? 0 : Math.min(1, waiting);
-}
-
-/**
  * The policy to use for regular occurrences while a backfill or rerun is active. `Skip` and
  * `Supersede` become `Queue`, because `Skip` would drop further occurrences and `Supersede` would
  * cancel the backfill. The other policies stay the same.
@@ -122,10 +103,8 @@ function createRuns(evidence: Evidence, count: number, outcomes: Outcome[]): boo
   return true;
 }
 
-function nameOfRun({ spec }: ScheduleState, at: Instant): string {
-  const name = occurrenceName(spec.name, at);
-  return mayHaveSeconds(spec) ? name + secondsSuffix(at) : name;
-}
+const nameOfRun = ({ spec }: ScheduleState, at: Instant): string =>
+  occurrenceName(spec.name, at) + secondsSuffix(at);
 
 function isNameTaken({ namesInUse, schedule }: Evidence, at: Instant): boolean {
   return namesInUse?.includes(nameOfRun(schedule, at)) ?? false;

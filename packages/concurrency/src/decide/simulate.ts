@@ -1,15 +1,28 @@
 import type { ZoneSource } from "@mesh/cron";
 import { argumentRangeError, argumentTypeError, checkInstant, type Instant } from "@mesh/input";
-import type { ActiveRun, Outcome } from "../model/decision.ts";
+import type { ActiveRun, Decision, Outcome } from "../model/decision.ts";
 import { baseOf, type ScheduleState } from "../model/state.ts";
 import { checkState } from "../parse/arguments.ts";
 import { decideSchedule } from "./decide.ts";
+import { catchUpRuns, decideTurns, type TurnRun } from "./turns.ts";
 
-/** Something that happens in a simulation: a decision, a request to stop, or the end of a run. */
+/**
+ * Something that happens in a simulation: a decision, a request to stop, or the end of a run. A run
+ * starts when it is created, unless it `waits` for another run and is `started` later.
+ */
 export type SimulatedStep =
   | { readonly at: Instant; readonly step: "decided"; readonly outcome: Outcome }
-  | { readonly at: Instant; readonly step: "stopRequested"; readonly runName: string }
-  | { readonly at: Instant; readonly step: "ended"; readonly runName: string };
+  | {
+      readonly at: Instant;
+      readonly step: "waits";
+      readonly runName: string;
+      readonly waitsFor: string;
+    }
+  | {
+      readonly at: Instant;
+      readonly step: "started" | "stopRequested" | "ended";
+      readonly runName: string;
+    };
 
 const MAX_STEPS = 10_000;
 
@@ -40,30 +53,48 @@ export function simulate(
   const limit = options.limit ?? MAX_STEPS;
   if (!(limit >= 1)) throw argumentRangeError(`limit must be 1 or more, found ${limit}`);
   const steps: SimulatedStep[] = [];
+  const policy = state.spec.concurrencyPolicy ?? "Allow";
   let schedule = state;
   // All runs take the same time, and all that are asked to stop do so together. So they end in the
-  // order in which they started, and the first `ended` of them have ended.
-  let runs: SimulatedRun[] = [];
-  let ended = 0;
+  // order in which they started.
+  let running: SimulatedRun[] = [];
+  let waiting: readonly SimulatedRun[] = [];
   let now = checkInstant(options.from ?? baseOf(state), "from");
   while (now <= through && steps.length < limit) {
     const at = now;
-    for (; (runs[ended]?.endsAt ?? Infinity) <= at; ended++) {
-      steps.push({ at, step: "ended", runName: (runs[ended] as SimulatedRun).run.id });
+    while ((running[0]?.endsAt ?? Infinity) <= at) {
+      steps.push({ at, step: "ended", runName: (running.shift() as SimulatedRun).id });
     }
-    const active = activeRuns(schedule, runs, ended);
+    // `Allow` does not need the active runs, so it gets none, which saves time.
+    const active = policy === "Allow" ? [] : [...running, ...waiting];
     const decision = decideSchedule(schedule, active, { now: at, zones: options.zones });
     for (const outcome of decision.outcomes) steps.push({ at, step: "decided", outcome });
     for (const runName of decision.stopRunIds) steps.push({ at, step: "stopRequested", runName });
     if (decision.stopRunIds.length > 0) {
-      runs = stop(runs.slice(ended), decision.stopRunIds, at + stopMs);
-      ended = 0;
+      for (const { id } of waiting) steps.push({ at, step: "ended", runName: id });
+      running = running.map((run) => stopped(run, at + stopMs));
+      waiting = [];
     }
-    for (const run of start(decision.outcomes, at, runMs)) runs.push(run);
+    const line = [...waiting, ...runsOf(decision, waiting[0] ?? running.find(isCatchUp))];
+    const working = running.filter(({ endsAt }) => endsAt > at);
+    const { startIds, waitsFor = "" } = decideTurns(policy, { active: working, waiting: line });
+    const started = new Set(startIds);
+    let ahead = waitsFor;
+    for (const [i, run] of line.entries()) {
+      const [runName, isNew] = [run.id, i >= waiting.length];
+      if (started.has(runName)) {
+        running.push({ ...run, status: "running", endsAt: at + runMs });
+        if (!isNew) steps.push({ at, step: "started", runName });
+        continue;
+      }
+      if (isNew) steps.push({ at, step: "waits", runName, waitsFor: ahead });
+      ahead = runName;
+    }
+    waiting = line.filter(({ id }) => !started.has(id));
     schedule = decision.schedule;
     const { wake } = decision;
     const wakeAt = wake.kind === "at" ? wake.at : Infinity;
-    const next = Math.min(wakeAt, runs[ended]?.endsAt ?? Infinity);
+    const next = Math.min(wakeAt, running[0]?.endsAt ?? Infinity);
     // The loop ends even if `next` is now: a decision asks for that only after it has moved the
     // checkpoint.
     if (next === Infinity) break;
@@ -72,43 +103,34 @@ export function simulate(
   return steps.slice(0, limit);
 }
 
-interface SimulatedRun {
-  readonly run: ActiveRun;
+interface SimulatedRun extends ActiveRun, TurnRun {
+  readonly createdAt: Instant;
+  /** `Infinity` while it waits. */
   readonly endsAt: Instant;
 }
 
-/** The active runs. `Allow` does not need them, so it gets none, which saves time. */
-function activeRuns(
-  { spec }: ScheduleState,
-  runs: readonly SimulatedRun[],
-  ended: number,
-): readonly ActiveRun[] {
-  const policy = spec.concurrencyPolicy ?? "Allow";
-  return policy === "Allow" ? [] : runs.slice(ended).map(({ run }) => run);
+const isCatchUp = (run: SimulatedRun): boolean => run.isCatchUp === true;
+
+/** The runs that a decision creates. `earlier` is an unfinished catch-up run, if there is one. */
+function runsOf(decision: Decision, earlier: SimulatedRun | undefined): readonly SimulatedRun[] {
+  const catchUps = new Set(catchUpRuns(decision, { since: earlier?.createdAt }));
+  return decision.outcomes
+    .filter((outcome) => outcome.outcome === "create")
+    .map(({ runName: id, at: occurrenceAt }) => ({
+      id,
+      status: "pending",
+      occurrenceAt,
+      isCatchUp: catchUps.has(id),
+      createdAt: decision.evidence.now,
+      endsAt: Infinity,
+    }));
 }
 
-function start(outcomes: readonly Outcome[], at: Instant, runMs: number): readonly SimulatedRun[] {
-  return outcomes.flatMap((outcome): readonly SimulatedRun[] => {
-    if (outcome.outcome !== "create") return [];
-    const run: ActiveRun = { id: outcome.runName, status: "running", occurrenceAt: outcome.at };
-    return [{ run, endsAt: at + runMs }];
-  });
-}
-
-function stop(
-  runs: readonly SimulatedRun[],
-  ids: readonly string[],
-  endsAt: Instant,
-): SimulatedRun[] {
-  return runs.map((simulated) =>
-    ids.includes(simulated.run.id)
-      ? {
-          run: { ...simulated.run, status: "stopping" },
-          endsAt: Math.min(simulated.endsAt, endsAt),
-        }
-      : simulated,
-  );
-}
+const stopped = (run: SimulatedRun, at: Instant): SimulatedRun => ({
+  ...run,
+  status: "stopping",
+  endsAt: Math.min(run.endsAt, at),
+});
 
 function checkSeconds(value: unknown, argument: string): number {
   if (typeof value !== "number") throw argumentTypeError(`${argument} must be a number of seconds`);

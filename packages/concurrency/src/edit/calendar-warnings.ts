@@ -1,12 +1,11 @@
 import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, type Instant, problem } from "@mesh/input";
 import { hasCycle, type ScheduleSpec } from "../model/spec.ts";
-import { baseOf, type ScheduleState } from "../model/state.ts";
+import type { ScheduleState } from "../model/state.ts";
 import { MINUTE } from "../model/window.ts";
 
 // An edit applies only to the future. If it moves the day that `monthlyPosition` selects across the
-// present, that month loses its run or gets a second one. If it moves the `startAt` from which
-// `everyWeeks` or `everyDays` counts, all later runs can move.
+// present, that month loses its run or gets a second one.
 
 const DAY = 1440 * MINUTE;
 /**
@@ -24,45 +23,16 @@ export interface CalendarEdit {
   readonly before: ScheduleSpec;
   readonly after: ScheduleSpec;
   readonly createdAt: Instant;
+  /** The newest occurrence that was decided or is still due under the old timing. */
   readonly lastScheduleAt?: Instant | undefined;
-  /** `baseOf` the schedule before the edit. `newBaseAt` is the same after the edit. */
-  readonly oldBaseAt: Instant;
-  readonly newBaseAt: Instant;
+  /** The new timing applies after this instant. */
+  readonly effectiveFrom: Instant;
   readonly now: Instant;
   readonly zones: ZoneSource | undefined;
 }
 
-/** The warnings about runs that an edit loses, repeats or moves. */
-export const calendarWarnings = (edit: CalendarEdit): readonly Diagnostic[] => [
-  ...cycleWarnings(edit),
-  ...monthWarnings(edit),
-];
-
-/**
- * A warning if a new `startAt` makes `everyWeeks` or `everyDays` select other days. That happens
- * with each deploy if a program sets `startAt` to the current time.
- */
-function cycleWarnings({ before, after, now, zones }: CalendarEdit): readonly Diagnostic[] {
-  const isSame = before.everyWeeks === after.everyWeeks && before.everyDays === after.everyDays;
-  if (!hasCycle(after) || !isSame || before.startAt === after.startAt) return [];
-  const from = Math.max(now, ...[before, after].map(({ startAt = "" }) => Date.parse(startAt) - 1));
-  const [old, next] = [before, after].map(({ startAt }) => {
-    const times = timetable({ ...after, startAt }, { zones });
-    return times.between(from, (times.first(from) ?? from) + 7 * DAY, MAX_OCCURRENCES);
-  }) as [Instant[], Instant[]];
-  const lost = old.find((at, i) => at !== next[i]);
-  const gained = next.find((at, i) => at !== old[i]);
-  if (lost === undefined && gained === undefined) return [];
-  const first = Math.min(lost ?? Infinity, gained ?? Infinity);
-  const message =
-    "the new startAt selects other days, " +
-    `so that ${localOf(after, first, zones)} ${first === lost ? "loses its" : "gets a"} run`;
-  const help = "to keep the cycle, give startAt a fixed value, not the current time";
-  return [{ ...problem("timing.cycle-moved", "/startAt", message, { help }), severity: "warning" }];
-}
-
 /** A warning for each month in which the edit loses or repeats the run of a monthly schedule. */
-function monthWarnings(edit: CalendarEdit): readonly Diagnostic[] {
+export function calendarWarnings(edit: CalendarEdit): readonly Diagnostic[] {
   const { before, after, now, zones } = edit;
   if (before.monthlyPosition === undefined && after.monthlyPosition === undefined) return [];
   const present = localOf(after, now, zones).slice(0, 7);
@@ -77,7 +47,7 @@ function monthWarnings(edit: CalendarEdit): readonly Diagnostic[] {
 /**
  * The edited schedule, with its checkpoint moved back to the last real occurrence if it lies on a
  * date that the edit stops excluding. Otherwise the next edit would take that checkpoint for a run
- * of its month. `baseOf` the schedule does not change, so nothing comes due again.
+ * of its month. The edit has set `effectiveFrom`, so nothing comes due again.
  */
 export function withoutStaleCheckpoint(
   edited: ScheduleState,
@@ -93,20 +63,19 @@ export function withoutStaleCheckpoint(
     one.excludedDates?.includes(localOf(one, at, zones).slice(0, 10));
   if (!excludes(before) || excludes(spec)) return edited;
   const lastScheduleAt = timetable(before, { zones }).last(createdAt, at);
-  const schedule = { ...rest, effectiveFrom: baseOf(edited) };
-  return lastScheduleAt === undefined ? schedule : { ...schedule, lastScheduleAt };
+  return lastScheduleAt === undefined ? rest : { ...rest, lastScheduleAt };
 }
 
 function warningFor(month: string, edit: CalendarEdit): Diagnostic | undefined {
-  const { before, after, oldBaseAt, newBaseAt, zones } = edit;
+  const { before, after, effectiveFrom, zones } = edit;
   // Give the old spec the new `startAt` and `endAt`: a run that those add or remove is intended,
   // and needs no warning.
   const { startAt } = hasCycle(before) ? before : after;
   const old = dayIn(month, { ...before, startAt, endAt: after.endAt }, zones);
   const next = dayIn(month, after, zones);
   if (old === undefined || next === undefined || old.join() === next.join()) return undefined;
-  const wasLeft = old.filter((at) => at > oldBaseAt).length;
-  const left = next.filter((at) => at > newBaseAt);
+  const wasLeft = old.filter((at) => at > effectiveFrom).length;
+  const left = next.filter((at) => at > effectiveFrom);
   const total = countDecided(month, edit) + left.length;
   const when = (at: Instant | undefined): string => localOf(after, at as Instant, zones);
   const warning = (code: string, message: string, help: string): Diagnostic => ({

@@ -1,19 +1,13 @@
 import {
+  type CronDialect,
   checkTiming,
   engineZones,
-  localTime,
   type Recurrence,
-  type Timetable,
   timetable,
   type ZoneSource,
 } from "@mesh/cron";
 import { checkInstant, checkOptions, type Diagnostic, type Instant } from "@mesh/input";
-import {
-  type DaylightSaving,
-  hasCycle,
-  type ScheduleInput,
-  type ScheduleSpec,
-} from "../model/spec.ts";
+import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 import { inspectSpec } from "../parse/spec.ts";
 import { ineffectiveSettings } from "./ineffective-settings.ts";
@@ -25,16 +19,13 @@ const YEAR = 366 * 1440 * MINUTE;
  * first: `createSchedule` throws for them. An empty list means that there are none.
  *
  * Beside the warnings about the expression, there is one for each of these:
- * - a `startingDeadlineSeconds` of 0;
  * - an `everySeconds` of whole days with a `timezone`;
- * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`;
- * - `Queue` where `missed` is absent and defaults to `Latest`.
+ * - `everyWeeks` or `everyDays` with a midnight as `startAt` that is another date in `timezone`.
  *
- * With `now`, each clock change of the next 366 days that skips or repeats a scheduled time gets a
- * warning, unless the hour field has `*` or all hours and the dialect is not `quartz`. The warning
- * says when the schedule runs that day with each setting of `dst`, and in its dialect if that
- * differs. A schedule without an occurrence after `now` gets a warning too: it can be updated, but
- * created only with `allowEnded`.
+ * With `now`, a clock change of the next 366 days that skips or repeats a fixed time gets a warning
+ * if `dst` is `Literal`, or if the dialect's program has a rule that no `dst` reproduces. A schedule
+ * without an occurrence after `now` gets a warning too: it can be updated, but created only with
+ * `allowEnded`.
  *
  * @example
  * checkSchedule({ name: "report", schedule: "0 0 1 * 1" }, { now }).map(({ code }) => code);
@@ -50,164 +41,87 @@ export function checkSchedule(
   // Check `startAt` as it was written. The copy has it in UTC, without the offset that shows which
   // date the user meant.
   const written = typeof spec.startAt === "string" ? { ...copy, startAt: spec.startAt } : copy;
-  const settings = [...warnings, ...ineffectiveSettings(written, recurrence, zones)];
+  const settings = [...warnings, ...ineffectiveSettings(written, zones)];
   if (now === undefined) return settings;
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),
   );
-  const changes = recurrence ? clockChanges(copy, recurrence, { now, zones }) : [];
-  const isSkipped = ended.length === 0 && changes.length > 0 && neverOccurs(copy, now, zones);
-  return [...settings, ...(isSkipped ? [alwaysSkipped(copy)] : ended), ...changes];
+  if (recurrence === undefined || (copy.timezone ?? "UTC") === "UTC")
+    return [...settings, ...ended];
+  const never = ended.length > 0 ? ended : alwaysSkipped(copy, now, zones);
+  return [...settings, ...never, ...clockChanges(copy, recurrence, { now, zones })];
 }
 
-/** Whether the schedule has no occurrence in the next 28 years, after which calendars repeat. */
-const neverOccurs = (spec: ScheduleSpec, now: Instant, zones: ZoneSource): boolean =>
-  timetable(spec, { zones }).first(now, now + 28 * YEAR) === undefined;
+const CHOOSE_ANOTHER_TIME = "choose a time that no clock change skips or repeats";
 
-const alwaysSkipped = ({ schedule }: ScheduleSpec): Diagnostic => ({
-  code: "timing.never",
-  severity: "warning",
-  pointer: "/schedule",
-  message: "the schedule can never run: a clock change skips each of its times",
-  found: schedule,
-  help: "choose another time, or set dst to Once",
-});
-
-interface Change {
-  readonly at: Instant;
-  /** How far the wall clock jumps, in milliseconds. Positive means forward. */
-  readonly jump: number;
+/** A warning if the schedule occurs in UTC but not in its zone. Calendars repeat after 28 years. */
+function alwaysSkipped(spec: ScheduleSpec, now: Instant, zones: ZoneSource): Diagnostic[] {
+  const occursIn = (timezone: string | undefined): boolean =>
+    timetable({ ...spec, timezone }, { zones }).first(now, now + 28 * YEAR) !== undefined;
+  if (occursIn(spec.timezone) || !occursIn("UTC")) return [];
+  const message = "the schedule can never run: a clock change skips each of its times";
+  return [warning(spec, { code: "timing.never", message, help: CHOOSE_ANOTHER_TIME })];
 }
+
+/** What happens to a fixed time that a clock change skips, and to one that it repeats. */
+interface Outcomes {
+  readonly skipped: string;
+  readonly repeated?: string;
+}
+
+const WITH_LITERAL: Outcomes = {
+  skipped: "with dst Literal, a run in that time is left out",
+  repeated: "with dst Literal, a run in that time starts twice",
+};
+
+/** The programs whose rule is neither `Once` nor `Literal`, and how each differs from `Once`. */
+const IN_DIALECT: Partial<Record<CronDialect, Outcomes>> = {
+  "cron-parser": {
+    skipped: "a run in that time starts at its end; cron-parser keeps its minute in the next hour",
+  },
+  quartz: {
+    skipped: "a run in that time starts at its end; Quartz leaves it out",
+    repeated: "a run in that time starts the first time; Quartz starts it the second time",
+  },
+  eventbridge: { skipped: "a run in that time starts at its end; EventBridge leaves it out" },
+};
 
 function clockChanges(
   spec: ScheduleSpec,
   { expressions: [rule] }: Recurrence,
   { now, zones }: { readonly now: Instant; readonly zones: ZoneSource },
 ): readonly Diagnostic[] {
-  const timeZone = spec.timezone ?? "UTC";
-  if (timeZone === "UTC" || rule === undefined) return [];
-  // A schedule that runs every hour, or every few hours, is expected to follow the clock, so it
-  // gets no warning. Quartz is the exception, because it treats a clock change differently.
-  const [, hour = ""] = rule.cron.source.trim().split(/[ \t]+/);
-  const isHourly = hour.includes("*") || rule.cron.hour.length === 24;
-  if (isHourly && spec.dialect !== "quartz") return [];
-  const offsets = zones.zoneOffsets(timeZone, { from: now, through: now + YEAR });
-  const wall = wallTimetable(spec, zones);
+  const { timezone = "UTC", dialect, dst } = spec;
+  const outcomes = dst === "Literal" ? WITH_LITERAL : dialect && IN_DIALECT[dialect];
+  // A schedule that runs every hour is expected to follow the clock.
+  if (outcomes === undefined || rule?.cron.hour.length === 24) return [];
+  const [code, help] =
+    dst === "Literal"
+      ? ["schedule.clock-change", "remove dst to run it once"]
+      : ["schedule.dialect-clock-change", `if that matters, ${CHOOSE_ANOTHER_TIME}`];
+  const literal = timetable({ ...spec, dst: "Literal" }, { zones });
+  const once = timetable({ ...spec, dst: "Once" }, { zones });
+  const offsets = zones.zoneOffsets(timezone, { from: now, through: now + YEAR });
   return offsets.slice(1).flatMap(({ at, offsetSeconds }, i) => {
-    const jump = (offsetSeconds - (offsets[i]?.offsetSeconds ?? offsetSeconds)) * 1000;
-    const local = at + offsetSeconds * 1000;
-    // The times on the wall clock that the change skips or repeats.
-    const affected = wallTimes(wall, jump > 0 ? local - jump : local, Math.abs(jump));
-    if (affected.length === 0 || isOutOfBounds(spec, { at, jump })) return [];
-    const found = warning(spec, { at, jump }, affected, zones);
-    const difference = differenceOf(spec, { at, jump }, zones);
-    if (difference === undefined) return isHourly ? [] : [found];
-    const message = `${found.message}; ${difference}`;
-    return [{ ...found, code: "schedule.dialect-clock-change", message }];
+    const jumpMs = (offsetSeconds - (offsets[i]?.offsetSeconds ?? offsetSeconds)) * 1000;
+    const outcome = jumpMs > 0 ? outcomes.skipped : outcomes.repeated;
+    // The two rules can differ only in the minute after a gap, and while times are repeated.
+    const through = at + Math.max(MINUTE, -jumpMs) - 1;
+    if (!outcome || literal.first(at - 1, through) === once.first(at - 1, through)) return [];
+    const change = describeChange(at + offsetSeconds * 1000, jumpMs);
+    return [warning(spec, { code, message: `${timezone} ${change}: ${outcome}`, help })];
   });
 }
 
-/** What the dialect does at a clock change, if it differs and no `dst` reproduces its rule. */
-function differenceOf(
-  spec: ScheduleSpec,
-  { at, jump }: Change,
-  zones: ZoneSource,
-): string | undefined {
-  const runAfterGap = (dst: DaylightSaving | undefined): Instant | undefined =>
-    timetable({ ...spec, dst }, { zones }).first(at - 1, at + MINUTE - 1);
-  const addsRun = (): boolean => runAfterGap(spec.dst) !== runAfterGap("Literal");
-  switch (spec.dialect) {
-    case "cron-parser":
-      if (jump < 0) return undefined;
-      return "cron-parser moves a skipped time to the same minute of the next hour";
-    case "quartz":
-      if (jump < 0) return "Quartz runs only the second of two equal times";
-      return addsRun() ? "Quartz leaves a skipped time out" : undefined;
-    case "eventbridge":
-      if (jump > 0) return addsRun() ? "EventBridge leaves a skipped time out" : undefined;
-      return spec.dst === "Once" ? undefined : "EventBridge runs only the first of two equal times";
-    default:
-      return undefined;
-  }
+/** Describes a jump of the wall clock to `local`, which is encoded as if it were UTC. */
+function describeChange(local: number, jumpMs: number): string {
+  const from = new Date(Math.min(local, local - jumpMs)).toISOString();
+  const to = new Date(Math.max(local, local - jumpMs)).toISOString();
+  const times = `${from.slice(11, 16)} to ${to.slice(11, 16)}`;
+  return `${jumpMs > 0 ? "skips" : "repeats"} ${times} on ${from.slice(0, 10)}`;
 }
 
-function isOutOfBounds({ startAt, endAt }: ScheduleSpec, { at, jump }: Change): boolean {
-  const minutes = timetable({ schedule: "* * * * *", startAt, endAt });
-  return minutes.first(at - Math.abs(jump) - 1, at + Math.abs(jump)) === undefined;
-}
-
-/**
- * The schedule's local times, as a timetable in UTC without `startAt` and `endAt`. It still has the
- * times that a clock change skips.
- */
-function wallTimetable(spec: ScheduleSpec, zones: ZoneSource): Timetable {
-  const { timezone: timeZone = "UTC", startAt = "" } = spec;
-  const first = hasCycle(spec) ? localTime(Date.parse(startAt), { timeZone, zones }) : undefined;
-  const midnight = first && `${first.local.slice(0, 10)}T00:00Z`;
-  return timetable({ ...spec, timezone: "UTC", startAt: midnight, endAt: undefined });
-}
-
-/** The scheduled local times, as `hh:mm`, in the `length` milliseconds that begin at `from`. */
-function wallTimes(wall: Timetable, from: number, length: number): readonly string[] {
-  return minutesOf(wall, from, from + length, 60).map(timeOf);
-}
-
-/** The first minutes that have an occurrence, from `from` until before `to`. */
-function minutesOf(times: Timetable, from: Instant, to: Instant, limit: number): Instant[] {
-  const minutes: Instant[] = [];
-  for (let next = from; minutes.length < limit; ) {
-    const at = times.first(next - 1, to - 1);
-    if (at === undefined) break;
-    const minute = Math.floor(at / MINUTE) * MINUTE;
-    minutes.push(minute);
-    next = minute + MINUTE;
-  }
-  return minutes;
-}
-
-function warning(
-  spec: ScheduleSpec,
-  { at, jump }: Change,
-  affected: readonly string[],
-  zones: ZoneSource,
-): Diagnostic {
-  const { schedule, dialect, timezone: timeZone = "UTC" } = spec;
-  const describeRuns = (dst: DaylightSaving): string => {
-    const runs = timetable({ schedule, dialect, timezone: timeZone, dst }, { zones });
-    const all = minutesOf(runs, at - Math.abs(jump), at + Math.abs(jump), 100);
-    const near = all.filter((run) => jump < 0 || run === at);
-    const times = near.map((run) => {
-      const { local, offset } = localTime(run, { timeZone, zones });
-      return `${local.slice(11)}${offset}`;
-    });
-    if (times.length > 0) return `it runs at ${list(times)}`;
-    return affected.length === 1 ? "it is left out" : "they are left out";
-  };
-  const [literal, once] = [describeRuns("Literal"), describeRuns("Once")];
-  const day = localTime(at, { timeZone, zones }).local.slice(0, 10);
-  const isOne = affected.length === 1;
-  const [one, many] = jump > 0 ? ["does not exist", "do not exist"] : ["comes twice", "come twice"];
-  const both = `with dst Literal ${literal}, with dst Once ${once}`;
-  return {
-    code: "schedule.clock-change",
-    severity: "warning",
-    pointer: "/schedule",
-    message:
-      `on ${day} the clocks of ${timeZone} change, and ${list(affected)} ${isOne ? one : many}: ` +
-      (literal === once ? literal : both),
-    found: spec.schedule,
-    help:
-      literal === once
-        ? "choose a time that no clock change skips or repeats"
-        : `set dst to the behaviour that you want; it is ${spec.dst} now`,
-  };
-}
-
-function list(times: readonly string[]): string {
-  const shown = times.length > 4 ? [...times.slice(0, 3), `${times.length - 3} more`] : times;
-  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
-}
-
-function timeOf(local: number): string {
-  return new Date(local).toISOString().slice(11, 16);
-}
+const warning = (
+  { schedule }: ScheduleSpec,
+  text: { readonly code: string; readonly message: string; readonly help: string },
+): Diagnostic => ({ ...text, severity: "warning", pointer: "/schedule", found: schedule });

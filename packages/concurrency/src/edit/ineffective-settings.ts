@@ -1,36 +1,15 @@
-import { localTime, type Recurrence, timetable, type ZoneSource } from "@mesh/cron";
+import { localTime, timetable, type ZoneSource } from "@mesh/cron";
 import { type Diagnostic, parseInstant, problem } from "@mesh/input";
-import { defaultMissed, hasCycle, type ScheduleSpec } from "../model/spec.ts";
+import { hasCycle, type ScheduleSpec } from "../model/spec.ts";
 
 const DAY_SECONDS = 86_400;
 const DAY_MS = DAY_SECONDS * 1000;
 const NUMERIC_OFFSET = /(gmt|utc)? ?[+-]\d\d:?\d\d$/i;
 
-/**
- * A warning for each valid setting that does not do what it seems to say. `spec` is as written,
- * without defaults, and `recurrence` is its parsed expression, which an interval lacks.
- */
-export function ineffectiveSettings(
-  spec: ScheduleSpec,
-  recurrence: Recurrence | undefined,
-  zones?: ZoneSource,
-): readonly Diagnostic[] {
-  const found = [
-    zeroDeadline(spec),
-    intervalOfDays(spec),
-    cycleStart(spec, zones),
-    queueDropsRuns(spec, recurrence),
-  ];
+/** A warning for each valid setting that may not mean what it seems to. `spec` is as written. */
+export function ineffectiveSettings(spec: ScheduleSpec, zones?: ZoneSource): readonly Diagnostic[] {
+  const found = [intervalOfDays(spec), cycleStart(spec, zones)];
   return found.flatMap((one) => (one ? { ...one, severity: "warning" } : []));
-}
-
-function zeroDeadline({ startingDeadlineSeconds }: ScheduleSpec): Diagnostic | undefined {
-  if (startingDeadlineSeconds !== 0) return undefined;
-  const message =
-    "with startingDeadlineSeconds 0, an occurrence expires when it is a millisecond late, " +
-    "so almost none runs";
-  const help = "remove it to have no deadline, or allow some time, such as 60";
-  return problem("schedule.zero-deadline", "/startingDeadlineSeconds", message, { help });
 }
 
 function intervalOfDays({ everySeconds, timezone = "UTC" }: ScheduleSpec): Diagnostic | undefined {
@@ -64,7 +43,7 @@ function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnost
   };
   const [date, actual] = [new Date(written.value).toISOString().slice(0, 10), textOf(start.value)];
   if (actual.startsWith(date)) return undefined;
-  const midnight = timetable({ schedule: "0 0 * * *", timezone: timeZone, dst: "Once" }, { zones })
+  const midnight = timetable({ schedule: "0 0 * * *", timezone: timeZone }, { zones })
     .between(written.value - DAY_MS, written.value + DAY_MS)
     .map(textOf)
     .find((text) => text.startsWith(date));
@@ -72,18 +51,4 @@ function cycleStart(spec: ScheduleSpec, zones: ZoneSource | undefined): Diagnost
   const message = `the cycle starts on ${actual.slice(0, 10)}, the date of startAt in ${timeZone}`;
   const help = `to start on ${date}, write ${midnight}; to keep the present days, write ${actual}`;
   return problem("timing.cycle-start", "/startAt", message, { help });
-}
-
-function queueDropsRuns(
-  { concurrencyPolicy, missed }: ScheduleSpec,
-  recurrence: Recurrence | undefined,
-): Diagnostic | undefined {
-  if (concurrencyPolicy !== "Queue" || missed !== undefined) return undefined;
-  if (defaultMissed(recurrence) === "All") return undefined;
-  const timing = recurrence === undefined ? "an interval" : "several occurrences in a minute";
-  const message =
-    `missed defaults to Latest for ${timing}, ` +
-    "so Queue runs only the newest of the occurrences that wait";
-  const help = "set missed to All if every occurrence must run, or to Latest to accept this";
-  return problem("schedule.queue-drops-runs", "/concurrencyPolicy", message, { help });
 }

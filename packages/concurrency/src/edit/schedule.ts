@@ -1,4 +1,4 @@
-import { admitSchedule, checkTiming, type ZoneSource } from "@mesh/cron";
+import { checkTiming, type ZoneSource } from "@mesh/cron";
 import {
   checkInstant,
   checkMisplaced,
@@ -7,24 +7,42 @@ import {
   type Instant,
   problem,
 } from "@mesh/input";
-import { MAX_LIMIT, type ScheduleInput, type ScheduleSpec } from "../model/spec.ts";
-import { baseOf, type ScheduleState, spreadOffsetMs } from "../model/state.ts";
-import { type Interval, intervalOf, openWindow } from "../model/window.ts";
+import type { ScheduleInput, ScheduleSpec } from "../model/spec.ts";
+import { baseOf, type ScheduleState } from "../model/state.ts";
+import type { Interval } from "../model/window.ts";
+import { adoptDefaults } from "../parse/adopt-defaults.ts";
 import { checkState } from "../parse/arguments.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
 import { admitSpec } from "../parse/spec.ts";
+import { closeTiming, passOver, withBacklog } from "./backlog.ts";
 import { calendarWarnings, withoutStaleCheckpoint } from "./calendar-warnings.ts";
+import { decideStartAt } from "./moving-start.ts";
+
+/** The fields of a spec that decide when it has occurrences. */
+const TIMING = [
+  "schedule",
+  "dialect",
+  "timezone",
+  "dst",
+  "everySeconds",
+  "everyWeeks",
+  "everyDays",
+  "monthlyPosition",
+  "excludedDates",
+  "startAt",
+  "endAt",
+] as const;
 
 /** The result of an edit. Store the schedule and what was skipped in one transaction. */
 export interface ScheduleEdit {
   readonly schedule: ScheduleState;
-  /** Occurrences that were due before the edit and are never started now. */
+  /** Occurrences that came due during a suspension, or before a restore, and are never started. */
   readonly passedOver?: Interval;
   /** Why the occurrences in `passedOver` are not started. Present only together with that field. */
-  readonly reason?: "suspended" | "edited" | "restored";
+  readonly reason?: "suspended" | "restored";
   /**
-   * Present if the edit makes a month lose its run or get a second one, or changes which days
-   * `everyWeeks` or `everyDays` selects.
+   * Present if the edit makes a month lose its run or get a second one, or if its `startAt`
+   * is not applied.
    */
   readonly warnings?: readonly Diagnostic[];
 }
@@ -57,19 +75,16 @@ export function createSchedule(
     const problems = checkTiming(admitted, { after: createdAt, zones: options.zones });
     if (problems.length > 0) throw new ScheduleSpecError(problems);
   }
-  return { v: 1, uid, spec: admitted, generation: 1, createdAt };
+  return { v: 2, uid, spec: admitted, generation: 1, createdAt };
 }
 
 /**
- * The schedule with another spec. If the expression, the zone or `dst` changes, or the schedule is
- * resumed, the new spec applies only after `now`: what was due until then is not started, and
- * `passedOver` lists it. After any other change it stays due.
- * `everySeconds`, `everyWeeks`, `everyDays`, `monthlyPosition` and `dialect` count as the
- * expression. Bounds and excluded dates do so only if they change what is due. `warnings` names
- * each month that loses the run of `monthlyPosition` (`timing.run-lost`) or gets a second one
- * (`timing.run-repeated`), and a `startAt` that selects other weeks or days (`timing.cycle-moved`).
- * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it. An
- * equal spec changes nothing.
+ * The schedule with another spec. A new timing applies only after `now`, and what is due under the
+ * old one stays due. A `startAt` that has moved as far as the clock since it was set is not applied
+ * (`timing.start-kept`). `warnings` also names each month that loses the run of `monthlyPosition`
+ * (`timing.run-lost`) or gets a second one (`timing.run-repeated`).
+ * If the new spec has no `suspended`, a suspended schedule stays suspended; `false` resumes it, as
+ * {@link resumeSchedule} does. An equal spec changes nothing.
  * Throws a `ScheduleSpecError` that lists every problem. The name cannot change, because the names
  * of the runs begin with it.
  */
@@ -79,47 +94,44 @@ export function updateSchedule(
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
   checkState(state);
-  const now = checkInstant(options?.now, "now");
-  const { zones } = options;
-  const suspended = state.spec.suspended === true;
-  const next = admitSpec(spec, { zones, suspended });
-  if (next.name !== state.spec.name) throw renamed(state.spec.name, next.name);
-  if (sameSpec(state.spec, next)) return { schedule: state };
-  const resumes = suspended && next.suspended !== true;
-  const edited = { ...state, spec: next, generation: state.generation + 1 };
-  const backlog = { after: baseOf(state), through: now, zones };
-  // Version 0.2 stored `Literal` as the default of `quartz`. Applying the same spec after an
-  // upgrade must not drop the runs that came due during the restart.
-  const adoptsDefault = next.dialect === "quartz" && spec.dst === undefined;
-  const stored = adoptsDefault ? { ...state.spec, dst: next.dst } : state.spec;
-  const keepsBacklog =
-    !resumes && sameTiming(stored, next) && sameOccurrences(state.spec, next, backlog);
-  const moved = keepsBacklog ? { schedule: edited } : passOver(state, edited, now, zones);
-  const edit = { ...moved, schedule: withoutStaleCheckpoint(moved.schedule, state.spec, zones) };
-  const warnings = calendarWarnings({
-    before: state.spec,
+  const at = { now: checkInstant(options?.now, "now"), zones: options.zones };
+  const known = adoptDefaults(state);
+  const admitted = admitSpec(spec, { zones: at.zones, suspended: known.spec.suspended === true });
+  if (admitted.name !== known.spec.name) throw renamed(known.spec.name, admitted.name);
+  const { spec: next, start, warnings: ofStart } = decideStartAt(known, admitted, at);
+  const fields = Object.keys({ ...known.spec, ...next }) as (keyof ScheduleSpec)[];
+  if (hasSame(fields, known.spec, next)) return withWarnings({ schedule: known }, ofStart);
+  const edit = next.suspended ? suspendSchedule(known, at) : resumeSchedule(known, at);
+  const changes = { spec: next, generation: known.generation + 1, ...(start && { start }) };
+  if (hasSame(TIMING, known.spec, next)) {
+    return withWarnings({ ...edit, schedule: { ...edit.schedule, ...changes } }, ofStart);
+  }
+  const closed = closeTiming(edit.schedule, at);
+  const ofMonths = calendarWarnings({
+    ...at,
+    before: known.spec,
     after: next,
-    createdAt: state.createdAt,
-    lastScheduleAt: state.lastScheduleAt,
-    oldBaseAt: baseOf(state),
-    newBaseAt: baseOf(edit.schedule),
-    now,
-    zones,
+    createdAt: known.createdAt,
+    lastScheduleAt: closed.backlog?.at(-1)?.through ?? known.lastScheduleAt,
+    effectiveFrom: closed.effectiveFrom as Instant,
   });
-  return warnings.length === 0 ? edit : { ...edit, warnings };
+  const schedule = withoutStaleCheckpoint({ ...closed, ...changes }, known.spec, at.zones);
+  return withWarnings({ ...edit, schedule }, [...ofStart, ...ofMonths]);
 }
 
 /** The schedule, suspended: nothing is due until it is resumed. Idempotent. */
 export function suspendSchedule(state: ScheduleState, options: { now: Instant }): ScheduleEdit {
   checkState(state);
-  checkInstant(options?.now, "now");
-  return { schedule: state.spec.suspended ? state : withSuspended(state, true) };
+  const suspendedAt = checkInstant(options?.now, "now");
+  if (state.spec.suspended) return { schedule: state };
+  return { schedule: { ...withSuspended(state, true), suspendedAt } };
 }
 
 /**
- * The schedule, resumed. What came due up to `now` is not started, and `passedOver` lists it; with
- * `catchUp` it stays due instead. With `spreadSeconds`, an occurrence comes due at its delayed
- * start. A schedule that is not suspended is returned unchanged.
+ * The schedule, resumed. What came due while it was suspended is not started, and `passedOver`
+ * lists it; with `catchUp` it stays due instead. What was due or held before stays due. With
+ * `spreadSeconds`, an occurrence comes due at its delayed start. A schedule that is not suspended
+ * is returned unchanged.
  */
 export function resumeSchedule(
   state: ScheduleState,
@@ -128,8 +140,10 @@ export function resumeSchedule(
   checkState(state);
   const now = checkInstant(options?.now, "now");
   if (!state.spec.suspended) return { schedule: state };
-  const resumed = withSuspended(state, false);
-  return options.catchUp ? { schedule: resumed } : passOver(state, resumed, now, options.zones);
+  const { suspendedAt: since = -Infinity, ...resumed } = withSuspended(state, false);
+  if (options.catchUp) return { schedule: resumed };
+  const edit = passOver(resumed, { since, now, zones: options.zones });
+  return edit.passedOver === undefined ? edit : { ...edit, reason: "suspended" };
 }
 
 /**
@@ -145,7 +159,8 @@ export function resetCheckpoint(state: ScheduleState, options: { at: Instant }):
   const lastScheduleAt = Math.min(state.lastScheduleAt ?? at, at);
   const schedule = { ...rest, lastScheduleAt };
   if (effectiveFrom === undefined) return { schedule };
-  return { schedule: { ...schedule, effectiveFrom: Math.min(effectiveFrom, at) } };
+  // The whole backlog is later than `at`, so the present spec covers its time again.
+  return { schedule: withBacklog(schedule, [], Math.min(effectiveFrom, at)) };
 }
 
 /**
@@ -157,55 +172,24 @@ export function restoreSchedule(
   options: { now: Instant; zones?: ZoneSource | undefined },
 ): ScheduleEdit {
   checkState(state);
-  const edit = passOver(state, state, checkInstant(options?.now, "now"), options.zones);
+  const now = checkInstant(options?.now, "now");
+  const edit = passOver(state, { since: -Infinity, now, zones: options.zones });
   return edit.passedOver === undefined ? edit : { ...edit, reason: "restored" };
-}
-
-/** Whether both specs have the same occurrences in a range, as far as a bounded search shows. */
-function sameOccurrences(
-  a: ScheduleSpec,
-  b: ScheduleSpec,
-  { after, through, zones }: { after: Instant; through: Instant; zones: ZoneSource | undefined },
-): boolean {
-  const fields = ["startAt", "endAt", "excludedDates"] as const;
-  if (sameTiming(a, b) && fields.every((field) => String(a[field]) === String(b[field]))) {
-    return true;
-  }
-  const list = (spec: ScheduleSpec) =>
-    openWindow(spec, zones).times.between(after, through, MAX_LIMIT);
-  const before = list(a);
-  return before.length < MAX_LIMIT && before.join() === list(b).join();
 }
 
 function withSuspended(state: ScheduleState, suspended: boolean): ScheduleState {
   return { ...state, spec: { ...state.spec, suspended }, generation: state.generation + 1 };
 }
 
-function passOver(
-  before: ScheduleState,
-  edited: ScheduleState,
-  now: Instant,
-  zones: ZoneSource | undefined,
-): ScheduleEdit {
-  const { heldAt: _, passedOver: __, ...rest } = edited;
-  // An occurrence that `spreadSeconds` still delays is not due yet. Keep it if the edited spec has
-  // the same occurrence.
-  const after = Math.max(now - spreadOffsetMs(before), baseOf(before));
-  const isKept =
-    after < now && sameOccurrences(before.spec, edited.spec, { after, through: now, zones });
-  const through = isKept ? after : now;
-  const effectiveFrom = Math.max(before.effectiveFrom ?? through, through);
-  const schedule = { ...rest, effectiveFrom };
-  const passedOver = intervalOf(openWindow(before.spec, zones), baseOf(before), through);
-  if (passedOver === undefined) return { schedule };
-  return { schedule, passedOver, reason: before.spec.suspended ? "suspended" : "edited" };
-}
+const withWarnings = (edit: ScheduleEdit, warnings: readonly Diagnostic[]): ScheduleEdit =>
+  warnings.length === 0 ? edit : { ...edit, warnings };
 
-/** Whether all fields are equal. Both specs have their defaults filled in. */
-function sameSpec(a: ScheduleSpec, b: ScheduleSpec): boolean {
-  const keys = new Set([...Object.keys(a), ...Object.keys(b)]) as Set<keyof ScheduleSpec>;
-  return [...keys].every((key) => String(a[key]) === String(b[key]));
-}
+/** Whether two specs with their defaults filled in agree in these fields. */
+const hasSame = (
+  fields: readonly (keyof ScheduleSpec)[],
+  a: ScheduleSpec,
+  b: ScheduleSpec,
+): boolean => fields.every((field) => String(a[field]) === String(b[field]));
 
 function renamed(from: string, to: string): ScheduleSpecError {
   const message = `"${from}" cannot become "${to}", because the names of the runs begin with it`;
@@ -216,26 +200,4 @@ function renamed(from: string, to: string): ScheduleSpecError {
       help: "create a schedule with the new name and delete this one",
     }),
   ]);
-}
-
-/** Whether both specs recur alike, apart from their bounds and excluded dates. */
-function sameTiming(a: ScheduleSpec, b: ScheduleSpec): boolean {
-  return (
-    a.everySeconds === b.everySeconds &&
-    a.everyWeeks === b.everyWeeks &&
-    a.everyDays === b.everyDays &&
-    a.monthlyPosition === b.monthlyPosition &&
-    (a.timezone ?? "UTC") === (b.timezone ?? "UTC") &&
-    (a.dst ?? "Literal") === (b.dst ?? "Literal") &&
-    ((a.schedule === b.schedule && a.dialect === b.dialect) || meaningOf(a) === meaningOf(b))
-  );
-}
-
-/** A key that is equal for two expressions with the same values, in any spelling or dialect. */
-function meaningOf({ schedule, dialect }: ScheduleSpec): string {
-  const admitted = admitSchedule(schedule, { dialect });
-  if (!admitted.ok) return schedule;
-  const { expressions, seconds, years } = admitted.value;
-  const values = expressions.map(({ cron, ...rule }) => ({ ...cron, ...rule, source: undefined }));
-  return JSON.stringify([seconds, values, years]);
 }

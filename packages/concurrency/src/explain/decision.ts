@@ -2,6 +2,7 @@ import { admitSchedule, describeTiming, localTime, timetable, type ZoneSource } 
 import { checkInstant, checkList, checkObject, checkString, type Instant } from "@mesh/input";
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
+import type { ScheduleState } from "../model/state.ts";
 import { type Interval, MINUTE } from "../model/window.ts";
 import { checkDecision } from "../parse/arguments.ts";
 import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
@@ -19,6 +20,7 @@ const explanations: Readonly<Record<OutcomeReason | "excluded", string>> = {
   deadline: "it is older than its starting deadline",
   suspended: "it came due while the schedule was suspended",
   edited: "it came due before the schedule was edited",
+  removed: "it came due while the schedule was removed",
   restored: "it came due before the schedule was restored from a backup",
 };
 
@@ -128,9 +130,9 @@ export function explainOccurrence(
       next.evidence.now >= at && next.evidence.now < best.evidence.now ? next : best,
     newest,
   );
-  const minute = resolveOccurrence(then.schedule.spec, at, options);
+  const minute = resolveOccurrence(specAt(then.schedule, at), at, options);
   const found = decisions
-    .filter(({ evidence }) => isOccurrence(evidence.schedule.spec, minute, zones))
+    .filter(({ evidence }) => isOccurrence(specAt(evidence.schedule, minute), minute, zones))
     .flatMap((decision) => {
       const outcome = decision.outcomes.find((one) => isAbout(one, minute));
       return outcome === undefined ? [] : [{ decision, outcome }];
@@ -206,6 +208,10 @@ function isAbout(outcome: Outcome, minute: Instant): boolean {
   return outcome.firstAt <= minute && minute <= outcome.lastAt;
 }
 
+/** The spec that applies at an instant: an earlier one, if the backlog has that instant. */
+const specAt = ({ backlog, spec }: ScheduleState, at: Instant): ScheduleSpec =>
+  backlog?.find(({ after, through }) => after < at && at <= through)?.spec ?? spec;
+
 function isOccurrence(spec: ScheduleSpec, at: Instant, zones: ZoneSource | undefined): boolean {
   return timetable(spec, { zones }).first(at - 1, at) !== undefined;
 }
@@ -244,7 +250,11 @@ function explainAbsence(
   minute: Instant,
   zones: ZoneSource | undefined,
 ): string | undefined {
-  const { spec, createdAt, effectiveFrom } = evidence.schedule;
+  const { createdAt, effectiveFrom } = evidence.schedule;
+  const spec = {
+    ...specAt(evidence.schedule, minute),
+    suspended: evidence.schedule.spec.suspended,
+  };
   const when = (instant: Instant) => formatInZone(instant, spec.timezone, zones);
   const begin = `${when(minute)}: `;
   if (!isOccurrence(spec, minute, zones)) {
@@ -258,7 +268,8 @@ function explainAbsence(
   if (minute <= createdAt) {
     return `${begin}nothing, because the schedule was created at ${when(createdAt)}`;
   }
-  if (effectiveFrom !== undefined && minute <= effectiveFrom) {
+  const isInBacklog = specAt(evidence.schedule, minute) !== evidence.schedule.spec;
+  if (effectiveFrom !== undefined && minute <= effectiveFrom && !isInBacklog) {
     return `${begin}nothing, because its times apply since an edit at ${when(effectiveFrom)}`;
   }
   return spec.suspended ? `${begin}nothing yet, because the schedule is suspended` : undefined;

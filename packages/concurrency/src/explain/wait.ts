@@ -8,6 +8,8 @@ export interface RunTimes {
   /** The occurrence. */
   readonly dueAt: Instant;
   readonly createdAt: Instant;
+  /** When its turn came, if it had to wait for that. */
+  readonly turnAt?: Instant | undefined;
   readonly startedAt?: Instant | undefined;
   readonly endedAt?: Instant | undefined;
 }
@@ -44,9 +46,9 @@ export function explainWait(
   const wasWaiting = startedAt !== undefined && startedAt - createdAt >= LATE_MS;
   if (!isLate && !wasWaiting) return undefined;
   const why = isLate ? ` (${explainHold({ dueAt, createdAt }, facts)})` : "";
-  const queueTime = wasWaiting
-    ? ` (${formatDuration(startedAt - createdAt)} later, once a worker or node took it)`
-    : "";
+  const ahead = lastToEnd(others, createdAt, run.turnAt ?? -Infinity);
+  const cause = ahead ? `in its turn after ${ahead.id}` : "once a worker or node took it";
+  const queueTime = wasWaiting ? ` (${formatDuration(startedAt - createdAt)} later, ${cause})` : "";
   const begun =
     startedAt === undefined ? "not begun yet" : `begun at ${secondOf(startedAt)}${queueTime}`;
   return `due at ${secondOf(dueAt)}, created at ${secondOf(createdAt)}${why}, ${begun}`;
@@ -59,9 +61,7 @@ function explainHold(
 ): string {
   const isIn = (at: Instant): boolean => dueAt < at && at <= createdAt;
   const holds = policy === "Forbid" || policy === "Queue" || policy === "Supersede";
-  const last = others
-    .filter(({ endedAt }) => holds && endedAt !== undefined && isIn(endedAt))
-    .sort((a, b) => (b.endedAt as Instant) - (a.endedAt as Instant))[0];
+  const last = holds ? lastToEnd(others, dueAt + 1, createdAt) : undefined;
   const causes = [
     ...(pause !== undefined && pause.since <= dueAt && isIn(pause.until)
       ? [`all schedules were paused until ${secondOf(pause.until)}`]
@@ -74,5 +74,11 @@ function explainHold(
   if (causes.length === 0) return `${later}, as nothing decided it before`;
   return `${later}, because ${causes.join(", and ")}`;
 }
+
+/** Of the runs that ended between two instants, both included, the one that ended last. */
+const lastToEnd = (runs: readonly RunTimes[], from: Instant, to: Instant): RunTimes | undefined =>
+  runs
+    .filter(({ endedAt = Infinity }) => from <= endedAt && endedAt <= to)
+    .sort((a, b) => (b.endedAt as Instant) - (a.endedAt as Instant))[0];
 
 const secondOf = (at: Instant): string => formatUtc(at - (at % 1000));

@@ -38,7 +38,7 @@ export type Outcome =
   | (Interval & { readonly outcome: "supersede"; readonly reason: "newerDue" })
   | (Interval & {
       readonly outcome: "expire";
-      readonly reason: "missed" | "deadline" | "suspended" | "edited" | "restored";
+      readonly reason: "missed" | "deadline" | "suspended" | "edited" | "removed" | "restored";
     });
 
 /** Why an occurrence has its outcome. `explainReason` formats it as readable text. */

@@ -24,8 +24,8 @@ export function occurrenceName(scheduleName: string, at: Instant): string {
  * to `s59`, for the second of the occurrence. Empty for an occurrence on a whole minute.
  */
 export function secondsSuffix(at: Instant): string {
-  const seconds = new Date(checkInstant(at, "at")).getUTCSeconds();
-  return seconds === 0 ? "" : `s${twoDigits(seconds)}`;
+  if (checkInstant(at, "at") % 60_000 === 0) return "";
+  return `s${twoDigits(new Date(at).getUTCSeconds())}`;
 }
 
 /**

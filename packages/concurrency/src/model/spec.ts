@@ -3,10 +3,9 @@ import { checkObject, type Instant } from "@mesh/input";
 
 /**
  * What to do if an occurrence comes due while a run is active. `Allow`: start the new run as well.
- * `Forbid`: wait until no run is active, then start all that are due. `Replace`: delete the active
- * runs and start the new one immediately. `Skip`: do not start the new run. `Queue`: start one run
- * after the other. `Supersede`: cancel the active run, wait until it has stopped, and start only
- * the newest one.
+ * `Forbid` and `Queue`: start one run after the other. `Replace`: delete the active runs, and start
+ * the new one when they have stopped. `Skip`: do not start the new run. `Supersede`: cancel the
+ * active run, wait until it has stopped, and start only the newest one.
  */
 export type ConcurrencyPolicy = "Allow" | "Forbid" | "Replace" | "Skip" | "Queue" | "Supersede";
 
@@ -28,7 +27,7 @@ export interface ScheduleSpec extends Timing {
   readonly schedule: string;
   /** An IANA name, such as `Europe/Belgrade`; `UTC` if absent. */
   readonly timezone?: string | undefined;
-  /** If absent, `Once` with `cron-parser`, `vixie`, `quartz` and `eventbridge`, else `Literal`. */
+  /** `Once` if absent. An interval has none. */
   readonly dst?: DaylightSaving | undefined;
   /**
    * Delays every run by a stable offset of less than this, at most 86 400.
@@ -37,7 +36,10 @@ export interface ScheduleSpec extends Timing {
   readonly spreadSeconds?: number | undefined;
   /** `Allow` if absent. */
   readonly concurrencyPolicy?: ConcurrencyPolicy | undefined;
-  /** `All` if absent; `Latest` with `everySeconds` or several occurrences in a minute. */
+  /**
+   * `All` if absent. With `everySeconds` or several occurrences in a minute it is `Latest`, unless
+   * the policy is `Queue`.
+   */
   readonly missed?: MissedRuns | undefined;
   /** The maximum number of occurrences in one decision; 100 if absent or not positive. */
   readonly missedScheduleLimit?: number | undefined;
@@ -80,8 +82,10 @@ export function limitOf(spec: ScheduleSpec): number {
 }
 
 /** The default of `missed` for an expression, or for an interval, which has no recurrence. */
-export const defaultMissed = (recurrence: Recurrence | undefined): MissedRuns =>
-  recurrence === undefined || recurrence.seconds.length > 1 ? "Latest" : "All";
+export const defaultMissed = (
+  policy: ConcurrencyPolicy | undefined,
+  recurrence: Recurrence | undefined,
+): MissedRuns => (policy === "Queue" || recurrence?.seconds.length === 1 ? "All" : "Latest");
 
 /** Whether the spec has a cycle: `everyWeeks` or `everyDays`, which count from `startAt`. */
 export const hasCycle = (spec: Timing): boolean =>

@@ -4,7 +4,8 @@ import type { Interval } from "./window.ts";
 
 /** Everything that you store for a schedule, as plain JSON. Each edit and decision replaces it. */
 export interface ScheduleState {
-  readonly v: 1;
+  /** `parseScheduleState` and `updateSchedule` migrate version 1 to the present defaults. */
+  readonly v: 1 | 2;
   /** The identity of the schedule. A later schedule with the same name must have another one. */
   readonly uid: string;
   readonly spec: ScheduleSpec;
@@ -13,22 +14,44 @@ export interface ScheduleState {
   readonly createdAt: Instant;
   /** The checkpoint: every occurrence up to this instant is decided. */
   readonly lastScheduleAt?: Instant;
-  /** Occurrences up to this instant are not due, because an edit skipped them. */
+  /** `spec` applies after this instant, which an edit of the timing or a resume has set. */
   readonly effectiveFrom?: Instant;
+  /** The occurrences up to `effectiveFrom` that are still due, oldest first. */
+  readonly backlog?: readonly Period[];
+  /** When it was suspended. A resume passes over only what came due since. */
+  readonly suspendedAt?: Instant;
+  /** Present once an edit has changed `startAt`. */
+  readonly start?: StartOrigin;
   /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */
   readonly heldAt?: Instant;
   /** With `missed: "Latest"`: the missed occurrences that the next run will replace. */
   readonly passedOver?: Interval;
 }
 
+/** The occurrences of a spec that are later than `after`, up to and including `through`. */
+export interface Period {
+  readonly after: Instant;
+  readonly through: Instant;
+  readonly spec: ScheduleSpec;
+}
+
+/** When `startAt` got its value, which tells a deliberate start from one that follows the clock. */
+export interface StartOrigin {
+  readonly setAt: Instant;
+  /** Whether it had then moved about as far as the clock. */
+  readonly hasMoved?: boolean;
+}
+
 /**
  * The schedule's base: the instant up to which every occurrence is decided, so that only later ones
- * can be due. It is the checkpoint (`createdAt` at first), or `effectiveFrom` if that is later.
+ * can be due. It is the checkpoint (`createdAt` at first), or if that is earlier, the start of the
+ * `backlog` or else `effectiveFrom`.
  */
 export function baseOf(state: ScheduleState): Instant {
   const createdAt = checkTime(state?.createdAt, "state.createdAt");
   const base = checkTime(state.lastScheduleAt ?? createdAt, "state.lastScheduleAt");
-  return Math.max(base, checkTime(state.effectiveFrom ?? base, "state.effectiveFrom"));
+  const from = state.backlog?.[0]?.after ?? state.effectiveFrom ?? base;
+  return Math.max(base, checkTime(from, "state.effectiveFrom"));
 }
 
 /**

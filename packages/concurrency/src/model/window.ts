@@ -1,6 +1,7 @@
-import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
+import { timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import { limitOf, type ScheduleSpec } from "./spec.ts";
+import { limitOf } from "./spec.ts";
+import { baseOf, type Period, type ScheduleState } from "./state.ts";
 
 /** Milliseconds in a minute. */
 export const MINUTE = 60_000;
@@ -17,9 +18,17 @@ export interface Interval {
   readonly countIsExact: boolean;
 }
 
+/** The methods of a `Timetable`, for instants only. */
+export interface Times {
+  first(after: Instant, through?: Instant): Instant | undefined;
+  last(after: Instant, through: Instant): Instant | undefined;
+  between(after: Instant, through: Instant, limit: number): readonly Instant[];
+  excluded(after: Instant, through: Instant): readonly Times[];
+}
+
 /** The occurrences of a schedule, without those that were decided before. */
 export interface Window {
-  readonly times: Timetable;
+  readonly times: Times;
   /** The maximum number of occurrences in one decision. */
   readonly limit: number;
   /** What was decided before: ranges in order that do not overlap, with both ends included. */
@@ -27,14 +36,57 @@ export interface Window {
 }
 
 export function openWindow(
-  spec: ScheduleSpec,
+  state: ScheduleState,
   zones: ZoneSource | undefined,
   decided: readonly (Instant | Interval)[] = [],
 ): Window {
   return {
-    times: timetable(spec, { zones }),
-    limit: limitOf(spec),
+    times: timesOf(state, zones),
+    limit: limitOf(state.spec),
     decided: decided.length === 0 ? [] : mergeDecided(decided),
+  };
+}
+
+/** The periods with a schedule's undecided occurrences: its backlog, and then its own spec. */
+export function periodsOf(state: ScheduleState): readonly Period[] {
+  const { backlog = [], effectiveFrom = -Infinity, spec } = state;
+  const baseAt = baseOf(state);
+  const periods = [...backlog, { after: effectiveFrom, through: Infinity, spec }];
+  return periods.map((period) => ({ ...period, after: Math.max(period.after, baseAt) }));
+}
+
+/** The occurrences of a schedule after its base, also those that came due before an edit. */
+export function timesOf(state: ScheduleState, zones: ZoneSource | undefined): Times {
+  if (state.backlog === undefined) return timetable(state.spec, { zones });
+  const parts = periodsOf(state).map((part) => ({
+    ...part,
+    times: timetable(part.spec, { zones }),
+  }));
+  const inParts = <T>(
+    after: Instant,
+    through: Instant,
+    find: (times: Times, after: Instant, through: Instant) => T | readonly T[],
+  ): readonly T[] =>
+    parts.flatMap((part) => {
+      const [from, until] = [Math.max(after, part.after), Math.min(through, part.through)];
+      return from < until ? find(part.times, from, until) : [];
+    });
+  return {
+    first: (after, through = Infinity) =>
+      inParts(
+        after,
+        through,
+        (times, from, until) => times.first(from, until === Infinity ? undefined : until) ?? [],
+      )[0],
+    last: (after, through) =>
+      inParts(after, through, (times, from, until) => times.last(from, until) ?? []).at(-1),
+    between: (after, through, limit) =>
+      inParts(after, through, (times, from, until) => times.between(from, until, limit)).slice(
+        0,
+        limit,
+      ),
+    excluded: (after, through) =>
+      inParts(after, through, (times, from, until) => times.excluded(from, until)),
   };
 }
 

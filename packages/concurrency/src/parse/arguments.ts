@@ -15,7 +15,7 @@ import {
 } from "@mesh/input";
 import type { ActiveRun, Decision, Evidence } from "../model/decision.ts";
 import { MAX_COUNT, MAX_LIMIT, MAX_SPREAD_SECONDS } from "../model/spec.ts";
-import type { ScheduleState } from "../model/state.ts";
+import type { Period, ScheduleState } from "../model/state.ts";
 import type { Interval } from "../model/window.ts";
 import { ScheduleStateError } from "./errors.ts";
 
@@ -48,6 +48,8 @@ export function findInvalidFields(
   check(isInstant(createdAt), "createdAt");
   check(lastScheduleAt === undefined || isInstant(lastScheduleAt), "lastScheduleAt");
   check(effectiveFrom === undefined || isInstant(effectiveFrom), "effectiveFrom");
+  check(state.backlog === undefined || isBacklog(state.backlog), "backlog");
+  check(state.suspendedAt === undefined || isInstant(state.suspendedAt), "suspendedAt");
   check(heldAt === undefined || isInstant(heldAt), "heldAt");
   check(passedOver === undefined || isInterval(passedOver), "passedOver");
   check(isWhole(generation, 1, Number.MAX_SAFE_INTEGER), "generation");
@@ -158,6 +160,9 @@ function isInterval({ firstAt, lastAt, count, countIsExact }: Interval): boolean
     typeof countIsExact === "boolean"
   );
 }
+
+const isBacklog = (periods: readonly Period[]): boolean =>
+  Array.isArray(periods) && periods.every((one) => isInstant(one?.after) && isInstant(one.through));
 
 function isWhole(value: number, min: number, max: number): boolean {
   return Number.isInteger(value) && value >= min && value <= max;

@@ -16,7 +16,9 @@ export function findContradictions(evidence: Evidence, problems: Diagnostic[]): 
   const { concurrencyPolicy, missed, suspended } = schedule.spec;
   if (v !== 1) addViolation(problems, "/v", unknownVersion(v));
   if (rules !== 1 && rules !== 2) addViolation(problems, "/rules", unknownVersion(rules));
-  if (schedule.v !== 1) addViolation(problems, "/schedule/v", unknownVersion(schedule.v));
+  if (schedule.v !== 1 && schedule.v !== 2) {
+    addViolation(problems, "/schedule/v", unknownVersion(schedule.v));
+  }
   checkEnum(problems, "concurrencyPolicy", concurrencyPolicy, POLICIES);
   checkEnum(problems, "missed", missed, MISSED);
   if (baseAt !== baseOf(schedule)) addViolation(problems, "/baseAt", "must be the schedule's base");

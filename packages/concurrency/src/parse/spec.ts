@@ -2,7 +2,6 @@ import {
   admitSchedule,
   admitTimeZone,
   CRON_DIALECTS,
-  checkTiming,
   type Recurrence,
   type ZoneSource,
 } from "@mesh/cron";
@@ -37,6 +36,7 @@ import {
   type ScheduleSpec,
 } from "../model/spec.ts";
 import { ScheduleSpecError } from "./errors.ts";
+import { checkSettings } from "./settings.ts";
 
 /**
  * A copy of the spec with its defaults filled in, so that stored evidence is complete. `suspended`
@@ -63,9 +63,9 @@ export function admitSpec(
     ...defined("endAt", copy.endAt),
     ...defined("spreadSeconds", copy.spreadSeconds || undefined),
     timezone: copy.timezone ?? "UTC",
-    dst: copy.dst,
+    ...defined("dst", copy.dst),
     concurrencyPolicy: copy.concurrencyPolicy ?? "Allow",
-    missed: copy.missed ?? defaultMissed(recurrence),
+    missed: copy.missed ?? defaultMissed(copy.concurrencyPolicy, recurrence),
     missedScheduleLimit: copy.missedScheduleLimit ?? DEFAULT_LIMIT,
     ...defined("startingDeadlineSeconds", copy.startingDeadlineSeconds),
     suspended: copy.suspended ?? suspended,
@@ -74,7 +74,7 @@ export function admitSpec(
   };
 }
 
-/** A copy of the spec, with its errors and warnings. If it is valid, the copy has its `dst` set. */
+/** A copy of the spec, with its errors and warnings. A valid expression has its `dst` set. */
 export function inspectSpec(
   spec: unknown,
   zones: ZoneSource | undefined,
@@ -105,8 +105,8 @@ export function inspectSpec(
   }
   const given = copy as ScheduleSpec;
   if (problems.length > 0) return { copy: given, problems, warnings, recurrence };
-  const timed = { ...given, dst: given.dst ?? recurrence?.dst ?? "Literal" };
-  return { copy: timed, problems: checkTiming(timed, { zones }), warnings, recurrence };
+  const timed = { ...given, dst: recurrence && (given.dst ?? "Once") };
+  return { copy: timed, problems: checkSettings(given, zones), warnings, recurrence };
 }
 
 const name: Check = (value, pointer, problems) => {

@@ -14,6 +14,7 @@ import {
 } from "@mesh/input";
 import type { Evidence } from "../model/decision.ts";
 import type { ScheduleState } from "../model/state.ts";
+import { adoptDefaults } from "./adopt-defaults.ts";
 import { ScheduleStateError } from "./errors.ts";
 import { findContradictions } from "./invariants.ts";
 import { specShape } from "./spec.ts";
@@ -21,10 +22,10 @@ import { specShape } from "./spec.ts";
 /**
  * Parses a stored schedule state, such as parsed JSON from a database. Every field is checked.
  * Throws a `ScheduleStateError` that lists every problem with its JSON pointer. For an unknown
- * version `v` it names the known versions.
+ * version `v` it names the known versions. A state of version 1 adopts the present defaults.
  */
 export function parseScheduleState(value: unknown): ScheduleState {
-  return parseStored<ScheduleState>("schedule", value, stateShape);
+  return adoptDefaults(parseStored<ScheduleState>("schedule", value, stateShape));
 }
 
 /**
@@ -50,12 +51,15 @@ const intervalShape = /* @__PURE__ */ later(() =>
 
 const stateShape = /* @__PURE__ */ later(() =>
   versionOf(
-    [1],
+    [1, 2],
     mapOf(
       { v: count, uid: text, spec: specShape, generation: count, createdAt: instant },
       {
         lastScheduleAt: instant,
         effectiveFrom: instant,
+        backlog: listOf(mapOf({ after: instant, through: instant, spec: specShape })),
+        suspendedAt: instant,
+        start: mapOf({ setAt: instant }, { hasMoved: flag }),
         heldAt: instant,
         passedOver: intervalShape,
       },

@@ -1,5 +1,5 @@
-import { ineffectiveSettings } from "@mesh/concurrency/internal";
-import { admitSchedule, admitTimeZone, checkTiming } from "@mesh/cron";
+import { checkSettings, ineffectiveSettings } from "@mesh/concurrency/internal";
+import { admitSchedule, admitTimeZone } from "@mesh/cron";
 import { isPathWithin, type Path, quote } from "@mesh/input";
 import { collectFindings, type Finding, type Findings, type Problem } from "../model/finding.ts";
 import type { CronJobManifest, JobManifest, JobTemplate } from "../model/manifest.ts";
@@ -45,8 +45,7 @@ export function checkCronJob(manifest: CronJobManifest): readonly Finding[] {
     findings.add(["timezone"], checkTimeZone(manifest.timezone));
   }
   if (findings.all.slice(before).every(({ severity }) => severity === "warning")) {
-    const recurrence = admitted?.ok ? admitted.value : undefined;
-    for (const found of [...checkTiming(manifest), ...ineffectiveSettings(manifest, recurrence)]) {
+    for (const found of [...checkSettings(manifest), ...ineffectiveSettings(manifest)]) {
       const [, field = "", index] = (found.pointer ?? "").split("/");
       findings.add(index === undefined ? [field] : [field, Number(index)], problemOf(found));
     }
@@ -91,24 +90,9 @@ function checkTemplate(findings: Findings, path: Path, template: JobTemplate): v
   checkHostFolders(findings, path, template);
   checkNetworks(findings, [...path, "networks"], template.networks);
   if (template.user !== undefined) findings.add([...path, "user"], checkUser(template.user));
-  findings.add([...path, "backoff"], checkBackoff(template));
   template.failurePolicy?.rules.forEach((rule, index) => {
     checkFailureRule(findings, [...path, "failurePolicy", "rules", index], rule);
   });
-}
-
-/**
- * Warns of a `backoff` that has no effect because `backoffLimit` is 0. Only retries that count
- * against that limit wait; a retry after an `Ignore` rule starts at once.
- */
-function checkBackoff({ backoff, backoffLimit = 0 }: JobTemplate): Problem | undefined {
-  if (backoffLimit > 0 || backoff === undefined || backoff.kind === "None") return undefined;
-  return {
-    code: "backoff.no-retry",
-    severity: "warning",
-    message: "backoff has no effect, because backoffLimit allows no retry",
-    help: "set backoffLimit to the number of retries, or remove backoff",
-  };
 }
 
 /**

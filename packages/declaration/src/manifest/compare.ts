@@ -1,6 +1,8 @@
+import { defaultMissed } from "@mesh/concurrency/internal";
 import { admitSchedule, safeParseCron } from "@mesh/cron";
 import { isPlainMap, parseInstant, setOwn } from "@mesh/input";
 import type { Resources } from "@mesh/jobs";
+import { backoffLimitOf } from "@mesh/jobs/internal";
 import { resourceKey } from "../model/declaration.ts";
 import {
   checkParsed,
@@ -57,25 +59,24 @@ export function compareManifests(before: Manifest, after: Manifest): ManifestCom
   return { changes, before: aligned as Manifest };
 }
 
-/** The defaults that depend on a CronJob's interval or dialect. */
+/** The defaults that depend on a CronJob's timing and policy. */
 function timingDefaults(manifest: Manifest): Fields {
   if (manifest.kind !== "CronJob") return {};
   const admitted = admitSchedule(manifest.schedule ?? "", manifest);
-  if (!admitted.ok) return { missed: "Latest", dst: "Literal" };
-  const { seconds, dst } = admitted.value;
-  return { missed: seconds.length > 1 ? "Latest" : "All", dst };
+  const recurrence = admitted.ok ? admitted.value : undefined;
+  return { missed: defaultMissed(manifest.concurrencyPolicy, recurrence) };
 }
 
 /** The defaults of a Job's fields. A test compares them with what the other packages fill in. */
 const JOB = {
   waitForBackground: false,
-  backoffLimit: 0,
   backoff: { kind: "None", factor: 2, maxSeconds: 600, jitter: 0 },
   failurePolicy: { maxIgnored: 10 },
   resources: DEFAULT_REQUESTS,
 };
 const CRONJOB = {
   timezone: "UTC",
+  dst: "Once",
   concurrencyPolicy: "Allow",
   spreadSeconds: 0,
   missedScheduleLimit: 100,
@@ -118,7 +119,10 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
   const [was, is] = [before ?? {}, after ?? {}] as [Fields, Fields];
   const aligned: Record<string, unknown> = {};
   const known = changes.length;
-  for (const key of new Set([...Object.keys(is), ...Object.keys(was)])) {
+  const keys = new Set([...Object.keys(is), ...Object.keys(was)]);
+  // A change of `backoff` can change a limit that neither side has written.
+  if (defaults === JOB) keys.add("backoffLimit");
+  for (const key of keys) {
     const own = {
       before: fieldOf(was, key),
       after: fieldOf(is, key),
@@ -128,10 +132,12 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
       isVerbatim: key === "schedule" && (was.dialect ?? is.dialect) !== undefined,
     };
     const childPath = [...path, key];
-    const value =
-      key === "limits" && path.at(-1) === "resources"
-        ? alignLimits(changes, was, is, childPath)
-        : align(changes, { ...own, path: childPath });
+    let value: unknown;
+    if (key === "limits" && path.at(-1) === "resources") {
+      value = alignLimits(changes, was, is, childPath);
+    } else if (key === "backoffLimit" && defaults === JOB) {
+      value = alignBackoffLimit(changes, was, is, childPath);
+    } else value = align(changes, { ...own, path: childPath });
     if (value !== undefined) setOwn(aligned, key, value);
   }
   // If `backoff` or `failurePolicy` is added, removed or changes its `kind`, return one side whole:
@@ -148,6 +154,20 @@ function alignMap(changes: ManifestChange[], { before, after, defaults, path }: 
  */
 const isUncapped = ({ delaySeconds, maxSeconds }: Fields): boolean =>
   maxSeconds === undefined && Number(delaySeconds) >= JOB.backoff.maxSeconds;
+
+/** Like `align`, for the `backoffLimit` of two Jobs. Its default depends on that side's `backoff`. */
+function alignBackoffLimit(
+  changes: ManifestChange[],
+  was: Fields,
+  is: Fields,
+  path: readonly string[],
+): unknown {
+  const [before, after] = [backoffLimitOf(was), backoffLimitOf(is)];
+  if (before !== after) changes.push({ path, before, after });
+  const respelled = { ...was, backoffLimit: is.backoffLimit } as Fields;
+  const canRespell = before === after && backoffLimitOf(respelled) === before;
+  return canRespell ? is.backoffLimit : was.backoffLimit;
+}
 
 /** Like `align`, for the limits of two `resources`. An absent limit equals that side's request. */
 function alignLimits(

@@ -128,12 +128,9 @@ function install(context: SchedulesContext, container: ModuleContainer): Install
     journal.putSchedule(fresh);
     return fresh;
   }
-  const edit = updateSchedule(before.state, spec, { now });
-  const edited = { ...before, ...container, state: edit.schedule };
+  const state = updateSchedule(before.state, spec, { now }).schedule;
+  const edited = { ...before, ...container, state };
   journal.putSchedule(edited);
-  if (edit.passedOver !== undefined && edit.reason !== undefined) {
-    addRecord(context, edited, missedRecord(edit.passedOver, explainReason(edit.reason)));
-  }
   return edited;
 }
 

@@ -1,0 +1,67 @@
+// A decision says which runs are created. This file says when they start.
+
+import { checkList, checkObject, type Instant } from "@mesh/input";
+import type { Decision } from "../model/decision.ts";
+import type { ConcurrencyPolicy } from "../model/spec.ts";
+import { MINUTE } from "../model/window.ts";
+
+/** A run of a schedule that has not finished. */
+export interface TurnRun {
+  readonly id: string;
+  /** Whether `catchUpRuns` named it. */
+  readonly isCatchUp?: boolean | undefined;
+  /** Whether it is a trigger, backfill, rerun or manual retry. Occurrences start before these. */
+  readonly isRequested?: boolean | undefined;
+}
+
+/** The result of {@link decideTurns}. */
+export interface Turns {
+  readonly startIds: readonly string[];
+  /** The run that has the turn. Present only if a run keeps waiting. */
+  readonly waitsFor?: string;
+}
+
+/**
+ * Which of a schedule's `waiting` runs start now. Under `Allow`, catch-up runs start one at a time
+ * and all others at once. Under every other policy, one run starts, and only if none is `active`.
+ *
+ * List the waiting runs oldest first, with those that were just created. A run is active from its
+ * turn until all of its work has stopped, also that of its children. Call this after each decision,
+ * and whenever a run ends.
+ *
+ * @example
+ * decideTurns("Forbid", { active: [], waiting: [{ id: "a" }, { id: "b" }] });
+ */
+export function decideTurns(
+  policy: ConcurrencyPolicy | undefined,
+  runs: { readonly active: readonly TurnRun[]; readonly waiting: readonly TurnRun[] },
+): Turns {
+  const active = checkList(checkObject(runs, "runs").active, "runs.active");
+  const waiting = checkList(runs.waiting, "runs.waiting");
+  const takesTurn = ({ isCatchUp = false }: TurnRun): boolean =>
+    isCatchUp || (policy ?? "Allow") !== "Allow";
+  const line = waiting.filter(takesTurn);
+  const next = line.find(({ isRequested }) => !isRequested) ?? line[0];
+  const holder = active.find(takesTurn) ?? next;
+  const startIds = waiting.filter((run) => run === holder || !takesTurn(run)).map(({ id }) => id);
+  if (holder === undefined || startIds.length === waiting.length) return { startIds };
+  return { startIds, waitsFor: holder.id };
+}
+
+/**
+ * The names of the runs of a decision that catch up on a backlog: all that it creates, unless the
+ * newest is on time. That is so if it came due less than a minute ago, and not together with the
+ * backlog. `since` is when the oldest unfinished catch-up run was created, if there is one.
+ */
+export function catchUpRuns(
+  decision: Decision,
+  options: { readonly since?: Instant | undefined } = {},
+): readonly string[] {
+  const { outcomes, evidence } = checkObject(decision, "decision");
+  const created = outcomes.filter((outcome) => outcome.outcome === "create");
+  const { now, offsetMs = 0, truncated } = evidence;
+  const { since = created.length > 1 ? now : -Infinity } = checkObject(options, "options");
+  const dueAt = (created.at(-1)?.at ?? now) + offsetMs;
+  const isOnTime = !truncated && now - dueAt < MINUTE && dueAt > since;
+  return (isOnTime ? created.slice(0, -1) : created).map(({ runName }) => runName);
+}
