@@ -1,3 +1,4 @@
+import type { Interval } from "@mesh/concurrency";
 import { ALL, type List } from "./lists.ts";
 import { at, withQuery } from "./paths.ts";
 import type { AboutView, AttentionItem, AttentionView, Parsed, ScheduleView } from "./views.ts";
@@ -38,12 +39,12 @@ export interface DashboardCalls {
   resumeAll(): Promise<void>;
   /** Does the work of a run, or of any other Job, again. */
   rerun(namespace: string, run: string): Promise<{ readonly jobId: string }>;
-  /** The occurrences that a backfill would start. */
+  /** The occurrences that a backfill would start, and those that it leaves out as they may have run. */
   withoutRun(
     namespace: string,
     schedule: string,
     span: BackfillSpan,
-  ): Promise<{ readonly occurrences: readonly string[] }>;
+  ): Promise<{ readonly occurrences: readonly string[]; readonly leftOut?: Interval }>;
   backfill(
     namespace: string,
     schedule: string,
@@ -77,8 +78,8 @@ export const dashboardCalls = (call: Call, list: List): DashboardCalls => ({
   rerun: (namespace, run) => call("POST", at("namespaces", namespace, "jobs", run, "rerun"), {}),
   async withoutRun(namespace, name, span) {
     const path = withQuery(cronJob(namespace, name, "backfill"), { ...span });
-    const { occurrences } = await call<{ occurrences: readonly number[] }>("GET", path);
-    return { occurrences: occurrences.map(iso) };
+    const found = await call<{ occurrences: readonly number[]; leftOut?: Interval }>("GET", path);
+    return { ...found, occurrences: found.occurrences.map(iso) };
   },
   backfill: (namespace, name, span) => call("POST", cronJob(namespace, name, "backfill"), span),
   why: (namespace, name, o) => call("GET", withQuery(cronJob(namespace, name, "why"), { ...o })),

@@ -72,6 +72,7 @@ export type {
 export type { JobTemplate } from "./model/schedule.ts";
 export type { Stored } from "./model/values.ts";
 export type { QueueView } from "./monitor/queues.ts";
+export type { WithLeftOut } from "./schedules/backfill.ts";
 export type { Applied, CronJob, CronJobInput, SuspendAll } from "./schedules/edit.ts";
 export type { SchedulerOptions, StopOptions } from "./service/options.ts";
 export type { RunDueOptions, RunDueResult } from "./service/run-due.ts";

@@ -10,7 +10,7 @@ import type { Context } from "../runtime/command-context.ts";
 import { planModule } from "./stale-services.ts";
 
 /** The warnings that only the server can find. The others are shown with their files. */
-const SERVER_WARNING = /^(secret\.missing|node\.ahead|timing\.(run-|cycle-moved))/;
+const SERVER_WARNING = /^(secret\.missing|node\.ahead|timing\.(run-|start-kept))/;
 
 export function effectLines(
   context: Context,

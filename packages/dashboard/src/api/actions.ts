@@ -11,11 +11,11 @@ const at = (instant: string): string =>
   occurrenceTime(Date.parse(instant), Date.now(), Date.parse(instant) % MINUTE !== 0);
 const schedulePath = (row: Named, verb: string): string => `schedules/${idOf(row)}/${verb}`;
 
-const created = (jobId: string): string => `${jobId} was created, and starts when a slot is free.`;
+const created = (jobId: string): string => `${jobId} was created, and starts when it is its turn.`;
 
 export const runNow = (row: Named): Action => ({
   name: "Run now",
-  will: `Starts a run of ${labelOf(row)} now, regardless of its concurrency policy.`,
+  will: `Starts a run of ${labelOf(row)} now. Unless its policy is Allow, it waits for an active run.`,
   async run() {
     const path = withQuery(schedulePath(row, "trigger"), { namespace: row.namespace });
     const { jobId } = await post<{ jobId: string }>(path);
@@ -57,9 +57,10 @@ export function runMissed(item: Attention): Action {
     name: count === 1 ? "Backfill missed run" : "Backfill missed runs",
     will: `Starts ${many} ${span} that has none: ${count} in all.`,
     async run() {
-      const jobIds = await backfill(item).finally(reloadAll);
-      if (jobIds.length === 0) return "All of them have a run already.";
-      return `${jobIds.length === 1 ? jobIds[0] : `${jobIds.length} runs`} created.`;
+      const { jobIds, leftOut } = await backfill(item).finally(reloadAll);
+      if (jobIds.length === 0 && !leftOut) return "All of them have a run already.";
+      const created = jobIds.length === 1 ? jobIds[0] : `${jobIds.length} runs`;
+      return `${created} created.${leftOutText(leftOut?.count)}`;
     },
   };
 }
@@ -71,24 +72,36 @@ export const runAllMissed = (items: readonly Attention[]): Action => ({
   total: items.length,
   async run(_, { signal, onProgress }) {
     let runs = 0;
+    let unknown = 0;
+    const result = (): string => `${countOf(runs, "run")} created.${leftOutText(unknown)}`;
     try {
       for (const [i, item] of items.entries()) {
-        if (signal.aborted) return `Stopped: ${countOf(runs, "run")} created.`;
-        runs += (await backfill(item)).length;
+        if (signal.aborted) return `Stopped: ${result()}`;
+        const { jobIds, leftOut } = await backfill(item);
+        runs += jobIds.length;
+        unknown += leftOut?.count ?? 0;
         onProgress(i + 1);
       }
     } finally {
       reloadAll();
     }
-    return `${countOf(runs, "run")} created.`;
+    return result();
   },
 });
 
-async function backfill(item: Attention): Promise<readonly string[]> {
+const leftOutText = (count = 0): string =>
+  count === 0 ? "" : ` Left out: ${countOf(count, "occurrence")} that may have run.`;
+
+interface Backfilled {
+  readonly jobIds: readonly string[];
+  readonly leftOut?: { readonly count: number };
+}
+
+function backfill(item: Attention): Promise<Backfilled> {
   const { namespace, schedule = "", firstAt, lastAt } = item;
   const path = schedulePath({ namespace, name: schedule }, "backfill");
   const query = { namespace, from: firstAt, to: lastAt, only: "missed" };
-  return (await postStep<{ jobIds: readonly string[] }>(withQuery(path, query))).jobIds;
+  return postStep<Backfilled>(withQuery(path, query));
 }
 
 const many = (schedules: readonly Named[]): string =>

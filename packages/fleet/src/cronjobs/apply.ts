@@ -16,7 +16,7 @@ import { effectsOf } from "./effects.ts";
 import { cronJobEvent, readCronJob, templateOf } from "./manage.ts";
 import { checkOwner } from "./owners.ts";
 
-const EDIT_WARNING = /^(timing\.(run-|cycle-moved|never)|schedule\.dialect-clock-change)/;
+const EDIT_WARNING = /^(timing\.(run-|start-kept|never)|schedule\.(dialect-)?clock-change)/;
 
 /** Creates a CronJob, and throws if the name is in use. */
 export async function createCronJob(
@@ -52,16 +52,16 @@ export async function applyCronJob(
   const edited = (await apply(fleet, namespace, manifest, options)) as Edited;
   const { before: known, after, passedOver } = edited;
   const before = known && manifestOf(known);
-  const changes = before && compareManifests(before, manifest).changes;
+  // A `startAt` that moves with the clock is not applied.
+  const applied = { ...manifest, ...(after.startAt && { startAt: after.startAt }) };
+  const changes = before && compareManifests(before, applied).changes;
   // Another spelling is stored as well, but it changes nothing.
   const outcome = changes === undefined ? "created" : changes.length > 0 ? "updated" : "unchanged";
   if (!dryRun && outcome !== "unchanged") emit(fleet, namespace, name, outcome);
   const { secrets } = manifest.jobTemplate;
   const missing = await missingSecrets(fleet, namespace, secrets, "/jobTemplate");
   // The manifest's own warnings are in `found`; these need the stored schedule or the date.
-  const ofEdit = edited.warnings.filter(({ code }) =>
-    code === "schedule.clock-change" ? manifest.dst !== "Once" : EDIT_WARNING.test(code),
-  );
+  const ofEdit = edited.warnings.filter(({ code }) => EDIT_WARNING.test(code));
   const warnings = [...found, ...ofEdit, ...missing, ...zoneWarnings(fleet, after)];
   const newOwner = isAdopted ? owner : undefined;
   const effects = await effectsOf(fleet, { manifest, edited, changes, newOwner });

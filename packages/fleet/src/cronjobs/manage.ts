@@ -11,7 +11,6 @@ import type { ActiveRunsView, CronJobView, DecisionView, ResumeAnswer } from "@m
 import type { JobTemplate } from "@mesh/scheduler";
 import {
   factsOf,
-  keyText,
   randomId,
   readJob,
   type ScheduleRecord,
@@ -64,7 +63,7 @@ export async function resumeCronJob(
   return passedOver === undefined ? view : { ...view, passedOver };
 }
 
-/** Starts a run now, whatever the concurrency policy. Repeating an id starts no second run. */
+/** Creates a run now, which starts in its turn. Repeating an id creates no second run. */
 export async function triggerCronJob(
   fleet: Fleet,
   namespace: string,
@@ -128,22 +127,20 @@ export async function readCronJobs(
   return { ...page, items: await viewsOf(fleet, page.items) };
 }
 
+/** How many of the runs that wait for their turn a CronJob's view has, and its list of runs. */
+const SHOWN_WAITING = 20;
+const LISTED_WAITING = 10_000;
+
 async function viewsOf(
   fleet: Fleet,
   records: readonly ScheduleRecord[],
 ): Promise<readonly CronJobView[]> {
-  const keys = records.flatMap(({ namespace, runs }) =>
-    (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id })),
-  );
-  const found = await fleet.scheduler.jobs.load(keys);
-  const jobs = new Map(found.map((job) => [keyText(job), job]));
+  const jobs = await fleet.scheduler.schedules.unfinishedRuns(records, SHOWN_WAITING);
   const outcomes = await fleet.scheduler.schedules.lastOutcomes(records.map(({ uid }) => uid));
   return records.map((record) => {
-    const { namespace, name, template, runs, owner } = record;
+    const { namespace, name, template, owner } = record;
     const jobTemplate = templateOf(name, readStored<JobTemplate>(template, { work: "" }));
-    const active = (JSON.parse(runs) as readonly string[]).flatMap((id) =>
-      activeOf(jobs.get(keyText({ namespace, id }))),
-    );
+    const active = jobs.filter(({ scheduleUid }) => scheduleUid === record.uid).flatMap(activeOf);
     const lastOutcome = outcomes.get(record.uid);
     const last = lastOutcome && { lastOutcome };
     const owned = owner === undefined ? {} : { owner };
@@ -160,15 +157,14 @@ export function templateOf(name: string, template: JobTemplate): CronJobView["jo
 /** The runs of a schedule that have not ended. */
 export async function activeRunsOf(
   { scheduler }: Fleet,
-  { namespace, runs }: ScheduleRecord,
+  record: ScheduleRecord,
+  limit: number = SHOWN_WAITING,
 ): Promise<readonly ActiveRun[]> {
-  const keys = (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
-  const jobs = await scheduler.jobs.load(keys);
+  const jobs = await scheduler.schedules.unfinishedRuns([record], limit);
   return jobs.toSorted((a, b) => (a.id < b.id ? -1 : 1)).flatMap(activeOf);
 }
 
-function activeOf(job: StoredJob | undefined): readonly ActiveRun[] {
-  if (job === undefined) return [];
+function activeOf(job: StoredJob): readonly ActiveRun[] {
   const { scheduledAt: occurrenceAt } = factsOf(job);
   try {
     const run = activeRun(readJob(job), { occurrenceAt });
@@ -224,7 +220,7 @@ export async function readActiveRuns(
   // A later holder of the name can have reused the id of a run that was removed.
   const active = new Map<string, ActiveRun>();
   for (const record of holders) {
-    for (const run of await activeRunsOf(fleet, record)) active.set(run.id, run);
+    for (const run of await activeRunsOf(fleet, record, LISTED_WAITING)) active.set(run.id, run);
   }
   return { active: [...active.values()], isDeleted: holders[0].deletedAt !== undefined };
 }

@@ -64,14 +64,18 @@ export async function readTasks(
   const now = fleet.scheduler.now();
   const waiting = page.items.map(({ record }) => record).filter((record) => isDue(record, now));
   const why = await whyWaiting(fleet, [...new Set(waiting.map(({ work }) => work))]);
+  const turns = new Map<string, string | undefined>();
+  for (const { record } of page.items) {
+    turns.set(record.id, await fleet.scheduler.schedules.explainTurn(record));
+  }
   const tails = await outputTails(
     fleet,
     page.items.flatMap(({ task }) => task?.id ?? []),
   );
   const items = page.items.flatMap(({ record, attempt, task }) => {
     if (task === undefined) return [];
-    const message =
-      task.message ?? (task.actualStatus === "pending" ? why.get(record.work)?.why : undefined);
+    const wait = turns.get(record.id) ?? why.get(record.work)?.why;
+    const message = task.message ?? (task.actualStatus === "pending" ? wait : undefined);
     const output = tails.get(task.id);
     return {
       namespace,

@@ -1,14 +1,12 @@
 import { explainReason, parseScheduleState } from "@mesh/concurrency";
-import { overrunAt } from "@mesh/concurrency/internal";
-import { timetable } from "@mesh/cron";
-import { deadlineOf } from "@mesh/jobs";
+import { timesOf } from "@mesh/concurrency/internal";
 import {
   type BlockedSchedule,
   isActive,
   keyText,
-  readJob,
+  overrunOf,
+  runKeysOf,
   type StoredJob,
-  type WorkState,
 } from "@mesh/scheduler/control-plane";
 import { stateOf } from "../jobs/lookup.ts";
 import type { Fleet } from "../model/fleet.ts";
@@ -63,34 +61,11 @@ async function overrunning(fleet: Fleet): Promise<readonly Problem[]> {
 }
 
 function overrun({ scheduler }: Fleet, schedule: Schedule, run: StoredJob): Blockage | undefined {
-  try {
-    const state = readJob(run);
-    const startedAt = startOf(run, state);
-    if (startedAt === undefined) return undefined;
-    const times = { startedAt, deadlineAt: stopTimeOf(state), zones: scheduler.zones };
-    const at = overrunAt(parseScheduleState(JSON.parse(schedule.state)), times);
-    if (at === undefined || at > scheduler.now()) return undefined;
-    const detail = `, long after its start at ${new Date(startedAt).toISOString()}`;
-    const reason = `its run ${run.id} ${stateText(run)}${detail}`;
-    return { at, detail, incident: { kind: "overrun", reason } };
-  } catch {
-    // An unreadable schedule or Job is reported elsewhere, and must not hide other problems.
-    return undefined;
-  }
-}
-
-/** When a run first started, or else got its node. One that waits for a node is another problem. */
-function startOf({ worker }: StoredJob, { job, tasks }: WorkState): number | undefined {
-  const startedAt = job.archived?.firstStartedAt ?? tasks.find((one) => one.startedAt)?.startedAt;
-  return startedAt ?? (worker === undefined ? undefined : tasks.at(-1)?.updatedAt);
-}
-
-/** If a run has a deadline: when its current attempt is, or was, asked to stop. */
-function stopTimeOf({ job, tasks }: WorkState): number | undefined {
-  const { attemptDeadlineSeconds = Infinity } = job.spec;
-  const { createdAt = 0, notBefore = createdAt, startedAt = notBefore } = tasks.at(-1) ?? {};
-  const at = Math.min(deadlineOf(job) ?? Infinity, startedAt + attemptDeadlineSeconds * 1000);
-  return at === Infinity ? undefined : Math.min(at, job.completedAt ?? Infinity);
+  const found = overrunOf(schedule, run, scheduler.zones);
+  if (found === undefined || found.at > scheduler.now()) return undefined;
+  const detail = `, long after its start at ${new Date(found.startedAt).toISOString()}`;
+  const reason = `its run ${run.id} ${stateText(run)}${detail}`;
+  return { at: found.at, detail, incident: { kind: "overrun", reason } };
 }
 
 /** Schedules that hold or skip occurrences because of a run that is still active. */
@@ -98,12 +73,12 @@ async function holding(fleet: Fleet): Promise<readonly Problem[]> {
   const { scheduler } = fleet;
   const candidates = await scheduler.monitoring.blocked(MAX_SCHEDULES);
   if (candidates.length === 0) return [];
-  const loaded = await scheduler.jobs.load(candidates.flatMap(runKeys));
+  const loaded = await scheduler.jobs.load(candidates.flatMap(runKeysOf));
   const jobs = new Map(loaded.map((job) => [keyText(job), job]));
   const problems: Problem[] = [];
   for (const schedule of candidates) {
     // A run that was asked to stop blocks until its node confirms that.
-    const [run] = runKeys(schedule)
+    const [run] = runKeysOf(schedule)
       .flatMap((key) => jobs.get(keyText(key)) ?? [])
       .filter(isActive)
       .sort((a, b) => a.createdAt - b.createdAt);
@@ -115,16 +90,12 @@ async function holding(fleet: Fleet): Promise<readonly Problem[]> {
   return problems;
 }
 
-const runKeys = ({ namespace, runs }: BlockedSchedule) =>
-  (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
-
 function held({ scheduler }: Fleet, schedule: BlockedSchedule): Blockage | undefined {
   const { state, baseAt, waitsForRun } = schedule;
   if (!waitsForRun) return undefined;
   let at: number | undefined;
   try {
-    const { spec } = parseScheduleState(JSON.parse(state));
-    at = timetable(spec, { zones: scheduler.zones }).first(baseAt);
+    at = timesOf(parseScheduleState(JSON.parse(state)), scheduler.zones).first(baseAt);
   } catch {
     // Its next decision reports an unreadable schedule, which must not hide other problems.
   }

@@ -54,14 +54,15 @@ export const recoveryRoutes: Routes = (app) => {
     await requireSchedule(fleet, ns, name);
     const span = parseInput(backfillQuery, query);
     const dates = await callsOf(fleet).withoutRun(name, { namespace: ns, ...span });
-    return { occurrences: dates.map((date) => date.getTime()) };
+    return { occurrences: dates.map((date) => date.getTime()), leftOut: dates.leftOut };
   });
 
   app.post<Named>(`${cronJob}/backfill`, async ({ fleet, params: { ns, name }, query, body }) => {
     parseInput(noQuery, query);
     await requireSchedule(fleet, ns, name);
     const span = parseInput(backfillBody, body);
-    return { jobIds: await callsOf(fleet).backfill(name, { namespace: ns, ...span }) };
+    const jobIds = await callsOf(fleet).backfill(name, { namespace: ns, ...span });
+    return { jobIds, leftOut: jobIds.leftOut };
   });
 
   app.post<Named>(`${job}/rerun`, async ({ fleet, params: { ns, name }, query, body }) => {

@@ -87,7 +87,7 @@ export async function convertSchedules(
     } catch (error) {
       warnings.push(`CronJob ${namespace}/${name} is unreadable: ${(error as Error).message}`);
     }
-    return { ...row, template, baseAt, wakeAt: row.waitsForRun ? now : row.wakeAt };
+    return { ...row, template, baseAt, wakeAt: now };
   };
   for (const rows of readBatches<ScheduleRecord>(source, SELECT_SCHEDULES)) {
     await target.schedules(rows.map(convert));

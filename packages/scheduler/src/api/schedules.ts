@@ -8,6 +8,7 @@ import type { ScheduleKey } from "../model/records.ts";
 import { identityOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
+import { backfill, type WithLeftOut, withLeftOut, withoutRun } from "../schedules/backfill.ts";
 import type { Applied, CronJobInput, Edited, SuspendAll } from "../schedules/edit.ts";
 import {
   applySchedule,
@@ -17,7 +18,7 @@ import {
   suspend,
   suspendAll,
 } from "../schedules/edit.ts";
-import { backfill, rerunJob, trigger, withoutRun } from "../schedules/manual-runs.ts";
+import { rerunJob, trigger } from "../schedules/manual-runs.ts";
 import { ignoreEnded } from "../stores/database.ts";
 import type { ListedRun, RunFilter, Trouble } from "../stores/listing.ts";
 import { checkLimit, checkOnly, namespaceOf } from "../validation/input.ts";
@@ -83,20 +84,20 @@ export interface ScheduleCalls {
   ): Promise<readonly ScheduleView[]>;
   /** Lists the outcomes of occurrences, newest first. */
   runs(query?: RunsQuery): Promise<readonly RunView[]>;
-  /** Starts a run now. Returns the id of its Job. */
+  /** Creates a run now, which waits for an active one unless the policy is `Allow`. Returns its id. */
   trigger(schedule: string, options?: ScheduleScope): Promise<string>;
   /** Repeats a run or any other Job as a new Job, and returns its id. */
   rerun(runId: string, options?: InNamespace): Promise<string>;
   /** The occurrences for which `backfill` would start a run, oldest first. */
-  withoutRun(schedule: string, options: BackfillQuery): Promise<readonly Date[]>;
+  withoutRun(schedule: string, options: BackfillQuery): Promise<WithLeftOut<Date>>;
   /**
-   * Starts a run for each occurrence between two instants, both included, that has none. Returns
-   * the ids of their Jobs.
+   * Starts a run for each occurrence between two instants, both included, that is known to have
+   * none. Returns the ids of their Jobs.
    */
-  backfill(schedule: string, options: BackfillQuery): Promise<readonly string[]>;
+  backfill(schedule: string, options: BackfillQuery): Promise<WithLeftOut<string>>;
   /** Suspends a schedule until `resume`. Existing runs continue. */
   suspend(schedule: string, options?: ScheduleScope): Promise<void>;
-  /** Resumes a schedule. Returns the skipped occurrences, unless `catchUp` keeps them due. */
+  /** Resumes a schedule. Returns what came due meanwhile and is skipped, unless `catchUp` keeps them due. */
   resume(
     schedule: string,
     options?: ScheduleScope & { readonly catchUp?: boolean | undefined },
@@ -158,7 +159,10 @@ export function scheduleCalls(
       const key = scheduleKey("withoutRun", schedule, options);
       const runtime = await ready();
       const found = await withoutRun(runtime, key, spanOf(options, runtime.store.now()));
-      return found.map((at) => new Date(at));
+      return withLeftOut(
+        found.occurrences.map((at) => new Date(at)),
+        found,
+      );
     },
     async backfill(schedule, options) {
       const key = scheduleKey("backfill", schedule, options);

@@ -33,7 +33,8 @@ export interface SyncCalls {
   /**
    * Applies the list and removes the owner's other schedules in the namespace, all or nothing.
    * A schedule that an earlier `sync` removed is restored with its history and checkpoint,
-   * within `keepDays.ledger`. A schedule of another owner is refused until that owner syncs without
+   * within `keepDays.ledger`; it runs what came due meanwhile only if that was at most 15 minutes.
+   * A schedule of another owner is refused until that owner syncs without
    * it. Unlike `apply`, it stores a new schedule whose `endAt` has passed, with a warning.
    */
   sync<List = never>(
@@ -132,7 +133,7 @@ function warningsOfChanged(runtime: Runtime, steps: readonly Step[]): readonly D
   // Searching for clock changes is slow, and many schedules differ only in name or key.
   const bySpec = new Map<string, readonly Diagnostic[]>();
   return steps.flatMap(({ outcome, schedule: { spec, work }, warnings: ofEdit = [] }, index) => {
-    if (outcome === "unchanged") return [];
+    if (outcome === "unchanged" && ofEdit.length === 0) return [];
     const text = JSON.stringify({ ...spec, name: undefined });
     const warnings = bySpec.get(text) ?? warningsOf(runtime, spec);
     bySpec.set(text, warnings);

@@ -3,7 +3,9 @@ import type { Instant } from "@mesh/input";
 import { overdueSince } from "@mesh/views";
 import { FAILURE_WINDOW_MS } from "../inspect/attention.ts";
 import { mergedTest, mergesBehindRuns } from "../inspect/merged-occurrences.ts";
+import { explainTurn } from "../inspect/why-job.ts";
 import type { LedgerRecord, ScheduleKey, ScheduleRecord } from "../model/records.ts";
+import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import type { CronJob, Edited } from "../schedules/edit.ts";
 import {
@@ -48,7 +50,7 @@ export interface ScheduleOperations {
   suspend(key: ScheduleKey): Promise<void>;
   /** Returns the occurrences that will not run. */
   resume(key: ScheduleKey, catchUp: boolean): Promise<Interval | undefined>;
-  /** Creates a run now, and returns its id. */
+  /** Creates a run now, which starts in its turn, and returns its id. */
   trigger(key: ScheduleKey, triggerId: string): Promise<string>;
   /** Removes a schedule; its runs continue. */
   remove(key: ScheduleKey): Promise<void>;
@@ -68,6 +70,10 @@ export interface ScheduleOperations {
   searchNames(search: NameSearch): Promise<readonly string[]>;
   /** Returns those of the namespaces that have a schedule of this name. */
   namespacesWith(name: string, namespaces: readonly string[]): Promise<readonly string[]>;
+  /** Returns each schedule's active runs, and the first `limit` that wait for their turn. */
+  unfinishedRuns(records: readonly ScheduleRecord[], limit: number): Promise<readonly StoredJob[]>;
+  /** Says which run a run waits for. Undefined unless it waits for its turn. */
+  explainTurn(run: StoredJob): Promise<string | undefined>;
   /** Lists ledger rows, newest first. */
   runs(filter: RunFilter): Promise<readonly StoredRun[]>;
   /** Lists evidence as JSON for up to `limit` instants, newest instant first. */
@@ -133,6 +139,12 @@ export function scheduleOperations(runtime: Runtime, sql: ControlPlaneSql): Sche
       const rows = await sql.query<{ namespace: string }>(sql.namespacesWithSchedule, values);
       return rows.map((row) => row.namespace);
     },
+    async unfinishedRuns(records, limit) {
+      const keys = records.flatMap(runKeysOf);
+      const listed = keys.length === 0 ? [] : await store.loadJobs(keys);
+      return [...listed, ...(await store.blockedRuns(records, limit))];
+    },
+    explainTurn: async (run) => (await explainTurn(store, run))?.message,
     runs: (filter) => store.listRuns(filter),
     async evidence(uid, { through, limit }) {
       const values = [uid, through, limit];

@@ -121,12 +121,14 @@ export const ROUTES: readonly Route[] = [
   post(/^schedules\/([^/]+)\/trigger$/, SCHEDULE, async ({ calls }, name, query) => ({
     jobId: await calls.trigger(name, query),
   })),
-  get(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
-    occurrences: await calls.withoutRun(name, spanOf(query)),
-  })),
-  post(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => ({
-    jobIds: await calls.backfill(name, spanOf(query)),
-  })),
+  get(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => {
+    const occurrences = await calls.withoutRun(name, spanOf(query));
+    return { occurrences, leftOut: occurrences.leftOut };
+  }),
+  post(/^schedules\/([^/]+)\/backfill$/, SPAN, async ({ calls }, name, query) => {
+    const jobIds = await calls.backfill(name, spanOf(query));
+    return { jobIds, leftOut: jobIds.leftOut };
+  }),
   post(/^schedules\/([^/]+)\/suspend$/, SCHEDULE, ({ calls }, name, query) =>
     calls.suspend(name, query).then(empty),
   ),

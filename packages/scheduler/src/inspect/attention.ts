@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type { JobStatus } from "@mesh/jobs";
 import type { Attention, Mark, Strips } from "@mesh/views";
+import { RECHECK_MS } from "../jobs/blocked-runs.ts";
 import { groupBy } from "../model/collections.ts";
 import { lastErrorOf, withoutKey } from "../model/error-pattern.ts";
 import { storedState } from "../model/job-state.ts";
@@ -14,8 +15,10 @@ import {
   type ScheduleKey,
   type ScheduleRecord,
 } from "../model/records.ts";
+import { runKeysOf } from "../model/schedule.ts";
 import { waitingSince } from "../model/waits.ts";
 import type { Runtime } from "../runtime/context.ts";
+import { blockingOverrun, describeOverrun } from "../schedules/overrun.ts";
 import type { ListedRun, RunCount, Steps } from "../stores/listing.ts";
 import type { InternalStore } from "../stores/store.ts";
 import { cached } from "./cache.ts";
@@ -95,7 +98,11 @@ async function findAttention(
   // A control plane, which has no definitions, reports its own waiting Jobs.
   const waiting = runtime.definitions && (await store.waitingWorks());
   const ofQueue = waiting
-    ? [...(await findMore(runtime, waiting)), ...(await findRefusedJobs(runtime, waiting))]
+    ? [
+        ...(await findMore(runtime, waiting)),
+        ...(await findRefusedJobs(runtime, waiting)),
+        ...(await findBlocked(runtime)),
+      ]
     : [];
   const overdue = await findOverdue(runtime);
   const all = [...problems, ...overdue, ...ofQueue, ...found.flatMap((one) => one ?? [])];
@@ -116,6 +123,34 @@ async function findOverdue(runtime: Runtime): Promise<readonly Attention[]> {
     countIsExact: true,
     message: OVERDUE_REASON,
   }));
+}
+
+/** The schedules whose runs or occurrences wait for a run that takes too long. */
+async function findBlocked({ store, zones }: Runtime): Promise<readonly Attention[]> {
+  const now = store.now();
+  const schedules = await store.listSchedules({ waitingUntil: now + RECHECK_MS, limit: SHOWN });
+  const keys = schedules.flatMap(runKeysOf);
+  const runs = groupBy(
+    keys.length === 0 ? [] : await store.loadJobs(keys),
+    (run) => run.scheduleUid ?? "",
+  );
+  return schedules.flatMap((schedule) => {
+    const overrun = blockingOverrun(schedule, runs.get(schedule.uid) ?? [], zones);
+    if (overrun === undefined || overrun.at > now) return [];
+    return {
+      kind: "problem",
+      condition: "blocked",
+      namespace: schedule.namespace,
+      ...namesOf(schedule, schedules.length >= SHOWN),
+      work: "",
+      jobId: overrun.runId,
+      firstAt: isoText(overrun.at),
+      lastAt: isoText(overrun.at),
+      count: 1,
+      countIsExact: true,
+      message: describeOverrun(overrun),
+    } as const;
+  });
 }
 
 /** The fields by which the dashboard labels a schedule, and folds the keys of one name. */

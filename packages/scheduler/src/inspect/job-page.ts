@@ -17,7 +17,7 @@ import { readRelations } from "./dependents.ts";
 import { callsOf, waitRowsOf } from "./step-entries.ts";
 import { reportsOf, summaryOf } from "./views.ts";
 import { unreadView } from "./wait-views.ts";
-import { explainJobWait } from "./why-job.ts";
+import { explainJobWait, explainTurn, scheduleOfJob } from "./why-job.ts";
 import { whyFacts } from "./why-schedule.ts";
 import { asWoken } from "./woken.ts";
 
@@ -81,7 +81,10 @@ export async function jobPage(
   key: JobKey,
 ): Promise<JobPage | undefined> {
   const [record] = await runtime.store.loadJobs([key]);
-  return record && pageOfJob(runtime, naming, record);
+  if (record === undefined) return undefined;
+  const page = await pageOfJob(runtime, naming, record);
+  const turn = await explainTurn(runtime.store, record);
+  return turn === undefined ? page : { ...page, why: [...page.why, `${turn.message}.`] };
 }
 
 /** A Job's details with what its handler has reported, and why it waits. */
@@ -164,10 +167,7 @@ function scheduleNameOf(record: JobRecord): string | undefined {
 
 /** Undefined if the stored name is the declared one, or nothing is left of a removed schedule. */
 async function scheduleLabelOf(store: InternalStore, job: JobRecord): Promise<string | undefined> {
-  const uid = job.scheduleUid;
-  if (uid === undefined) return undefined;
-  const [current] = await store.listSchedules({ uid, limit: 1 });
-  const schedule = current ?? (await store.listSchedules({ uid, isRemoved: true, limit: 1 }))[0];
+  const schedule = await scheduleOfJob(store, job);
   return schedule?.declaredName === undefined ? undefined : scheduleLabel(schedule);
 }
 

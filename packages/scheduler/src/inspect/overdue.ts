@@ -1,6 +1,5 @@
 import { baseOf, nextOccurrenceOf } from "@mesh/concurrency";
-import { spreadOffsetMs } from "@mesh/concurrency/internal";
-import { timetable } from "@mesh/cron";
+import { spreadOffsetMs, timesOf } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { type Mark, overdueSince } from "@mesh/views";
 import { groupBy } from "../model/collections.ts";
@@ -132,7 +131,7 @@ function undecidedIn(
     const state = stateOf(schedule);
     const after = Math.max(baseOf(state), from - 1);
     const through = Math.max(after, Math.min(store.now() - spreadOffsetMs(state), to - 1));
-    const times = timetable(state.spec, { zones });
+    const times = timesOf(state, zones);
     const counted = times.between(after, through, MAX_OCCURRENCES);
     return { counted, lastAt: times.last(after, through) ?? through };
   } catch {

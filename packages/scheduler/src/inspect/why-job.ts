@@ -9,8 +9,8 @@ import { groupBy } from "../model/collections.ts";
 import { MISSES_DEADLINE } from "../model/events.ts";
 import { NO_GROUP } from "../model/flow-keys.ts";
 import { factsOf, flowOf, readJob } from "../model/job-state.ts";
-import { delayOf, dueAtOf } from "../model/phase.ts";
-import { type JobKey, type JobRecord, keyText } from "../model/records.ts";
+import { delayOf, dueAtOf, isBlocked } from "../model/phase.ts";
+import { type JobKey, type JobRecord, keyText, type ScheduleRecord } from "../model/records.ts";
 import { describeWaits, isRealTime, MAX_DESCRIBED_WAITS, waitsOf } from "../model/waits.ts";
 import type { LeasedJob, WorkerRecord, WorkPause } from "../stores/flow.ts";
 import { type QueueEntry, queueDirectory } from "../stores/queue-directory.ts";
@@ -39,9 +39,7 @@ export async function explainJobWait(
   const dueAt = dueAtOf(record);
   if (record.status !== "pending" || record.worker !== undefined) return undefined;
   if (dueAt === undefined && factsOf(record).after) return explainDependencies(store, record);
-  if (dueAt === undefined) {
-    return { reason: "ordered", message: `${id} waits for an earlier run of its schedule` };
-  }
+  if (dueAt === undefined) return explainTurn(store, record);
   const waits = waitsOf(record, store.now());
   if (waits.length > 0) {
     const wait = await explainWaits(store, record, waits, dueAt);
@@ -126,6 +124,27 @@ export async function explainJobWait(
     ...(until !== undefined && { until: new Date(until) }),
     ...(blockedBy.length > 0 && { blockedBy }),
   };
+}
+
+/** Which run a schedule's run waits for. Undefined unless it waits for its turn. */
+export async function explainTurn(
+  store: InternalStore,
+  run: JobRecord,
+): Promise<JobWait | undefined> {
+  if (run.scheduleUid === undefined || !isBlocked(run)) return undefined;
+  const { blockedBy } = (await scheduleOfJob(store, run)) ?? {};
+  const message = `${run.id} waits for its turn after ${blockedBy ?? "an earlier run"}`;
+  return { reason: "ordered", message, ...(blockedBy && { blockedBy: [blockedBy] }) };
+}
+
+/** The schedule that created a run, even if it was removed. */
+export async function scheduleOfJob(
+  store: InternalStore,
+  { scheduleUid: uid }: JobRecord,
+): Promise<ScheduleRecord | undefined> {
+  if (uid === undefined) return undefined;
+  const [current] = await store.listSchedules({ uid, limit: 1 });
+  return current ?? (await store.listSchedules({ uid, isRemoved: true, limit: 1 }))[0];
 }
 
 /** The free slots of each worker that has the handler, and its attempts in that queue. */

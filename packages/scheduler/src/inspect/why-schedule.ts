@@ -17,7 +17,7 @@ import { currentTask } from "@mesh/jobs";
 import { startWindowMs } from "@mesh/jobs/internal";
 import { summarizeError } from "@mesh/views";
 import { countAttempts, MISSES_DEADLINE } from "../model/events.ts";
-import { readJob, type WorkState } from "../model/job-state.ts";
+import { readJob, storedState, type WorkState } from "../model/job-state.ts";
 import { explainCause } from "../model/losses.ts";
 import { isBlocked, leaseExpiredAt } from "../model/phase.ts";
 import type { ScheduleKey, ScheduleRecord } from "../model/records.ts";
@@ -178,7 +178,10 @@ function timesOf({ row, job }: ListedRun): RunTimes | undefined {
   const { id, createdAt } = job;
   const { attempts, firstStartedAt: startedAt, endedAt } = summaryOf(job);
   if (attempts === undefined) return undefined;
-  return { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
+  // Unblocking a run moves the creation time in its state, from which its deadline counts.
+  const turnAt = storedState(job).job?.createdAt ?? createdAt;
+  const times = { id, dueAt: row.lastAt, createdAt, startedAt, endedAt };
+  return turnAt > createdAt ? { ...times, turnAt } : times;
 }
 
 /** When a requested run began, if it had to wait for that. */
@@ -236,10 +239,9 @@ async function explainRun(
         : `its worker is lost: the lease expired at ${utc(expiredAt)}`;
     }
     case "pending": {
-      if (isBlocked(job)) return "it waits for the other runs of its schedule to finish";
       if (startWindowMs(read) === 0) return `it ${MISSES_DEADLINE}${detail}`;
       const attempt = currentTask(read).restartCount + 1;
-      const wait = works && (await explainJobWait(store, job));
+      const wait = works || isBlocked(job) ? await explainJobWait(store, job) : undefined;
       if (wait !== undefined && !PLAIN_WAITS.includes(wait.reason)) {
         const retry = attempt > 1 ? `, before attempt ${attempt}${detail}` : "";
         return `it${wait.message.slice(job.id.length)}${retry}`;

@@ -1,22 +1,111 @@
-import type { Decision, ScheduleState } from "@mesh/concurrency";
-import { decideSchedule, parseScheduleState } from "@mesh/concurrency";
-import { policyBesideRequestedRun, startableRuns } from "@mesh/concurrency/internal";
+import type { Decision, ScheduleState, TurnRun } from "@mesh/concurrency";
+import { decideSchedule, decideTurns } from "@mesh/concurrency";
+import { policyBesideRequestedRun } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { transitionJob } from "@mesh/jobs";
 import { deadlineStartAt } from "@mesh/jobs/internal";
 import { factsOf, readJob, startTimesOf, storedState } from "../model/job-state.ts";
-import { asBlocked, isActive, isBlocked, isFinished } from "../model/phase.ts";
-import type { JobRecord, JobWrite, ScheduleChange, ScheduleFacts } from "../model/records.ts";
-import { historyText } from "../model/writes.ts";
+import { asBlocked, isActive, isBlocked, isRequestedRun } from "../model/phase.ts";
+import {
+  BLOCKED_RUNS,
+  type JobRecord,
+  type JobWrite,
+  KEPT_RUNS,
+  type ScheduleChange,
+  type ScheduleFacts,
+  type ScheduleRecord,
+} from "../model/records.ts";
+import { stateOf } from "../model/schedule.ts";
+import { historyText, scheduleWokenBy } from "../model/writes.ts";
 import type { InternalStore } from "../stores/store.ts";
 
-// A backfill, rerun or retry that must not overlap other runs of its schedule is stored as blocked.
-// Each decision of the schedule unblocks as many runs as its concurrency policy allows.
+// A run that must wait for its turn is stored as blocked. Its schedule lists only the active runs,
+// and a store loads only the first blocked ones, so a turn costs the same however many runs wait.
+
+/** A schedule that waits for a run is decided again after this, in case its wake-up is lost. */
+export const RECHECK_MS = 30_000;
+/** The same while it waits for children, which wake it only if they were cancelled. */
+const CHILDREN_RECHECK_MS = 1_000;
 
 export const isActiveRequestedRun = (run: JobRecord): boolean =>
   isActive(run) && (/^(backfill|rerun):/.test(factsOf(run).origin ?? "") || wasReopened(run));
 
 const wasReopened = (run: JobRecord): boolean => storedState(run).job?.budget !== undefined;
+
+export const isCatchUp = (run: JobRecord): boolean =>
+  factsOf(run).isCatchUp === true && !wasReopened(run);
+
+/** The ids of the runs that have ended or were deleted, but whose children are unfinished. */
+const endedRunsAtWork = ({ runs, withChildren = [] }: ScheduleFacts): readonly string[] =>
+  withChildren.filter(
+    (id) => !runs.some((run) => run.id === id && (isActive(run) || isBlocked(run))),
+  );
+
+/** Whether the store may have more blocked runs than it has loaded. */
+export const hasMoreBlocked = ({ runs }: ScheduleFacts): boolean =>
+  runs.filter(isBlocked).length >= BLOCKED_RUNS;
+
+/** Which runs of a schedule start now, as the changes to store. */
+export interface TurnChange {
+  /** The schedule with its active runs, and the run that its blocked ones wait for. */
+  readonly record: ScheduleRecord;
+  /** The added runs, of which those that must wait are blocked. */
+  readonly jobs: readonly JobRecord[];
+  /** The writes that unblock stored runs. */
+  readonly writes: readonly JobWrite[];
+  /** When to look at the active runs again, if anything waits for them. */
+  readonly recheckAt: Instant;
+}
+
+/**
+ * Applies `decideTurns` to a schedule's blocked runs and to the `added` ones. `stopped` has the
+ * writes with which the same transaction has changed or deleted runs.
+ */
+export function takeTurns(
+  { spec: { concurrencyPolicy } }: ScheduleState,
+  facts: ScheduleFacts,
+  options: {
+    readonly now: Instant;
+    readonly added?: readonly JobRecord[];
+    readonly stopped?: readonly JobWrite[];
+  },
+): TurnChange {
+  const { now, added = [], stopped = [] } = options;
+  const { record } = facts;
+  const written = new Map(stopped.map(({ before, next }) => [before.id, next]));
+  const runs = facts.runs.flatMap((run) => (written.has(run.id) ? written.get(run.id) : run) ?? []);
+  const ended = endedRunsAtWork({ ...facts, runs: [...runs, ...added] });
+  const active = [
+    ...runs.filter(isActive).map(turnRunOf),
+    ...ended.map((id) => ({ id, isCatchUp: id === record.blockedBy })),
+  ];
+  const blocked = runs.filter(isBlocked);
+  const waiting = [...blocked, ...added].map(turnRunOf);
+  const { startIds, waitsFor } = decideTurns(concurrencyPolicy, { active, waiting });
+  const starts = new Set(startIds);
+  const ids = [...active.map(({ id }) => id), ...startIds];
+  // `Allow` ignores the other active runs, but an edit may set another policy.
+  const isKept = (id: string, i: number): boolean =>
+    concurrencyPolicy !== "Allow" || id === waitsFor || i >= ids.length - KEPT_RUNS;
+  const hasUnseen = waitsFor === undefined && hasMoreBlocked(facts);
+  const recheckMs = ended.length > 0 ? CHILDREN_RECHECK_MS : RECHECK_MS;
+  return {
+    record: {
+      ...record,
+      runs: JSON.stringify(ids.filter(isKept)),
+      blockedBy: hasUnseen ? (ids[0] ?? record.blockedBy) : waitsFor,
+    },
+    jobs: added.map((run) => (starts.has(run.id) ? run : asBlocked(run))),
+    writes: blocked.filter(({ id }) => starts.has(id)).map((run) => unblock(run, now)),
+    recheckAt: hasUnseen ? now : now + recheckMs,
+  };
+}
+
+const turnRunOf = (run: JobRecord): TurnRun => ({
+  id: run.id,
+  isCatchUp: isCatchUp(run),
+  isRequested: isRequestedRun(run),
+});
 
 /**
  * Calls `decideSchedule` with the concurrency policy that applies while a backfill or rerun is
@@ -43,14 +132,10 @@ export async function unblockDuringPause(
   store: InternalStore,
   writes: readonly JobWrite[],
 ): Promise<void> {
-  const uids = new Set(
-    writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || []),
-  );
+  const uids = new Set(writes.flatMap((write) => scheduleWokenBy(write) ?? []));
   if (uids.size === 0 || (await store.pause()) === undefined) return;
-  const changeOf = (facts: ScheduleFacts): ScheduleChange => ({
-    record: facts.record,
-    writes: unblockUndecided(facts, store.now()),
-  });
+  const changeOf = (facts: ScheduleFacts): ScheduleChange =>
+    takeTurns(stateOf(facts.record), facts, { now: store.now() });
   for (const uid of uids) {
     const [schedule] = await store.listSchedules({ uid, limit: 1 });
     if (schedule !== undefined) {
@@ -73,42 +158,6 @@ export async function unblockDuringPause(
       }));
     }
   }
-}
-
-/** The writes that unblock runs of a suspended or removed schedule. */
-export function unblockUndecided(
-  { record, runs }: Pick<ScheduleFacts, "record" | "runs">,
-  now: Instant,
-): readonly JobWrite[] {
-  const active = runs.filter(isActive).length;
-  const schedule = parseScheduleState(JSON.parse(record.state));
-  return unblockRuns(schedule, runs.filter(isBlocked), { active, now });
-}
-
-/**
- * Returns a schedule's new `jobs`, with those marked as blocked that its concurrency policy does
- * not allow beside the existing `runs`.
- */
-export function blockRuns(
-  { spec }: ScheduleState,
-  { jobs, runs }: { readonly jobs: readonly JobRecord[]; readonly runs: readonly JobRecord[] },
-): readonly JobRecord[] {
-  const active = runs.filter((run) => !isFinished(run)).length;
-  const count = startableRuns(spec.concurrencyPolicy, { active, waiting: jobs.length });
-  return jobs.map((job, i) => (i < count ? job : asBlocked(job)));
-}
-
-/**
- * The writes that unblock as many of the first `blocked` runs as the concurrency policy allows
- * beside `active` other runs.
- */
-export function unblockRuns(
-  { spec }: ScheduleState,
-  blocked: readonly JobRecord[],
-  { active, now }: { readonly active: number; readonly now: Instant },
-): readonly JobWrite[] {
-  const count = startableRuns(spec.concurrencyPolicy, { active, waiting: blocked.length });
-  return blocked.slice(0, count).map((record) => unblock(record, now));
 }
 
 /**

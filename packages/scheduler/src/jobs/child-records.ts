@@ -37,6 +37,8 @@ export async function childRecords(
 ): Promise<readonly JobRecord[]> {
   const { definitions, store } = runtime;
   const depth = (factsOf(parent).parent?.depth ?? 0) + 1;
+  const { scheduleUid } = parent;
+  const run = scheduleUid ? { id: parent.id, scheduleUid } : factsOf(parent).parent?.run;
   checkSize(given, depth);
   const jobs = given.map((job, index) => definitions?.withName(job, `jobs[${index}].`) ?? job);
   await definitions?.refresh([...new Set(jobs.map((job) => job?.work))]);
@@ -46,7 +48,7 @@ export async function childRecords(
       throw typeError("invalidArgument", `a child cannot have ${field}: ${UNSUPPORTED[field]}`);
     }
     const id = childIdOf(call, index);
-    const child = { id, trace, parent: { id: parent.id, call, index, depth } };
+    const child = { id, trace, parent: { id: parent.id, call, index, depth, run } };
     const record = recordOfJob(runtime, job, parent.namespace, job?.id && id, child);
     return behindRequests(runtime, record);
   };

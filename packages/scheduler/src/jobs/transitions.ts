@@ -20,6 +20,7 @@ import {
   type Advance,
   advanceByAll,
   type Retention,
+  scheduleWokenBy,
   withRefusals,
   withResult,
 } from "../model/writes.ts";
@@ -104,7 +105,7 @@ export async function sendEvents(
     }
     const ofSchedules = writes
       .concat(conflicts.flatMap(({ pending }) => pending.completion ?? []))
-      .filter(({ before }) => before.scheduleUid !== undefined);
+      .filter(scheduleWokenBy);
     await applyHistoryLimits(runtime, ofSchedules);
     await unblockDuringPause(store, ofSchedules);
     const blocked = writes.filter(({ before }) => isBlocked(before) && factsOf(before).after);

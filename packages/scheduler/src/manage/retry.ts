@@ -1,6 +1,6 @@
 import { isStateError, type RetryEvent } from "@mesh/jobs";
 import { unmetDependencies } from "../jobs/blocked-jobs.ts";
-import { blockRuns } from "../jobs/blocked-runs.ts";
+import { takeTurns } from "../jobs/blocked-runs.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { followNotices } from "../jobs/notices.ts";
 import { isSameJob, loadUnreserved } from "../jobs/transitions.ts";
@@ -198,17 +198,13 @@ function saveRuns(
     const fresh = writes.filter(({ before }) =>
       runs.every(({ id, version }) => id !== before.id || version === before.version),
     );
-    const jobs = blockRuns(stateOf(record), {
-      jobs: fresh.map(({ next }) => next as JobRecord),
-      runs,
-    });
-    const ids = new Set([...runs, ...jobs].map(({ id }) => id));
+    const now = store.now();
+    const added = fresh.map(({ next }) => next as JobRecord);
+    const turns = takeTurns(stateOf(record), facts, { now, added });
+    const reopened = fresh.map((write, i) => ({ ...write, next: turns.jobs[i] }));
     return {
-      answer: jobs,
-      change: {
-        record: { ...record, runs: JSON.stringify([...ids]), wakeAt: store.now() },
-        writes: fresh.map((write, i) => ({ ...write, next: jobs[i] })),
-      },
+      answer: turns.jobs,
+      change: { record: { ...turns.record, wakeAt: now }, writes: [...reopened, ...turns.writes] },
     };
   });
 }

@@ -29,6 +29,8 @@ export interface SchedulerEvent {
     | "run.skipped"
     | "run.superseded"
     | "run.expired"
+    | "schedule.backfillIncomplete"
+    | "schedule.blocked"
     | "schedule.clockAhead"
     | "schedule.problem"
     | "schedules.suspended"

@@ -36,6 +36,8 @@ export interface RunFacts {
   readonly origin?: string | undefined;
   readonly scheduledAt?: Instant | undefined;
   readonly standsFor?: Interval | undefined;
+  /** The run was created with a backlog, or late. */
+  readonly isCatchUp?: true | undefined;
   /** Not to be started before this instant. */
   readonly startAt?: Instant | undefined;
   /** The `traceparent` of the enqueuing span. */
@@ -69,6 +71,8 @@ export type ParentLink = {
   readonly index: number;
   /** 1 if the parent has none. */
   readonly depth: number;
+  /** The schedule's run that the Job descends from, if any. */
+  readonly run?: { readonly id: string; readonly scheduleUid: string } | undefined;
 };
 
 /** What `onFailed` is told. It is a copy, because the failed Job may be deleted or retried. */

@@ -65,6 +65,10 @@ export const asBlocked = (job: JobRecord): JobRecord => ({
   wakeAt: undefined,
 });
 
+/** Whether a blocked run is a trigger, backfill, rerun or retry. `RUN_RANK` does this in SQL. */
+export const isRequestedRun = (run: JobRecord): boolean =>
+  run.history !== undefined || factsOf(run).origin !== "schedule";
+
 /** Why a queued Job got its due time. */
 export function delayOf(
   job: JobRecord,

@@ -99,8 +99,10 @@ export interface ScheduleRecord extends ScheduleKey {
   /** When to decide next; absent while it waits for the end of a run, or for an edit. */
   readonly wakeAt?: Instant | undefined;
   readonly waitsForRun: boolean;
-  /** The ids of the runs that were not over at the last decision, as a JSON list. */
+  /** The ids of the runs that were active at the last decision, as a JSON list. */
   readonly runs: string;
+  /** The id of the run for which its blocked runs wait. Absent if it has none. */
+  readonly blockedBy?: string | undefined;
   /** Why it cannot be decided. */
   readonly problem?: string | undefined;
   readonly deletedAt?: Instant | undefined;
@@ -111,6 +113,9 @@ export interface ScheduleRecord extends ScheduleKey {
  * set another policy, and gets all of them.
  */
 export const KEPT_RUNS = 100;
+
+/** How many of a schedule's blocked runs a store loads. */
+export const BLOCKED_RUNS = 10;
 
 /** A row of the ledger: what became of one occurrence, or of several in a row. */
 export interface LedgerRecord {
@@ -132,12 +137,25 @@ export interface LedgerRecord {
 /** What a decision or an edit of a schedule needs to know. */
 export interface ScheduleFacts {
   readonly record: ScheduleRecord;
-  /** The records of its `runs`, as far as they are still there. */
+  /**
+   * The records of its `runs`, as far as they are still there, and then its first blocked runs:
+   * those of occurrences before the requested ones, and each oldest first.
+   */
   readonly runs: readonly JobRecord[];
+  /** The ids among its `runs` that have an unfinished child, at any depth. */
+  readonly withChildren?: readonly string[] | undefined;
+  /** The occurrences in the edit's `runsIn` that have a run. */
+  readonly runTimes?: readonly Instant[] | undefined;
   /** The ledger's rows after the base, or after now: some are there only if a clock was ahead. */
   readonly ahead: readonly LedgerRecord[];
   /** Ids of its new runs that other Jobs already use; set only after a conflict. */
   readonly namesInUse?: readonly string[] | undefined;
+}
+
+/** The schedule to edit. */
+export interface EditTarget extends ScheduleKey {
+  /** The range of `ScheduleFacts.runTimes`, with both ends included. */
+  readonly runsIn?: { readonly from: Instant; readonly through: Instant } | undefined;
 }
 
 /** Everything that a decision or an edit changes; all of it is stored, or nothing. */

@@ -54,6 +54,13 @@ export function stateOf(record: Pick<ScheduleRecord, "state">): ScheduleState {
   return parseScheduleState(JSON.parse(record.state));
 }
 
+/** The keys of the runs that a schedule lists. */
+export const runKeysOf = ({
+  namespace,
+  runs,
+}: Pick<ScheduleRecord, "namespace" | "runs">): readonly JobKey[] =>
+  (JSON.parse(runs) as readonly string[]).map((id) => ({ namespace, id }));
+
 /** Adds the run ids that other Jobs already use; undefined if there are none. */
 export function withNames(
   facts: readonly ScheduleFacts[],

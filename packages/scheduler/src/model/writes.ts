@@ -11,6 +11,7 @@ import {
 import { type Refusals, ttlSecondsOf } from "@mesh/jobs/internal";
 import {
   factsOf,
+  parentOf,
   readJob,
   refusalsOf,
   startsOf,
@@ -18,7 +19,7 @@ import {
   type WorkSpec,
   type WorkState,
 } from "./job-state.ts";
-import { dueAtOf, isClaimed, isQueued, isRemote, remoteMark } from "./phase.ts";
+import { dueAtOf, isClaimed, isFinished, isQueued, isRemote, remoteMark } from "./phase.ts";
 import type { JobRecord, JobWrite, KeptJobs } from "./records.ts";
 
 /** How long ended Jobs are kept. */
@@ -96,7 +97,8 @@ export function advanceByAll(
   }
   if (last === undefined) return { steps };
   if (last.state === undefined) {
-    return { steps, write: { before: record, ...finalOf(record, state, isMissed) } };
+    const endsRun = !isFinished(record);
+    return { steps, write: { before: record, endsRun, ...finalOf(record, state, isMissed) } };
   }
   const [only, ...more] = events;
   const isAlone = only !== undefined && more.length === 0;
@@ -316,6 +318,16 @@ const withoutOldMessages = (tasks: WorkState["tasks"]): WorkState["tasks"] =>
     const { message: _, ...rest } = task;
     return rest;
   });
+
+/**
+ * The uid of the schedule that may wait for this write: the end of its run, or of a cancelled
+ * child, which is how the children of an ended run end.
+ */
+export function scheduleWokenBy({ before, next, endsRun }: JobWrite): string | undefined {
+  if (!endsRun) return undefined;
+  const isCancelled = next?.status === "cancelled";
+  return before.scheduleUid ?? (isCancelled ? parentOf(before)?.run?.scheduleUid : undefined);
+}
 
 /** Whether both the Job and its last attempt have ended. */
 export function isOver(state: WorkState): boolean {

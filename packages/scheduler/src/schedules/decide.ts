@@ -1,13 +1,15 @@
 import type { ActiveRun, Decision, Outcome, ScheduleState } from "@mesh/concurrency";
-import { baseOf, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
+import { baseOf, catchUpRuns, decideSchedule, recoverClock, stopRequest } from "@mesh/concurrency";
 import type { Instant } from "@mesh/input";
 import { activeRun, createJob } from "@mesh/jobs";
 import { startLimitOf } from "@mesh/jobs/internal";
-import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import {
   decideBesideRequestedRun,
+  hasMoreBlocked,
   isActiveRequestedRun,
-  unblockRuns,
+  isCatchUp,
+  type TurnChange,
+  takeTurns,
 } from "../jobs/blocked-runs.ts";
 import { withFollowUp } from "../jobs/follow-up.ts";
 import { endOf } from "../jobs/transitions.ts";
@@ -16,28 +18,31 @@ import { jobEvents, outcomesOf } from "../model/events.ts";
 import type { WorkSpec, WorkState } from "../model/job-state.ts";
 import { factsOf, historyOf, newRecord, readJob } from "../model/job-state.ts";
 import { lossOf } from "../model/losses.ts";
-import { isActive, isBlocked, isQueued, leaseEndOf } from "../model/phase.ts";
 import {
-  type JobRecord,
-  type JobWrite,
-  KEPT_RUNS,
-  type LedgerRecord,
-  type ScheduleChange,
-  type ScheduleFacts,
-  type ScheduleRecord,
+  isActive,
+  isBlocked,
+  isFinished,
+  isQueued,
+  isRequestedRun,
+  leaseEndOf,
+} from "../model/phase.ts";
+import type {
+  JobRecord,
+  JobWrite,
+  LedgerRecord,
+  ScheduleChange,
+  ScheduleFacts,
+  ScheduleRecord,
 } from "../model/records.ts";
 import { type JobTemplate, stateOf } from "../model/schedule.ts";
 import { advanceJob } from "../model/writes.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { isRecovering } from "../runtime/loop.ts";
 
-/** A schedule that waits for a run is decided again after this, in case its wake-up is lost. */
-export const RECHECK_MS = 30_000;
-
 /** A decision with everything that it changes, not yet stored. */
 export function decideFacts(
   runtime: Runtime,
-  { record, runs, ahead, namesInUse }: ScheduleFacts,
+  facts: ScheduleFacts,
   now: Instant,
 ): {
   readonly decision: Decision;
@@ -45,11 +50,71 @@ export function decideFacts(
   /** What became of runs that were lost, or are to stop. */
   readonly events: readonly SchedulerEvent[];
   readonly aheadUntil?: Instant;
+  /** The change only stops runs, and the decision is made again at once. */
+  readonly isPostponed?: true;
 } {
-  const state = stateOf(record);
+  const { record, runs, ahead, namesInUse } = facts;
+  const { updates, active } = readRuns(runtime, facts, now);
+  const { schedule, decided, aheadUntil } = recoverClock(stateOf(record), {
+    now,
+    decided: ahead.map(rowOf),
+  });
+  const { zones } = runtime;
+  const decide = runs.some(isActiveRequestedRun) ? decideBesideRequestedRun : decideSchedule;
+  const decision = decide(schedule, active, { now, zones, decided, namesInUse });
+  const stops = new Set(decision.stopRunIds);
+  const runsNow = updates.map((run) =>
+    stops.has(run.before.id)
+      ? advance(runtime, run, { type: stopRequest(decision), at: now })
+      : run,
+  );
+  const events = runsNow.flatMap((run) => run.events);
+  const stopped = runsNow.flatMap(({ write }) => (write ? withFollowUp(runtime, write) : []));
+  // The decision would also stop the blocked runs that are not loaded, so stop all of those first.
+  if (hasMoreBlocked(facts) && stops.has(runs.findLast(isBlocked)?.id as string)) {
+    const change = { record: { ...record, wakeAt: now }, writes: stopped };
+    return { decision, events, change, isPostponed: true };
+  }
+  const since = runs.find((run) => !isFinished(run) && isCatchUp(run))?.createdAt;
+  const catchUps = new Set(catchUpRuns(decision, { since }));
+  const added = decision.outcomes
+    .filter((outcome) => outcome.outcome === "create")
+    .map((outcome) => ({ ...outcome, isCatchUp: catchUps.has(outcome.runName) }))
+    .map((run) => runRecord(runtime, record, run, schedule, now));
+  const turns = takeTurns(schedule, facts, { now, added, stopped });
+  const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
+  return {
+    decision,
+    events,
+    change: {
+      // An unclaimed run ends with the request to stop, so no later end would wake the schedule.
+      record: nextRecord(
+        turns,
+        decision,
+        stopped.some(({ endsRun }) => endsRun),
+      ),
+      ledger,
+      evidence:
+        ledger.length === 0 ? undefined : { at: now, text: JSON.stringify(decision.evidence) },
+      jobs: turns.jobs,
+      writes: [...stopped, ...turns.writes],
+    },
+    ...(aheadUntil === undefined ? {} : { aheadUntil }),
+  };
+}
+
+/**
+ * The runs that a decision takes into account. The blocked run of an occurrence is pending, but a
+ * blocked requested run does not count: it fills the gaps between occurrences.
+ */
+function readRuns(
+  runtime: Runtime,
+  facts: ScheduleFacts,
+  now: Instant,
+): { readonly updates: readonly RunUpdate[]; readonly active: readonly ActiveRun[] } {
   const updates: RunUpdate[] = [];
   const active: ActiveRun[] = [];
-  for (const before of runs.filter((run) => !isBlocked(run))) {
+  for (const before of facts.runs.filter((run) => !(isBlocked(run) && isRequestedRun(run)))) {
     const { scheduledAt: occurrenceAt } = factsOf(before);
     try {
       const one = reclaimIfExpired(runtime, before, now);
@@ -61,46 +126,10 @@ export function decideFacts(
       active.push(...unreadRun(before, occurrenceAt));
     }
   }
-  const { schedule, decided, aheadUntil } = recoverClock(state, { now, decided: ahead.map(rowOf) });
-  const { zones } = runtime;
-  const decide = runs.some(isActiveRequestedRun) ? decideBesideRequestedRun : decideSchedule;
-  const decision = decide(schedule, active, { now, zones, decided, namesInUse });
-  const created = decision.outcomes.flatMap((outcome) =>
-    outcome.outcome === "create" ? [runRecord(runtime, record, outcome, schedule, now)] : [],
-  );
-  const stops = new Set(decision.stopRunIds);
-  const runsNow = updates.map((run) =>
-    stops.has(run.before.id)
-      ? advance(runtime, run, { type: stopRequest(decision), at: now })
-      : run,
-  );
-  const writes = runsNow.flatMap(({ write }) => (write ? withFollowUp(runtime, write) : []));
-  // Occurrences go first: blocked runs fill the gaps between them.
-  const blocked = runs.filter(isBlocked);
-  const released = unblockRuns(schedule, blocked, { active: active.length + created.length, now });
-  const ids = [...active, ...created, ...blocked].map(({ id }) => id);
-  const isAllowed = schedule.spec.concurrencyPolicy === "Allow";
-  const ledger = outcomesOf(decision).flatMap((outcome) => ledgerRow(record, outcome, now));
+  const ended = (facts.withChildren ?? []).filter((id) => active.every((run) => run.id !== id));
   return {
-    decision,
-    events: runsNow.flatMap(({ events }) => events),
-    change: {
-      record: {
-        ...nextRecord(record, decision, {
-          now,
-          writes,
-          hasBlockedRuns: blocked.length > released.length,
-        }),
-        // Allow ignores active runs, but an edit may set another policy.
-        runs: JSON.stringify(isAllowed ? ids.slice(-KEPT_RUNS) : ids),
-      },
-      ledger,
-      evidence:
-        ledger.length === 0 ? undefined : { at: now, text: JSON.stringify(decision.evidence) },
-      jobs: created,
-      writes: [...writes, ...released],
-    },
-    ...(aheadUntil === undefined ? {} : { aheadUntil }),
+    updates,
+    active: [...active, ...ended.map((id) => ({ id, status: "stopping" }) as const)],
   };
 }
 
@@ -145,22 +174,13 @@ function advance(
 }
 
 function nextRecord(
-  record: ScheduleRecord,
-  { schedule, wake, outcomes }: Decision,
-  {
-    now,
-    writes,
-    hasBlockedRuns,
-  }: {
-    readonly now: Instant;
-    readonly writes: readonly JobWrite[];
-    readonly hasBlockedRuns: boolean;
-  },
-) {
-  // An unclaimed run ends with the request to stop, so no later end would wake the schedule.
-  const hasEnded = writes.some(({ endsRun }) => endsRun);
+  { record, recheckAt }: TurnChange,
+  { schedule, wake, outcomes, evidence }: Decision,
+  hasEnded: boolean,
+): ScheduleRecord {
+  const hasBlockedRuns = record.blockedBy !== undefined;
   const waitsForRun = (wake.kind === "runEnd" || hasBlockedRuns) && !hasEnded;
-  const runEndAt = hasEnded ? now : now + RECHECK_MS;
+  const runEndAt = hasEnded ? evidence.now : recheckAt;
   const nextAt = wake.kind === "runEnd" ? runEndAt : wake.kind === "at" ? wake.at : undefined;
   // No notification follows the deletion of a Job that has the name of the next run.
   const isNameTaken = outcomes.some(({ reason }) => reason === "nameTaken");
@@ -174,7 +194,6 @@ function nextRecord(
 export function templateOf(runtime: Runtime, json: string): JobTemplate {
   const template = JSON.parse(json) as JobTemplate;
   const merged = runtime.definitions?.withDefaults(template) ?? template;
-  warnOfUnusedBackoff(runtime, merged);
   return merged;
 }
 
@@ -182,17 +201,22 @@ export function templateOf(runtime: Runtime, json: string): JobTemplate {
 function runRecord(
   runtime: Runtime,
   { uid, namespace, template }: ScheduleRecord,
-  { at, runName, standsFor }: Extract<Outcome, { outcome: "create" }>,
+  run: Extract<Outcome, { outcome: "create" }> & { readonly isCatchUp: boolean },
   schedule: ScheduleState,
   now: Instant,
 ): JobRecord {
+  const { at, runName, standsFor } = run;
   // Only the runs of a control plane, which has no definitions, wait for a node.
   const limit = runtime.definitions === undefined ? startLimitOf(schedule.spec) : {};
   const spec: WorkSpec = { ...templateOf(runtime, template), ...limit, name: runName };
   const created = createJob(spec, { jobId: runName, namespace, now });
   const facts = { origin: "schedule", scheduledAt: at, standsFor, history: historyOf(schedule) };
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(spec);
-  return newRecord(created, { ...facts, awaitsDefaults }, uid);
+  return newRecord(
+    created,
+    { ...facts, isCatchUp: run.isCatchUp || undefined, awaitsDefaults },
+    uid,
+  );
 }
 
 function ledgerRow(

@@ -3,6 +3,7 @@ import {
   checkSchedule,
   createSchedule,
   type Interval,
+  type OutcomeReason,
   restoreSchedule,
   resumeSchedule,
   type ScheduleEdit,
@@ -13,10 +14,10 @@ import {
   suspendSchedule,
   updateSchedule,
 } from "@mesh/concurrency";
+import { skipAbsence } from "@mesh/concurrency/internal";
 import { type Diagnostic, type Instant, problem, quote } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
 import { FOREVER } from "@mesh/views";
-import { warnOfUnusedBackoff } from "../jobs/backoff-warning.ts";
 import { checkStoredInput, warnOfLosses } from "../jobs/input-checks.ts";
 import type { When } from "../model/enqueued-job.ts";
 import { rangeError } from "../model/errors.ts";
@@ -67,7 +68,7 @@ export interface Applied {
   readonly outcome: "created" | "updated" | "unchanged";
   /** Warnings, such as a local time that a clock change skips, or a monthly run that is lost. */
   readonly warnings: readonly Diagnostic[];
-  /** Occurrences that were due and will not run because of the edit. */
+  /** Occurrences that will not run, because the edit ends a suspension or a long removal. */
   readonly passedOver?: Interval | undefined;
 }
 
@@ -144,7 +145,7 @@ export function prepareSchedule(
   cronJob: CronJobInput,
   namespace: string,
 ): PreparedSchedule {
-  const { zones, store, definitions } = runtime;
+  const { zones, store } = runtime;
   checkCronJob(cronJob);
   const { kind: _, jobTemplate, key, ...declared } = cronJob;
   const limit = { maxBytes: DEFAULT_INPUT_BYTES, of: "jobTemplate" };
@@ -162,7 +163,6 @@ export function prepareSchedule(
   if (errors.length > 0) throw new ScheduleSpecError(errors);
   // Refuses epoch seconds, which would be valid instants in 1970.
   for (const field of BOUNDS) optionalInstantOf(spec[field], field, store.now());
-  warnOfUnusedBackoff(runtime, definitions?.withDefaults(jobTemplate) ?? jobTemplate);
   warnOfLosses(runtime, jobTemplate.work, losses);
   return { identity, spec, template, work: jobTemplate.work };
 }
@@ -204,14 +204,17 @@ export function planEdit(
   }
   const known = stateOf(record);
   const before = { spec: known.spec, template: record.template };
-  const edit = updateSchedule(known, spec, { now, zones });
+  const { deletedAt: removedAt = now } = record;
+  const absence = skipAbsence(known, { removedAt, now, zones });
+  const edit = updateSchedule(absence.schedule, spec, { now, zones });
+  const { warnings, passedOver = absence.passedOver } = edit;
   const after = edit.schedule.spec;
   if (edit.schedule === known && record.template === template && hasSameNames) {
-    return { outcome: "unchanged", before, after };
+    return { outcome: "unchanged", before, after, warnings };
   }
-  const change = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
-  const { passedOver, warnings } = edit;
-  return { outcome: "updated", before, after, passedOver, warnings, change };
+  const edited = editChange({ ...facts, record: { ...record, ...identity, template } }, edit, now);
+  const ledger = [...expiredRows(record, { ...absence, reason: "removed" }, now), ...edited.ledger];
+  return { outcome: "updated", before, after, passedOver, warnings, change: { ...edited, ledger } };
 }
 
 export function warningsOf({ store, zones }: Runtime, spec: ScheduleInput): readonly Diagnostic[] {
@@ -238,24 +241,24 @@ function checkTemplate(template: JobTemplate): string {
 }
 
 /** The next record of an edit, and what it leaves out, in one change. */
-function editChange({ record }: ScheduleFacts, edit: ScheduleEdit, now: Instant): ScheduleChange {
-  const { passedOver, reason } = edit;
-  const ledger: readonly LedgerRecord[] =
-    passedOver === undefined || reason === undefined
-      ? []
-      : [
-          {
-            ...passedOver,
-            scheduleUid: record.uid,
-            origin: "schedule",
-            outcome: "expire",
-            reason,
-            decidedAt: now,
-          },
-        ];
+function editChange(
+  { record }: ScheduleFacts,
+  edit: ScheduleEdit,
+  now: Instant,
+): ScheduleChange & { readonly ledger: readonly LedgerRecord[] } {
   const state = JSON.stringify(edit.schedule);
   const baseAt = baseOf(edit.schedule);
+  const ledger = expiredRows(record, edit, now);
   return { record: { ...record, state, baseAt, wakeAt: now, waitsForRun: false }, ledger };
+}
+
+function expiredRows(
+  { uid: scheduleUid }: ScheduleRecord,
+  { passedOver, reason }: { readonly passedOver?: Interval; readonly reason?: OutcomeReason },
+  decidedAt: Instant,
+): readonly LedgerRecord[] {
+  if (passedOver === undefined || reason === undefined) return [];
+  return [{ ...passedOver, scheduleUid, origin: "schedule", outcome: "expire", reason, decidedAt }];
 }
 
 export async function editSchedule<T>(
@@ -286,7 +289,7 @@ export function suspend(runtime: Runtime, key: ScheduleKey): Promise<void> {
   }));
 }
 
-/** Occurrences up to now are passed over, unless `catchUp` keeps them due. */
+/** What came due during the suspension is passed over, unless `catchUp` keeps them due. */
 export async function resume(
   runtime: Runtime,
   key: ScheduleKey,

@@ -1,7 +1,6 @@
-import { baseOf } from "@mesh/concurrency";
 import {
   backfillName,
-  mayHaveSeconds,
+  occurrenceName,
   rerunName,
   scheduleOfRun,
   secondsSuffix,
@@ -10,7 +9,7 @@ import {
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { createJob } from "@mesh/jobs";
-import { blockRuns } from "../jobs/blocked-runs.ts";
+import { takeTurns } from "../jobs/blocked-runs.ts";
 import { recordOfJob } from "../jobs/enqueue.ts";
 import { keyHolders } from "../jobs/insert.ts";
 import { givenSpecOf } from "../jobs/late-defaults.ts";
@@ -38,11 +37,10 @@ import type {
 import { stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { randomId } from "../runtime/ids.ts";
-import type { RunFilter } from "../stores/listing.ts";
 import { templateOf } from "./decide.ts";
-import { editSchedule, unknownSchedule } from "./edit.ts";
+import { editSchedule } from "./edit.ts";
 
-// Triggers, reruns and backfills. Each run has its own ledger row, beside that of its occurrence.
+// Triggers and reruns. Each run has its own ledger row, beside that of its occurrence.
 
 /** A run that is to be made. */
 interface ExtraRun {
@@ -54,37 +52,32 @@ interface ExtraRun {
 const MAX_RUN_NAME = 63;
 
 /** A backfill or rerun. Its random id is shortened if the seconds would not fit in the name. */
-function requestedRun(
+export function requestedRun(
   kind: "backfill" | "rerun",
   schedule: string,
-  run: { readonly id: string; readonly at: Instant; readonly hasSeconds: boolean },
+  run: { readonly id: string; readonly at: Instant },
 ): ExtraRun {
-  const { id, at, hasSeconds } = run;
-  const name = (kind === "rerun" ? rerunName : backfillName)(schedule, id, at);
-  const jobId = hasSeconds ? name + secondsSuffix(at) : name;
+  const { id, at } = run;
+  const jobId = (kind === "rerun" ? rerunName : backfillName)(schedule, id, at) + secondsSuffix(at);
   if (jobId.length <= MAX_RUN_NAME) return { jobId, origin: `${kind}:${id}`, at };
   return requestedRun(kind, schedule, { ...run, id: id.slice(0, MAX_RUN_NAME - jobId.length) });
 }
 
-/** Starts a run now, whatever the policy says; afterwards it counts as active. */
+/** Creates a run now, which waits for its turn under every policy but `Allow`. */
 export function trigger(runtime: Runtime, key: ScheduleKey, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
   return editSchedule(runtime, key, (facts, now) => {
     const run = { jobId: triggerName(key.name, id), origin: `trigger:${id}`, at: now };
-    return { answer: run.jobId, change: extraRuns(runtime, facts, [run], now, trace) };
+    return { answer: run.jobId, change: extraRuns(runtime, facts, [run], trace) };
   });
 }
 
 /** Repeats an occurrence. The handler gets its time as `scheduledAt`. */
 function rerun(runtime: Runtime, key: ScheduleKey, at: Instant, id: string): Promise<string> {
   const trace = runtime.telemetry?.trace();
-  return editSchedule(runtime, key, (facts, now) => {
-    const hasSeconds = mayHaveSeconds(stateOf(facts.record).spec);
-    const run = requestedRun("rerun", key.name, { id, at, hasSeconds });
-    return {
-      answer: run.jobId,
-      change: underPolicy(facts, extraRuns(runtime, facts, [run], now, trace)),
-    };
+  return editSchedule(runtime, key, (facts) => {
+    const run = requestedRun("rerun", key.name, { id, at });
+    return { answer: run.jobId, change: extraRuns(runtime, facts, [run], trace) };
   });
 }
 
@@ -116,9 +109,9 @@ export async function rerunRefusal(
 const mayLackDependencies = (record: JobRecord): boolean =>
   factsOf(record).after !== undefined && startsOf(readJob(record)).count === 0;
 
-/** The schedule and the instant of a run: of its record, or of the ledger when that is gone. */
+/** The schedule and the instant of a run: of its record, or else of the occurrence in its id. */
 async function occurrenceOf(
-  { store }: Runtime,
+  { store, zones }: Runtime,
   { namespace, id }: JobKey,
   record: JobRecord | undefined,
 ): Promise<{ readonly schedule: ScheduleRecord; readonly at: Instant }> {
@@ -139,78 +132,15 @@ async function occurrenceOf(
   const at = Date.UTC(year, month - 1, day, hour, minute, second);
   const span = { since: at, until: at };
   const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
-  if (!rows.some(({ row }) => row.jobId === id)) throw unknown;
+  const isDecided =
+    at <= schedule.baseAt && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
+  const occurs = isDecided && timetable(stateOf(schedule).spec, { zones }).first(at - 1, at) === at;
+  if (!occurs && !rows.some(({ row }) => row.jobId === id)) throw unknown;
   return { schedule, at };
 }
 
 /** The most runs that one call makes. */
-const MAX_RUNS = 1_000;
-
-/** Occurrences between two instants, both included. */
-interface Span {
-  readonly from: Instant;
-  readonly to: Instant;
-  readonly only?: "missed" | undefined;
-}
-
-/** The occurrences of a span that have no run, oldest first. */
-export async function withoutRun(
-  { store, zones }: Runtime,
-  key: ScheduleKey,
-  { from, to, only }: Span,
-): Promise<readonly Instant[]> {
-  const [schedule] = await store.listSchedules({ ...key, limit: 1 });
-  if (schedule === undefined) throw unknownSchedule(key);
-  const { uid: scheduleUid } = schedule;
-  const state = stateOf(schedule);
-  // What is not decided yet may still have a run.
-  const window = { after: from - 1, through: Math.min(to, baseOf(state), store.now()) };
-  if (window.through < from) return [];
-  // Few occurrences of a long span may have been missed.
-  const searched = only === undefined ? MAX_RUNS : 10 * MAX_RUNS;
-  const times = timetable(state.spec, { zones });
-  const all = atMost(searched, times.between(window.after, window.through, searched + 1));
-  const rowsOf = async (filter: Pick<RunFilter, "outcome" | "only">) => {
-    const span = { since: from, until: to, limit: 10 * MAX_RUNS };
-    return (await store.listRuns({ scheduleUid, ...span, ...filter })).map(({ row }) => row);
-  };
-  const done = new Set((await rowsOf({ outcome: "create" })).map(({ lastAt }) => lastAt));
-  const left = all.filter((at) => !done.has(at));
-  if (only === undefined) return left;
-  const missed = await rowsOf({ only: [only] });
-  const isMissed = (at: Instant) => missed.some((row) => row.firstAt <= at && at <= row.lastAt);
-  return atMost(MAX_RUNS, left.filter(isMissed));
-}
-
-function atMost(limit: number, occurrences: readonly Instant[]): readonly Instant[] {
-  if (occurrences.length <= limit) return occurrences;
-  throw rangeError(
-    "limitExceeded",
-    `there are more than ${MAX_RUNS} occurrences: choose a shorter range`,
-  );
-}
-
-/** Gives a run to each occurrence of a span that has none. */
-export async function backfill(
-  runtime: Runtime,
-  key: ScheduleKey,
-  span: Span,
-  id: string,
-): Promise<readonly string[]> {
-  const missed = await withoutRun(runtime, key, span);
-  if (missed.length === 0) return [];
-  const trace = runtime.telemetry?.trace();
-  return editSchedule(runtime, key, (facts, now) => {
-    // A concurrent call may have backfilled the same occurrences.
-    const requested = facts.runs.map(factsOf).filter(({ origin }) => origin !== "schedule");
-    const begun = new Set(requested.map(({ scheduledAt }) => scheduledAt));
-    const left = missed.filter((at) => !begun.has(at));
-    if (left.length === 0) return { answer: [] };
-    const runs = left.map((at) => requestedRun("backfill", key.name, { id, at, hasSeconds: true }));
-    const change = underPolicy(facts, extraRuns(runtime, facts, runs, now, trace));
-    return { answer: runs.map(({ jobId }) => jobId), change };
-  });
-}
+export const MAX_RUNS = 1_000;
 
 const AGAIN = "-rerun-";
 
@@ -264,30 +194,30 @@ export async function repeatJob(runtime: Runtime, record: JobRecord): Promise<st
   throw rangeError("limitExceeded", `${id} was rerun ${MAX_RUNS} times: enqueue a new Job`);
 }
 
-function underPolicy({ record, runs }: ScheduleFacts, change: ScheduleChange): ScheduleChange {
-  return { ...change, jobs: blockRuns(stateOf(record), { jobs: change.jobs ?? [], runs }) };
-}
-
-function extraRuns(
+/** The change that adds requested runs to a schedule. Each starts in its turn. */
+export function extraRuns(
   runtime: Runtime,
-  { record }: ScheduleFacts,
+  facts: ScheduleFacts,
   extra: readonly ExtraRun[],
-  now: Instant,
   trace: string | undefined,
 ): ScheduleChange {
+  const { record } = facts;
+  const now = runtime.store.now();
+  const state = stateOf(record);
   const { uid, namespace } = record;
-  const history = historyOf(stateOf(record));
+  const history = historyOf(state);
   const template = templateOf(runtime, record.template);
   const awaitsDefaults = runtime.definitions?.awaitsDefaults(template);
-  const ids = extra.map(({ jobId }) => jobId);
-  const runs = JSON.stringify([...(JSON.parse(record.runs) as string[]), ...ids]);
+  const added = extra.map(({ jobId, origin, at }) => {
+    const created = createJob({ ...template, name: jobId }, { jobId, namespace, now });
+    return newRecord(created, { origin, scheduledAt: at, trace, history, awaitsDefaults }, uid);
+  });
+  const turns = takeTurns(state, facts, { now, added });
   return {
     // A decision follows: it also forgets what is too old, and a suspended schedule has no other.
-    record: { ...record, runs, wakeAt: now },
-    jobs: extra.map(({ jobId, origin, at }) => {
-      const created = createJob({ ...template, name: jobId }, { jobId, namespace, now });
-      return newRecord(created, { origin, scheduledAt: at, trace, history, awaitsDefaults }, uid);
-    }),
+    record: { ...turns.record, wakeAt: now },
+    jobs: turns.jobs,
+    writes: turns.writes,
     ledger: extra.map(
       ({ jobId, origin, at }): LedgerRecord => ({
         scheduleUid: uid,

@@ -2,6 +2,7 @@
 
 import type { Interval, Outcome } from "@mesh/concurrency";
 import type { JobRecord, ScheduleChange, ScheduleRecord } from "../model/records.ts";
+import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 
@@ -26,10 +27,7 @@ export async function previewSchedule(
   given: ScheduleRecord,
 ): Promise<SchedulePreview> {
   const { store } = runtime;
-  const keys = (JSON.parse(given.runs) as string[]).map((id) => ({
-    namespace: given.namespace,
-    id,
-  }));
+  const keys = runKeysOf(given);
   let runs = keys.length === 0 ? [] : await store.loadJobs(keys);
   const isPaused = (await store.pause()) !== undefined;
   const now = store.now();

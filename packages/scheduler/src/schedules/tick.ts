@@ -1,12 +1,13 @@
 import type { Instant } from "@mesh/input";
-import { unblockUndecided } from "../jobs/blocked-runs.ts";
+import { takeTurns } from "../jobs/blocked-runs.ts";
 import { applyLimitsOfDecided } from "../jobs/history-limits.ts";
 import { decisionEvents, type SchedulerEvent } from "../model/events.ts";
 import { isBlocked } from "../model/phase.ts";
 import type { ScheduleChange, ScheduleFacts, ScheduleRecord } from "../model/records.ts";
-import { scheduleFields, scheduleLabel } from "../model/schedule.ts";
+import { scheduleFields, scheduleLabel, stateOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
-import { decideFacts, RECHECK_MS } from "./decide.ts";
+import { decideFacts } from "./decide.ts";
+import { blockingOverrun, describeOverrun } from "./overrun.ts";
 
 /** The most schedules that one transaction decides, and after how many runs it decides no more. */
 const PAGE = 200;
@@ -68,14 +69,16 @@ function decideOne(
     if (record.deletedAt !== undefined) {
       return decideRemoved(facts, { now, expiresAt: record.deletedAt + runtime.keep.ledgerMs });
     }
-    const { decision, change, events: ofRuns, aheadUntil } = decideFacts(runtime, facts, now);
+    const decided = decideFacts(runtime, facts, now);
+    const { decision, change, events: ofRuns, aheadUntil } = decided;
     const wasWaiting = record.waitsForRun && decision.wake.kind === "runEnd";
     events.push(...ofRuns);
+    if (decided.isPostponed) return change;
     const ofDecision = decisionEvents(record, decision);
     // `run.held` was emitted when the wait began.
     events.push(...ofDecision.filter(({ type }) => !wasWaiting || type !== "run.held"));
     if (aheadUntil !== undefined) events.push(clockEvent(record, now, aheadUntil));
-    return change;
+    return { ...change, record: watchOverrun(runtime, facts, change.record, events) };
   } catch (error) {
     const problem = String((error as Error).message).replaceAll(/\s*\n\s*/g, "; ");
     if (record.problem !== problem) {
@@ -94,17 +97,38 @@ function decideOne(
   }
 }
 
+/**
+ * Reports once that the run for which others wait takes too long. Returns the decided schedule,
+ * which wakes at that time. A control plane, which has no definitions, reports this itself.
+ */
+function watchOverrun(
+  { definitions, store, zones }: Runtime,
+  { record: before, runs }: ScheduleFacts,
+  record: ScheduleRecord,
+  events: SchedulerEvent[],
+): ScheduleRecord {
+  const overrun = definitions && blockingOverrun(record, runs, zones);
+  if (overrun === undefined) return record;
+  const at = store.now();
+  if (overrun.at > at) return { ...record, wakeAt: Math.min(record.wakeAt ?? at, overrun.at) };
+  if (before.waitsForRun && (before.wakeAt ?? at) > overrun.at) return record;
+  const subject = { namespace: record.namespace, ...scheduleFields(record), jobId: overrun.runId };
+  const message = `${scheduleLabel(record)}: ${describeOverrun(overrun)}`;
+  events.push({ type: "schedule.blocked", at, ...subject, message });
+  return record;
+}
+
 /** A removed schedule still unblocks its runs, and is deleted when its ledger expires. */
 function decideRemoved(
-  { record, runs }: ScheduleFacts,
+  facts: ScheduleFacts,
   { now, expiresAt }: { readonly now: Instant; readonly expiresAt: Instant },
 ): ScheduleChange {
-  if (!runs.some(isBlocked)) {
-    const next = { ...record, wakeAt: expiresAt, waitsForRun: false };
+  if (!facts.runs.some(isBlocked)) {
+    const next = { ...facts.record, wakeAt: expiresAt, waitsForRun: false, blockedBy: undefined };
     return { record: next, isRemoved: expiresAt <= now };
   }
-  const writes = unblockUndecided({ record, runs }, now);
-  return { record: { ...record, wakeAt: now + RECHECK_MS, waitsForRun: true }, writes };
+  const { record, writes, recheckAt } = takeTurns(stateOf(facts.record), facts, { now });
+  return { record: { ...record, wakeAt: recheckAt, waitsForRun: true }, writes };
 }
 
 function clockEvent(record: ScheduleRecord, at: Instant, until: Instant): SchedulerEvent {

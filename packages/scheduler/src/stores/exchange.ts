@@ -1,5 +1,6 @@
 import type { Instant } from "@mesh/input";
 import { type JobKey, type JobRecord, type JobWrite, keyText } from "../model/records.ts";
+import { scheduleWokenBy } from "../model/writes.ts";
 
 // The exchange is a worker's one request to its store: it sends the results of ended attempts and
 // its number of free slots, and gets Jobs back. Limits belong to a queue, which is one handler or
@@ -144,8 +145,8 @@ export function withoutBookmark(report: QueueReport): QueueReport {
 }
 
 /** Whether the write changes nothing but the Job's own row, so that an exchange can carry it. */
-export const isSimpleUpdate = ({ before, next, final, endsRun }: JobWrite): boolean =>
-  next !== undefined && final === undefined && !(endsRun && before.scheduleUid);
+export const isSimpleUpdate = (write: JobWrite): boolean =>
+  write.next !== undefined && write.final === undefined && scheduleWokenBy(write) === undefined;
 
 /** For each write, whether its key is among those that were written. */
 export function storedFlags(

@@ -1,6 +1,7 @@
 import type { Instant } from "@mesh/input";
 import type {
   EditResult,
+  EditTarget,
   JobKey,
   JobRecord,
   JobWrite,
@@ -10,7 +11,6 @@ import type {
   Pause,
   ScheduleChange,
   ScheduleFacts,
-  ScheduleKey,
   ScheduleRecord,
   WaitingWork,
 } from "../model/records.ts";
@@ -176,9 +176,11 @@ export interface InternalStore extends Store {
     options: { readonly limit: number; readonly keep: KeptRecords },
     decide: (due: readonly ScheduleFacts[]) => readonly ScheduleChange[],
   ): Promise<{ readonly count: number; readonly nextAt?: Instant | undefined }>;
+  /** The first `limit` blocked runs of each schedule, in the order of their turns. */
+  blockedRuns(schedules: readonly ScheduleRecord[], limit: number): Promise<readonly JobRecord[]>;
   /** Locks one schedule and stores the result of `edit`, which gets undefined if there is none. */
   editSchedule<T>(
-    key: ScheduleKey,
+    key: EditTarget,
     edit: (facts: ScheduleFacts | undefined) => EditResult<T>,
     transaction?: unknown,
   ): Promise<T>;

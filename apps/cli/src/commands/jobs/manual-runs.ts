@@ -1,4 +1,5 @@
-import { triggerName } from "@mesh/concurrency/internal";
+import type { Interval } from "@mesh/concurrency";
+import { occurrenceName, secondsSuffix, triggerName } from "@mesh/concurrency/internal";
 import { isApiError } from "@mesh/protocol";
 import type { Command } from "commander";
 import { parseName } from "../../client/names.ts";
@@ -35,7 +36,7 @@ export function addExtraRunCommands(program: Command, surroundings: Surroundings
 function addTrigger(program: Command, surroundings: Surroundings): void {
   program
     .command("trigger")
-    .description("Run a CronJob now, regardless of its concurrency policy")
+    .description("Run a CronJob now, or after its active run unless the policy is Allow")
     .argument("<cronjob>", "the CronJob's name")
     .option("--id <id>", "idempotency key, at most 8 characters; each id starts one run")
     .option("--wait", "stream the run's output and exit with its exit code", false)
@@ -151,17 +152,18 @@ async function backfill(context: Context, name: string, options: BackfillOptions
     surroundings.terminal.err(`excluded without --before-creation: occurrences before ${made}`);
   }
   const span = { from: new Date(from).toISOString(), to: new Date(to).toISOString(), ...only };
-  const { occurrences } =
-    to < from ? { occurrences: [] } : await client.withoutRun(namespace, name, span);
+  const found = to < from ? { occurrences: [] } : await client.withoutRun(namespace, name, span);
+  const { occurrences, leftOut } = found;
+  if (leftOut !== undefined) surroundings.terminal.err(leftOutText(context, name, leftOut));
   const [first, last] = [occurrences[0], occurrences.at(-1)];
   if (first === undefined || last === undefined) {
-    const text = `cronjob/${name} has no occurrence without a run in that time`;
-    return show(context, { occurrences, jobIds: [] }, () => [text]);
+    const text = `cronjob/${name} has no occurrence ${leftOut ? "that is known to lack" : "without"} a run in that time`;
+    return show(context, { ...found, jobIds: [] }, () => [text]);
   }
   const summary = countText(context, name, occurrences);
   if (options.dryRun) {
     const more = occurrences.length - NAMED;
-    return show(context, { occurrences, jobIds: [] }, () => [
+    return show(context, { ...found, jobIds: [] }, () => [
       summary,
       ...occurrences.slice(0, NAMED).map((at) => `  ${bothTexts(Date.parse(at), context.reader)}`),
       ...(more > 0 ? [`  … and ${more} more`] : []),
@@ -178,7 +180,15 @@ async function backfill(context: Context, name: string, options: BackfillOptions
   }
   if (!json) surroundings.terminal.out(summary);
   const { jobIds } = await client.backfill(namespace, name, { from: first, to: last, ...only });
-  show(context, { occurrences, jobIds }, () => jobIds.map((id) => `job/${id} created`));
+  show(context, { ...found, jobIds }, () => jobIds.map((id) => `job/${id} created`));
+}
+
+function leftOutText({ reader, lineFor }: Context, name: string, leftOut: Interval): string {
+  const { firstAt, lastAt, count } = leftOut;
+  const [first, last] = [bothTexts(firstAt, reader), bothTexts(lastAt, reader)];
+  const what = count === 1 ? first : `${count} occurrences from ${first} to ${last}`;
+  const rerun = lineFor(`rerun ${occurrenceName(name, firstAt)}${secondsSuffix(firstAt)}`);
+  return `left out: ${what}, which may have run; to run one anyway: ${rerun}`;
 }
 
 function countText({ reader }: Context, name: string, occurrences: readonly string[]): string {

@@ -91,7 +91,7 @@ export function addSimulateCommand(program: Command, surroundings: Surroundings)
             context.paint(titleOf(spec), "bold"),
             ...(steps.length === 0
               ? [nothingDue(spec, through, hasEnded)]
-              : tableLines(steps, columnsFor(spec, surroundings), context.paint).map(
+              : tableLines(steps, columnsFor(spec, steps, surroundings), context.paint).map(
                   (line) => `  ${line}`,
                 )),
           ]),
@@ -142,7 +142,12 @@ function titleOf(spec: ScheduleSpec): string {
   return `${name}  ${schedule}  ${timezone ?? "UTC"}  ${concurrencyPolicy ?? "Allow"}`;
 }
 
-function columnsFor(spec: ScheduleSpec, surroundings: Surroundings): readonly Column<Step>[] {
+function columnsFor(
+  spec: ScheduleSpec,
+  steps: readonly Step[],
+  surroundings: Surroundings,
+): readonly Column<Step>[] {
+  const waiting = new Set(steps.flatMap((step) => (step.step === "waits" ? step.runName : [])));
   const timeZone = spec.timezone ?? "UTC";
   const local: Column<Step> = {
     title: timeZone,
@@ -153,7 +158,7 @@ function columnsFor(spec: ScheduleSpec, surroundings: Surroundings): readonly Co
     ...(timeZone === "UTC" ? [] : [local]),
     {
       title: "EVENT",
-      text: whatText,
+      text: (step) => whatText(step, waiting),
       colour: (step) => (step.step === "decided" ? statusColour(step.outcome.outcome) : undefined),
     },
     { title: "REASON", text: reasonText },
@@ -165,14 +170,19 @@ function reasonText(step: Step): string | undefined {
   return step.step === "decided" ? explainReason(step.outcome.reason) : undefined;
 }
 
-function whatText(step: Step): string {
+const VERBS = { started: "starts", stopRequested: "is asked to stop", ended: "ends" } as const;
+
+/** `waiting` has the runs that do not start when they are created. */
+function whatText(step: Step, waiting: ReadonlySet<string>): string {
   if (step.step === "excluded") {
     return `skip ${step.lastAt === step.at ? "" : "through "}${utcText(step.lastAt)}`;
   }
-  if (step.step === "ended") return `${step.runName} ends`;
-  if (step.step === "stopRequested") return `${step.runName} is asked to stop`;
+  if (step.step === "waits") return `${step.runName} waits for ${step.waitsFor}`;
+  if (step.step !== "decided") return `${step.runName} ${VERBS[step.step]}`;
   const { outcome } = step;
-  if (outcome.outcome === "create") return `${outcome.runName} starts`;
+  if (outcome.outcome === "create") {
+    return `${outcome.runName} ${waiting.has(outcome.runName) ? "is created" : "starts"}`;
+  }
   const many = outcome.count === 1 ? "" : ` and ${outcome.count - 1} more`;
   return `${outcome.outcome} ${utcText(outcome.firstAt)}${many}`;
 }

@@ -4,7 +4,7 @@ import type { QueuePosition } from "@mesh/concurrency/internal";
 import type { Instant } from "@mesh/input";
 import { NO_GROUP } from "../../model/flow-keys.ts";
 import { parentOf } from "../../model/job-state.ts";
-import { isActive, isLeased, isQueued } from "../../model/phase.ts";
+import { isActive, isFinished, isLeased, isQueued } from "../../model/phase.ts";
 import { type JobKey, type JobRecord, keyText } from "../../model/records.ts";
 
 /** The Jobs by `keyText`, in enqueue order. */
@@ -18,6 +18,8 @@ export interface JobTable {
   favor(key: string): void;
   /** The children of a Job, in enqueue order. */
   childrenOf(parent: JobKey): readonly JobRecord[];
+  /** Whether a Job that descends from this run of a schedule is unfinished. */
+  isAtWork(run: JobKey): boolean;
   /** The indexes of each handler's Jobs, by handler name. */
   readonly indexes: ReadonlyMap<string, WorkIndex>;
 }
@@ -65,6 +67,8 @@ export function jobTable(): JobTable {
   const indexes = new Map<string, WorkIndex>();
   /** The keys of each parent's children, by the parent's key. */
   const families = new Map<string, Set<string>>();
+  /** The `keyText` of the run that each unfinished child descends from. */
+  const runsOfChildren = new Map<string, string>();
   let nextSerial = FIRST_SERIAL;
   const indexOf = ({ job: { work } }: Row): WorkIndex => {
     const index = indexes.get(work) ?? emptyIndex();
@@ -73,6 +77,9 @@ export function jobTable(): JobTable {
   };
   const replace = (key: string, row: Row | undefined): void => {
     const before = rows.get(key);
+    const run = row && !isFinished(row.job) ? parentOf(row.job)?.run : undefined;
+    if (row && run) runsOfChildren.set(key, keyText({ ...run, namespace: row.job.namespace }));
+    else runsOfChildren.delete(key);
     if (before !== undefined) updateIndex(indexOf(before), before, "delete");
     if (row === undefined) rows.delete(key);
     else {
@@ -85,6 +92,7 @@ export function jobTable(): JobTable {
     get: (key) => jobs.get(key),
     has: (key) => jobs.has(key),
     values: () => jobs.values(),
+    isAtWork: (run) => [...runsOfChildren.values()].includes(keyText(run)),
     childrenOf: (parent) =>
       Array.from(families.get(keyText(parent)) ?? [], (key) => jobs.get(key) as JobRecord),
     set(key, job) {

@@ -72,6 +72,7 @@ export function listMethods(tables: Tables) {
         (one) =>
           (one.deletedAt !== undefined) === isRemoved &&
           (!filter.hasProblem || one.problem !== undefined) &&
+          (filter.waitingUntil === undefined || one.waitsForRun) &&
           (uid ?? one.uid) === one.uid &&
           (namespace ?? one.namespace) === one.namespace &&
           (name ?? one.name) === one.name &&

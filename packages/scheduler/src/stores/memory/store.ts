@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
 import { storedState } from "../../model/job-state.ts";
-import { isActive, isFinished, leaseEndOf } from "../../model/phase.ts";
+import { isActive, isBlocked, isRequestedRun, leaseEndOf } from "../../model/phase.ts";
 import type {
   JobKey,
   JobRecord,
@@ -12,9 +12,9 @@ import type {
   ScheduleFacts,
   ScheduleRecord,
 } from "../../model/records.ts";
-import { KEPT_RUNS, keyText } from "../../model/records.ts";
-import { withNames } from "../../model/schedule.ts";
-import { rewoundDelay } from "../../model/writes.ts";
+import { BLOCKED_RUNS, KEPT_RUNS, keyText } from "../../model/records.ts";
+import { runKeysOf, withNames } from "../../model/schedule.ts";
+import { rewoundDelay, scheduleWokenBy } from "../../model/writes.ts";
 import { type Exchange, type ExchangeRequest, storedFlags } from "../exchange.ts";
 import { emitter, type NewsListener, notificationsOf, type Topic } from "../notifications.ts";
 import { NO_REQUESTS } from "../requests.ts";
@@ -83,9 +83,7 @@ function jobMethods({ jobs, ...tables }: Tables, now: () => Instant, notify: New
   const keyOf = ({ namespace, id }: JobRecord) => ({ namespace, id });
   const saveJobs: InternalStore["saveJobs"] = async (writes) => {
     const written = writes.filter((write) => writeJob({ jobs, ...tables }, write));
-    const ended = new Set(
-      written.flatMap(({ endsRun, before }) => (endsRun ? (before.scheduleUid ?? []) : [])),
-    );
+    const ended = new Set(written.flatMap((write) => scheduleWokenBy(write) ?? []));
     for (const record of tables.schedules.values()) {
       if (!ended.has(record.uid) || !record.waitsForRun) continue;
       tables.schedules.set(record.uid, { ...record, wakeAt: now(), waitsForRun: false });
@@ -181,11 +179,18 @@ const rowKey = ({
 
 function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Topic) => void) {
   const { schedules, jobs, ledger } = tables;
+  const blockedRuns = ({ uid, blockedBy }: ScheduleRecord, limit: number): readonly JobRecord[] =>
+    [...(blockedBy === undefined ? [] : jobs.values())]
+      .filter((job) => job.scheduleUid === uid && isBlocked(job))
+      .sort((a, b) => +isRequestedRun(a) - +isRequestedRun(b) || a.createdAt - b.createdAt)
+      .slice(0, limit);
   const factsOf = (record: ScheduleRecord): ScheduleFacts => ({
     record,
-    runs: (JSON.parse(record.runs) as string[]).flatMap(
-      (id) => jobs.get(keyText({ namespace: record.namespace, id })) ?? [],
-    ),
+    runs: [
+      ...runKeysOf(record).flatMap((key) => jobs.get(keyText(key)) ?? []),
+      ...blockedRuns(record, BLOCKED_RUNS),
+    ],
+    withChildren: runKeysOf(record).flatMap((key) => (jobs.isAtWork(key) ? key.id : [])),
     ahead: [...ledger.values()].filter(
       ({ scheduleUid, lastAt, origin }) =>
         scheduleUid === record.uid &&
@@ -196,9 +201,10 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
   const withAllRuns = (record: ScheduleRecord): ScheduleRecord => {
     if ((JSON.parse(record.runs) as unknown[]).length < KEPT_RUNS) return record;
     const unfinished = [...jobs.values()].filter(
-      (job) => job.scheduleUid === record.uid && !isFinished(job),
+      (job) => job.scheduleUid === record.uid && isActive(job),
     );
-    return { ...record, runs: JSON.stringify(unfinished.map(({ id }) => id)) };
+    const ids = new Set([...unfinished, ...runKeysOf(record)].map(({ id }) => id));
+    return { ...record, runs: JSON.stringify([...ids]) };
   };
   let pause: Pause | undefined;
   const activePause = () => (pause !== undefined && pause.until > now() ? pause : undefined);
@@ -226,6 +232,7 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
       }
       return { count: due.length, nextAt: earliest([...schedules.values()].map((s) => s.wakeAt)) };
     },
+    blockedRuns: async (given, limit) => given.flatMap((one) => blockedRuns(one, limit)),
     async setPause(next) {
       const active = activePause();
       if (next !== undefined) pause = { ...next, since: active?.since ?? next.since };
@@ -247,11 +254,15 @@ function scheduleMethods(tables: Tables, now: () => Instant, notify: (topic: Top
       if (changes.length > 0) notify("schedules");
       return result;
     },
-    async editSchedule({ namespace, name }, edit) {
+    async editSchedule({ namespace, name, runsIn }, edit) {
       const found = [...schedules.values()].find(
         (one) => one.namespace === namespace && one.name === name && one.deletedAt === undefined,
       );
-      const { answer: result, change } = edit(found && factsOf(withAllRuns(found)));
+      const runTimes = [...(runsIn ? ledger.values() : [])]
+        .filter(({ scheduleUid, outcome }) => scheduleUid === found?.uid && outcome === "create")
+        .map(({ lastAt }) => lastAt);
+      const facts = found && { ...factsOf(withAllRuns(found)), runTimes };
+      const { answer: result, change } = edit(facts);
       if (change !== undefined) commit(change);
       if (change?.record.wakeAt !== undefined) notify("schedules");
       return result;

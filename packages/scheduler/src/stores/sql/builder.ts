@@ -15,6 +15,7 @@ export const SCHEDULE_DECIDED: Columns = [
   ["wakeAt", "wake_at", "bigint"],
   ["waitsForRun", "waits_for_run", "boolean"],
   ["runs", "runs", "text"],
+  ["blockedBy", "blocked_by", "text"],
   ["problem", "problem", "text"],
 ];
 /** The columns of a schedule that an edit updates. */

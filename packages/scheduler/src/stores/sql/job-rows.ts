@@ -160,6 +160,7 @@ export const JOB_INSERT: Columns = [
   ["debounceKey", "debounce_key", "text"],
   ["parentId", "parent_id", "text"],
   ["parentCall", "parent_call", "text"],
+  ["runId", "run_id", "text"],
 ];
 
 /** The row for updating a Job: its identity, and every column that can change. */
@@ -193,6 +194,7 @@ export function insertOf(job: JobRecord): Row {
   const parent = parentOf(job);
   row.parentId = parent?.id;
   row.parentCall = parent?.call;
+  row.runId = parent?.run?.id;
   if (yieldsToRequests(job)) row.yields = true;
   if (isSorted(job.flow)) row.lane = job.dueAt === job.createdAt ? "sorted" : "delayed";
   return Object.assign(row, job.flow);

@@ -43,13 +43,13 @@ export function jobStatements(dialect: SqlDialect) {
   const insert = `insert into ${jobs} (
       namespace, id, version, work, status, spec, run, history, schedule_uid,
       created_at, due_at, wake_at, worker, claimed_at, ended_at, lease_expires_at, remote_state,
-      lane, group_key, priority, unique_key, debounce_key, parent_id, parent_call${seq})
+      lane, group_key, priority, unique_key, debounce_key, parent_id, parent_call, run_id${seq})
     select
       i."namespace", i."id", i."version", i."work", i."status", i."spec", i."run", i."history",
       i."scheduleUid", i."createdAt", i."dueAt", i."wakeAt", i."worker", i."claimedAt",
       i."endedAt", i."leaseExpiresAt", i."remoteState",
       coalesce(i."lane", 'fifo'), coalesce(i."groupKey", ''), coalesce(i."priority", 0),
-      i."uniqueKey", i."debounceKey", i."parentId", i."parentCall"${seq}
+      i."uniqueKey", i."debounceKey", i."parentId", i."parentCall", i."runId"${seq}
     from ${batch} i
     where (i."leaseExpiresAt" is null or not ${hasControls(table)})
       and (i."uniqueKey" is null or ${hasKeyIndex})

@@ -3,6 +3,7 @@ import { isQueued } from "../../model/phase.ts";
 import type { JobKey, JobRecord, JobWrite, WaitingWork } from "../../model/records.ts";
 import { keyText } from "../../model/records.ts";
 import { splitWrites } from "../../model/sizes.ts";
+import { scheduleWokenBy } from "../../model/writes.ts";
 import { ignoreEnded, type Row, type Rows, type Run, type Statement } from "../database.ts";
 import type { Exchange } from "../exchange.ts";
 import { statusAfterRemoval } from "../job-data.ts";
@@ -148,7 +149,7 @@ async function saveJobs(
   writes: readonly JobWrite[],
   onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
-  const watched = writes.filter(({ endsRun, before }) => endsRun && before.scheduleUid);
+  const watched = writes.filter(scheduleWokenBy);
   if (
     watched.length === 0 &&
     writes.every(({ next, final, followUp }) => next && !final && !followUp)
@@ -171,9 +172,7 @@ export async function writeAndWake(
   writes: readonly JobWrite[],
   onAwaited: () => void,
 ): Promise<readonly JobKey[]> {
-  const uids = [
-    ...new Set(writes.flatMap(({ endsRun, before }) => (endsRun && before.scheduleUid) || [])),
-  ];
+  const uids = [...new Set(writes.flatMap((write) => scheduleWokenBy(write) ?? []))];
   if (uids.length === 0) return writeJobs(run, sql, writes, onAwaited);
   const schedules = { columns: SCHEDULE_KEY, items: uids.sort().map((uid) => ({ uid })) };
   await run(sql.lockSchedules, [schedules]);

@@ -176,6 +176,7 @@ function listSchedules({ table }: SqlDialect, filter: ScheduleFilter): Statement
   const state = filter.isRemoved ? "s.deleted_at is not null" : "s.deleted_at is null";
   const conditions = where(filter.hasProblem ? `${state} and s.problem is not null` : state, [
     ["s.uid = ?", filter.uid],
+    ["s.waits_for_run and s.wake_at <= ?", filter.waitingUntil],
     ["s.namespace = ?", filter.namespace],
     ["s.name = ?", filter.name],
     ["coalesce(s.declared_name, s.name) = ?", filter.declaredName],

@@ -3,6 +3,7 @@
 import type { Columns } from "../database.ts";
 import {
   EVIDENCE,
+  INDEX_ORDER,
   LEDGER,
   SCHEDULE,
   SCHEDULE_DECIDED,
@@ -10,7 +11,7 @@ import {
   SCHEDULE_KEY,
 } from "./builder.ts";
 import type { SqlDialect } from "./dialect.ts";
-import { JOB_KEY } from "./job-rows.ts";
+import { JOB_COLUMNS, JOB_KEY } from "./job-rows.ts";
 import { jobStatements } from "./job-statements.ts";
 
 /** A schedule, and the times before which its ledger rows and its evidence expire. */
@@ -26,13 +27,17 @@ export const LEDGER_CURSOR: Columns = [...SCHEDULE_KEY, ["after", "after_at", "b
 /** The select list of a `ScheduleRecord`, from `schedules s`. */
 export const SCHEDULE_FIELDS = `s.uid, s.namespace, s.name, s.state, s.template, s.runs, s.problem,
   s.base_at as "baseAt", s.wake_at as "wakeAt", s.waits_for_run as "waitsForRun",
-  s.deleted_at as "deletedAt", s.declared_name as "declaredName", s.key, s.owner`;
+  s.deleted_at as "deletedAt", s.declared_name as "declaredName", s.key, s.owner,
+  s.blocked_by as "blockedBy"`;
 
 /** The select list of a `LedgerRecord`, from `ledger l`. */
 export const LEDGER_FIELDS = `l.schedule_uid as "scheduleUid", l.last_at as "lastAt", l.origin,
   l.first_at as "firstAt", l.count, l.count_is_exact as "countIsExact", l.outcome, l.reason,
   l.decided_at as "decidedAt", l.job_id as "jobId", l.final_status as "finalStatus",
   l.final_exit_code as "finalExitCode"`;
+
+/** 0 for the run of an occurrence and 1 for a requested one, as in the index `jobs_blocked_runs`. */
+const RUN_RANK = `(case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end)`;
 
 export type ScheduleStatements = ReturnType<typeof scheduleStatements>;
 
@@ -45,7 +50,8 @@ export function scheduleStatements(dialect: SqlDialect) {
   };
 }
 
-function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect) {
+function readStatements(dialect: SqlDialect) {
+  const { table, rows, locked, skipLocked, rowLock, indexedBy, forEachRow, seq } = dialect;
   const jobs = table("jobs");
   const schedules = table("schedules");
   const ledger = table("ledger");
@@ -84,6 +90,30 @@ function readStatements({ table, rows, locked, skipLocked, rowLock }: SqlDialect
       from (select min(wake_at) as at from ${schedules} where wake_at is not null) w,
         (select coalesce(max(until_at), 0) as at from ${pauses}) p`,
 
+    /** Loads the runs in $1. The run of a row may have been deleted before its children. */
+    loadRuns: `select ${JOB_COLUMNS}, i."namespace" as run_namespace, i."id" as run_id, (
+        select 1 from ${jobs} c ${indexedBy("jobs_of_runs")}
+        where c.run_id = i."id" and c.namespace = i."namespace"
+          and (c.status = 'pending' or c.lease_expires_at is not null)
+        limit 1) as has_children
+      from ${rows(JOB_KEY)} i
+      left join ${jobs} j on j.namespace = i."namespace" and j.id = i."id"
+      ${INDEX_ORDER}`,
+
+    /** Lists the first $2 blocked runs of each schedule in $1, in the order of their turns. */
+    listBlockedRuns: `select j.* from ${forEachRow(
+      SCHEDULE_KEY,
+      `select ${JOB_COLUMNS} from ${jobs} j ${indexedBy("jobs_blocked_runs")}
+        where schedule_uid = i."uid" and due_at is null and worker is null and status = 'pending'
+        order by ${RUN_RANK}, created_at, ${seq}
+        limit $2`,
+    )} j
+      ${INDEX_ORDER}`,
+
+    /** Lists the occurrences of the schedule $1, from $2 to $3, that have a run. */
+    listRunTimes: `select last_at as at from ${ledger}
+      where schedule_uid = $1 and last_at between $2 and $3 and outcome = 'create'`,
+
     listUnfinishedRuns: `select id
       from ${jobs}
       where schedule_uid = $1
@@ -118,6 +148,7 @@ function writeStatements({ table, rows, withRelease }: SqlDialect) {
         wake_at = i."wakeAt",
         waits_for_run = i."waitsForRun",
         runs = i."runs",
+        blocked_by = i."blockedBy",
         problem = i."problem",
         template = i."template",
         deleted_at = i."deletedAt",
@@ -134,6 +165,7 @@ function writeStatements({ table, rows, withRelease }: SqlDialect) {
         wake_at = i."wakeAt",
         waits_for_run = i."waitsForRun",
         runs = i."runs",
+        blocked_by = i."blockedBy",
         problem = i."problem"
       from ${rows([...SCHEDULE_KEY, ...SCHEDULE_DECIDED])} i${withRelease}
       where s.uid = i."uid"`,

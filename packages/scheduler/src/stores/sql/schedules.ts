@@ -1,18 +1,20 @@
 import type { Instant } from "@mesh/input";
+import { groupBy } from "../../model/collections.ts";
 import { LostRaceError } from "../../model/errors.ts";
 import type {
   EditResult,
+  EditTarget,
   JobKey,
+  JobRecord,
   KeptRecords,
   LedgerRecord,
   Pause,
   ScheduleChange,
   ScheduleFacts,
-  ScheduleKey,
   ScheduleRecord,
 } from "../../model/records.ts";
-import { byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
-import { withNames } from "../../model/schedule.ts";
+import { BLOCKED_RUNS, byKeyText, KEPT_RUNS, keyText } from "../../model/records.ts";
+import { runKeysOf, withNames } from "../../model/schedule.ts";
 import { type Columns, ignoreEnded, type Row, type Run, type Statement } from "../database.ts";
 import { notificationsOf, type Topic } from "../notifications.ts";
 import type { InternalStore } from "../store.ts";
@@ -27,8 +29,8 @@ import {
   select,
 } from "./builder.ts";
 import type { JobDriver, SqlDatabase, SqlDialect } from "./dialect.ts";
-import { insertOf, JOB_INSERT, keyRows } from "./job-rows.ts";
-import { loadJobs, writeJobs } from "./jobs.ts";
+import { insertOf, JOB_INSERT, jobOf, keyRows } from "./job-rows.ts";
+import { writeJobs } from "./jobs.ts";
 import {
   CUTOFFS,
   LEDGER_CURSOR,
@@ -69,6 +71,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
       });
       return { count, nextAt: firstInstant(await run(sql.getNextWake, [])) };
     },
+    blockedRuns: (schedules, limit) => loadBlockedRuns(run, sql, schedules, limit),
     async editSchedule(key, edit, transaction) {
       if (transaction === undefined) {
         return transact((send) =>
@@ -90,7 +93,7 @@ export function scheduleMethods(database: SqlDatabase, driver: JobDriver) {
 
 /** A schedule, and the statement that selects it with the wanted lock. */
 interface Lookup {
-  readonly key: ScheduleKey;
+  readonly key: EditTarget;
   readonly query: string;
 }
 
@@ -208,7 +211,9 @@ async function loadSchedule(
   const [found] = await run(query, [database.now(), key.namespace, key.name]);
   if (found === undefined) return undefined;
   const [facts] = await loadFacts(database, run, sql, [await withAllRuns(run, sql, found)]);
-  return facts;
+  if (facts === undefined || key.runsIn === undefined) return facts;
+  const times = await run(sql.listRunTimes, [found.uid, key.runsIn.from, key.runsIn.through]);
+  return { ...facts, runTimes: times.map(({ at }) => at as Instant) };
 }
 
 /**
@@ -245,7 +250,7 @@ async function conflictingKeys(
   return runs.length === 0 ? [] : select<JobKey>(run, sql.listExistingJobKeys, [keyRows(runs)]);
 }
 
-/** Loads the runs and ledger rows that decisions need, in at most two statements. */
+/** Loads the runs and ledger rows that decisions need, in at most three statements. */
 async function loadFacts(
   database: SqlDatabase,
   run: Run,
@@ -253,12 +258,12 @@ async function loadFacts(
   rows: readonly Row[],
 ): Promise<readonly ScheduleFacts[]> {
   const schedules = rows.map((row) => recordOf<ScheduleRecord>(SCHEDULE, row));
-  const runs = schedules.map((schedule) => JSON.parse(schedule.runs) as readonly string[]);
-  const keys = schedules.flatMap(({ namespace }, i) =>
-    (runs[i] ?? []).map((id) => ({ namespace, id })),
-  );
-  const found = keys.length === 0 ? [] : await loadJobs(run, sql.ofJobs, keys);
-  const jobs = byKeyText(found);
+  const runs = schedules.map(runKeysOf);
+  const keys = runs.flat();
+  const found: readonly Row[] = keys.length === 0 ? [] : await run(sql.loadRuns, [keyRows(keys)]);
+  const loaded = new Map(found.map((row) => [`${row.run_namespace}/${row.run_id}`, row]));
+  const blocked = await loadBlockedRuns(run, sql, schedules, BLOCKED_RUNS);
+  const blockedOf = groupBy(blocked, ({ scheduleUid = "" }) => scheduleUid);
   const now = database.now();
   const items = schedules
     .filter((_, i) => rows[i]?.isAhead)
@@ -266,13 +271,28 @@ async function loadFacts(
   const ahead =
     items.length === 0 ? [] : await run(sql.listLedgerAfter, [{ columns: LEDGER_CURSOR, items }]);
   const decided = ahead.map((row) => recordOf<LedgerRecord>(LEDGER, row));
-  return schedules.map((record, i) => ({
-    record,
-    runs: (runs[i] ?? []).flatMap(
-      (id) => jobs.get(keyText({ namespace: record.namespace, id })) ?? [],
-    ),
-    ahead: decided.filter(({ scheduleUid }) => scheduleUid === record.uid),
-  }));
+  return schedules.map((record, i) => {
+    const { uid } = record;
+    const own = (runs[i] ?? []).map((key) => loaded.get(keyText(key)) as Row);
+    return {
+      record,
+      runs: [...own.filter(({ id }) => id !== null).map(jobOf), ...(blockedOf.get(uid) ?? [])],
+      withChildren: own.filter((row) => row.has_children).map((row) => row.run_id as string),
+      ahead: decided.filter(({ scheduleUid }) => scheduleUid === uid),
+    };
+  });
+}
+
+/** The first `limit` blocked runs of each schedule. Schedules without any cost no statement. */
+async function loadBlockedRuns(
+  run: Run,
+  sql: ScheduleStatements,
+  schedules: readonly ScheduleRecord[],
+  limit: number,
+): Promise<readonly JobRecord[]> {
+  const items = schedules.flatMap(({ uid, blockedBy }) => (blockedBy ? { uid } : []));
+  if (items.length === 0) return [];
+  return (await run(sql.listBlockedRuns, [{ columns: SCHEDULE_KEY, items }, limit])).map(jobOf);
 }
 
 /** Writes the changes. Throws `LostRaceError` if a Job has changed since it was read. */

@@ -24,6 +24,7 @@ import {
 import { waits } from "./migrations/014-waits.ts";
 import { upkeep } from "./migrations/015-upkeep.ts";
 import { DROP_KEEP_CHILD, lockOut } from "./migrations/016-lock-out.ts";
+import { runTurns } from "./migrations/017-run-turns.ts";
 import type { CompatibleMigration } from "./migrations/compatible.ts";
 import { usedByOlderProcess } from "./older-processes.ts";
 import { query, type SqliteDatabase } from "./statement.ts";
@@ -48,6 +49,7 @@ const MIGRATIONS: readonly Migration[] = [
   sharedQueues,
   countsAndRequeued,
   lockOut,
+  runTurns,
 ];
 
 /** The migrations that record no step. They run before `lockOut`, as a part of its step. */

@@ -19,6 +19,7 @@ import { lockOut, UNUSED_INDEXES } from "./017-lock-out.ts";
 import { requests } from "./018-requests.ts";
 import { requestLookups } from "./019-request-lookups.ts";
 import { fence } from "./020-fence.ts";
+import { runTurns } from "./021-run-turns.ts";
 import { revokeDefault } from "./call-privileges.ts";
 import type { WithLargeTable } from "./deferred.ts";
 import { FUNCTIONS, PUBLIC_CALLS, routines, TRIGGER_TABLES } from "./routines.ts";
@@ -68,6 +69,7 @@ const MIGRATIONS = [
   requests,
   requestLookups,
   fence,
+  runTurns,
 ];
 
 /**

@@ -1,0 +1,59 @@
+import { overrunAt } from "@mesh/concurrency/internal";
+import type { ZoneSource } from "@mesh/cron";
+import type { Instant } from "@mesh/input";
+import { deadlineOf } from "@mesh/jobs";
+import { readJob, startsOf, type WorkState } from "../model/job-state.ts";
+import { isActive } from "../model/phase.ts";
+import type { JobRecord, ScheduleRecord } from "../model/records.ts";
+import { stateOf } from "../model/schedule.ts";
+
+/** When a run started, and from when it counts as taking too long. */
+export interface Overrun {
+  readonly runId: string;
+  readonly startedAt: Instant;
+  readonly at: Instant;
+}
+
+/**
+ * Applies `overrunAt` to a run. Undefined if the run has not started, or it or its schedule cannot
+ * be read: those are other problems.
+ */
+export function overrunOf(
+  schedule: Pick<ScheduleRecord, "state">,
+  run: JobRecord,
+  zones: ZoneSource | undefined,
+): Overrun | undefined {
+  try {
+    const state = readJob(run);
+    const assignedAt = run.worker === undefined ? undefined : state.tasks.at(-1)?.updatedAt;
+    const startedAt = startsOf(state).firstAt ?? assignedAt;
+    if (startedAt === undefined) return undefined;
+    const at = overrunAt(stateOf(schedule), { startedAt, deadlineAt: stopTimeOf(state), zones });
+    return at === undefined ? undefined : { runId: run.id, startedAt, at };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The overrun of the run for which a schedule's other runs or occurrences wait. */
+export function blockingOverrun(
+  schedule: ScheduleRecord,
+  runs: readonly JobRecord[],
+  zones: ZoneSource | undefined,
+): Overrun | undefined {
+  if (!schedule.waitsForRun) return undefined;
+  const run = runs.find((one) => isActive(one) && (schedule.blockedBy ?? one.id) === one.id);
+  return run && overrunOf(schedule, run, zones);
+}
+
+export const describeOverrun = ({ runId, startedAt }: Overrun): string =>
+  `its run ${runId} has been active since ${new Date(startedAt).toISOString()}, ` +
+  "and later runs wait for it: cancel it if it hangs";
+
+/** If a run has a deadline: when its current attempt is, or was, asked to stop. */
+function stopTimeOf({ job, tasks }: WorkState): Instant | undefined {
+  const { attemptDeadlineSeconds = Infinity } = job.spec;
+  const { createdAt = 0, notBefore = createdAt, startedAt = notBefore } = tasks.at(-1) ?? {};
+  const at = Math.min(deadlineOf(job) ?? Infinity, startedAt + attemptDeadlineSeconds * 1000);
+  return at === Infinity ? undefined : Math.min(at, job.completedAt ?? Infinity);
+}

@@ -1,0 +1,21 @@
+import type { Migration } from "../../sql/migrate.ts";
+
+/**
+ * Lets the runs of a schedule take turns: `mesh_jobs_blocked_runs` has those that wait, in their
+ * order, and `run_id` ties a child Job to its run.
+ */
+export const runTurns: Migration = {
+  statements: [
+    "alter table mesh_schedules add column blocked_by text",
+    "alter table mesh_jobs add column run_id text",
+    `create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
+        (case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end),
+        created_at)
+      where schedule_uid is not null and due_at is null and worker is null and status = 'pending'`,
+    `create index mesh_jobs_of_runs on mesh_jobs (run_id, namespace)
+      where run_id is not null and (status = 'pending' or lease_expires_at is not null)`,
+    // A stored wake time follows `dst: "Literal"`, so it may lie after a run that `Once` adds.
+    `update mesh_schedules set wake_at = base_at
+      where wake_at > base_at and deleted_at is null and state not like '%"timezone":"UTC"%'`,
+  ],
+};
