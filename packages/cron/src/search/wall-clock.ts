@@ -24,21 +24,23 @@ export function matchesLocal(bits: Bits, local: number): boolean {
  */
 export function nextLocal(bits: Bits, local: number): number {
   const day = Math.floor(local / DAY_MINUTES);
-  if (dayMatches(bits, day)) {
-    const time = nextTime(bits, local - day * DAY_MINUTES);
-    if (time >= 0) return day * DAY_MINUTES + time;
+  const time = local - day * DAY_MINUTES;
+  const { firstTime, lastTime } = bits;
+  if (time > firstTime && time <= lastTime && dayMatches(bits, day)) {
+    return day * DAY_MINUTES + nextTime(bits, time);
   }
-  return nextDay(bits, day + 1) * DAY_MINUTES + bits.firstTime;
+  return nextDay(bits, time > firstTime ? day + 1 : day) * DAY_MINUTES + firstTime;
 }
 
 /** The last matching wall-clock minute at or before `local`. Never ends without `bits.possible`. */
 export function previousLocal(bits: Bits, local: number): number {
   const day = Math.floor(local / DAY_MINUTES);
-  if (dayMatches(bits, day)) {
-    const time = previousTime(bits, local - day * DAY_MINUTES);
-    if (time >= 0) return day * DAY_MINUTES + time;
+  const time = local - day * DAY_MINUTES;
+  const { firstTime, lastTime } = bits;
+  if (time >= firstTime && time < lastTime && dayMatches(bits, day)) {
+    return day * DAY_MINUTES + previousTime(bits, time);
   }
-  return previousDay(bits, day - 1) * DAY_MINUTES + bits.lastTime;
+  return previousDay(bits, time < lastTime ? day - 1 : day) * DAY_MINUTES + lastTime;
 }
 
 function dayMatches(bits: Bits, day: number): boolean {
@@ -47,7 +49,7 @@ function dayMatches(bits: Bits, day: number): boolean {
   return (selectedDays(bits, year, month, first, length) & (2 << (day - first))) !== 0;
 }
 
-/** The first matching minute of the day at or after `time`, or -1 if the day has no more. */
+/** The first matching minute of the day at or after `time`, which is at most `lastTime`. */
 function nextTime(bits: Bits, time: number): number {
   const hour = (time / 60) | 0;
   if ((bits.hour & (1 << hour)) !== 0) {
@@ -55,7 +57,7 @@ function nextTime(bits: Bits, time: number): number {
     if (minute >= 0) return hour * 60 + minute;
   }
   const later = bits.hour & (-2 << hour);
-  return later === 0 ? -1 : lowestBit(later) * 60 + (bits.firstTime % 60);
+  return lowestBit(later) * 60 + (bits.firstTime % 60);
 }
 
 function nextMinute(bits: Bits, minute: number): number {
@@ -76,7 +78,7 @@ function previousTime(bits: Bits, time: number): number {
     if (minute >= 0) return hour * 60 + minute;
   }
   const earlier = bits.hour & ((1 << hour) - 1);
-  return earlier === 0 ? -1 : highestBit(earlier) * 60 + (bits.lastTime % 60);
+  return highestBit(earlier) * 60 + (bits.lastTime % 60);
 }
 
 function previousMinute(bits: Bits, minute: number): number {
@@ -102,7 +104,7 @@ function nextDay(bits: Bits, from: number): number {
       year++;
     }
     length = monthLength(year, month);
-    days = selectedDays(bits, year, month, first, length);
+    if (bits.month & (1 << month)) days = selectedDays(bits, year, month, first, length);
   }
   return first + lowestBit(days) - 1;
 }
@@ -119,7 +121,7 @@ function previousDay(bits: Bits, from: number): number {
     }
     length = monthLength(year, month);
     first -= length;
-    days = selectedDays(bits, year, month, first, length);
+    if (bits.month & (1 << month)) days = selectedDays(bits, year, month, first, length);
   }
   return first + highestBit(days) - 1;
 }
