@@ -16,12 +16,12 @@ const timeZone = "Europe/Belgrade";
 const window = { after: new Date("2026-10-24T12:00Z"), through: new Date("2026-10-26T12:00Z") };
 const nightly = parseCron("30 2 * * *");
 same(
-  iso(occurrencesBetween(nightly, window, { timeZone })),
+  iso(occurrencesBetween(nightly, window, { timeZone, dst: "Literal" })),
   ["2026-10-25T00:30", "2026-10-25T01:30", "2026-10-26T01:30"],
   "Literal",
 );
 same(
-  iso(occurrencesBetween(nightly, window, { timeZone, dst: "Once" })),
+  iso(occurrencesBetween(nightly, window, { timeZone })),
   ["2026-10-25T00:30", "2026-10-26T01:30"],
   "Once",
 );

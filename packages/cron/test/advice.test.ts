@@ -9,7 +9,6 @@ function only(text: string): Diagnostic {
 }
 
 const CLOUDFLARE = 'set dialect to "cloudflare", where it runs at 00:00 on';
-const ONCE = "; with dst Once, a clock change neither skips nor repeats it";
 
 describe("what admission says to an expression of another program", () => {
   it.each([
@@ -33,7 +32,7 @@ describe("what admission says to an expression of another program", () => {
       "no dialect accepts it either: set the one that it was written for to see why",
     ],
     ["0 0 9 * * *", "write 0 9 * * * (at 09:00) if the first field is seconds"],
-    ["cron(30 2 * * ? *)", `write 30 2 * * *${ONCE}`],
+    ["cron(30 2 * * ? *)", "write 30 2 * * *"],
     ["rate(5 minutes)", "use an interval: everySeconds"],
     ["cron(0 9 ? * 2-6 *)", "write 0 9 * * 1-5"],
     [

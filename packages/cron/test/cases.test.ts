@@ -35,6 +35,7 @@ describe.each(PROCESS_ZONES)("published cases with the process in %s", (zone, mi
     expect(nextOccurrence(weekdays, after, { timeZone })).toBe(Date.UTC(2026, 9, 13, 7));
     const window = { after: new Date("2026-03-28T12:00Z"), through: new Date("2026-03-31T00:30Z") };
     expect(occurrencesBetween(parseCron("30 2 * * *"), window, { timeZone })).toEqual([
+      new Date("2026-03-29T01:00Z"),
       new Date("2026-03-30T00:30Z"),
       new Date("2026-03-31T00:30Z"),
     ]);

@@ -97,7 +97,7 @@ describe("the next starts in a dialect (C14)", () => {
         const clock = (minute: number) => wallClock(minute, timeZone).local;
         const expected = starts(line, window, clock).filter((minute) => minute >= from);
         const options = { dialect, timeZone, after: (from - 1) * 60_000, limit: 20 };
-        const found = dialectStarts(line.text, { ...options, dst: "Once" });
+        const found = dialectStarts(line.text, options);
         const within = found.filter((instant) => instant <= window.through * 60_000);
         expect(within).toEqual(expected.slice(0, 20).map((minute) => minute * 60_000));
       }),

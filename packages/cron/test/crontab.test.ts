@@ -116,8 +116,11 @@ describe("a whole table (C14)", () => {
     });
     expect(lines[8]?.environment).toMatchObject({ TZ: "Asia/Tokyo", PATH: "/usr/sbin:/usr/bin" });
     expect(lines[8]?.environment).not.toHaveProperty("CRON_TZ");
-    expect(lines[7]).toMatchObject({ user: "market", timeZone: "America/New_York" });
-    expect(lines[7]).not.toHaveProperty("dst");
+    expect(lines[7]).toMatchObject({
+      user: "market",
+      timeZone: "America/New_York",
+      dst: "Literal",
+    });
     expect(lines[8]).toMatchObject({ dst: "Once", command: "the-last-line" });
     expect(lines[8]).not.toHaveProperty("timeZone");
   });

@@ -110,9 +110,10 @@ describe("a schedule with a dialect", () => {
       fc.property(dialectCase(dialect), after, ({ text: schedule }, after) => {
         fc.pre(admitSchedule(schedule, { dialect }).ok);
         const timeZone = "Europe/Belgrade";
-        const options = { dialect, timeZone, dst: "Once", after, limit: 4 } as const;
+        const options = { dialect, timeZone, after, limit: 4 } as const;
         const expected = dialectStarts(schedule, options);
-        const found = timetable({ schedule, dialect, timezone: timeZone });
+        const dst = dialect === "kubernetes" ? "Literal" : undefined;
+        const found = timetable({ schedule, dialect, timezone: timeZone, dst });
         expect(found.between(after, FAR, expected.length)).toEqual(expected);
       }),
     );

@@ -91,10 +91,7 @@ describe("beside other libraries, where the rules are the same", () => {
 
 /** Where the rules differ: text, instant asked from, the other library's result, and ours. */
 const DIFFERENCES = [
-  ["croner", "30 2 * * *", "2026-03-28T12:00Z", "2026-03-29T01:00Z", "2026-03-30T00:30Z"],
-  ["cron-parser", "30 2 * * *", "2026-03-28T12:00Z", "2026-03-29T01:30Z", "2026-03-30T00:30Z"],
-  ["croner", "30 2 * * *", "2026-10-25T00:30Z", "2026-10-26T01:30Z", "2026-10-25T01:30Z"],
-  ["cron-parser", "30 2 * * *", "2026-10-25T00:30Z", "2026-10-26T01:30Z", "2026-10-25T01:30Z"],
+  ["cron-parser", "30 2 * * *", "2026-03-28T12:00Z", "2026-03-29T01:30Z", "2026-03-29T01:00Z"],
   ["croner", "0 0 13 * 5", "2026-01-01T12:00Z", "2026-01-01T23:00Z", "2026-02-12T23:00Z"],
   ["cron-parser", "0 0 13 * 5", "2026-01-01T12:00Z", "2026-01-01T23:00Z", "2026-02-12T23:00Z"],
 ] as const;

@@ -13,6 +13,7 @@ import { ODD_TRANSITIONS } from "./support/transitions.ts";
 const MINUTE = 60_000;
 
 const BELGRADE = { timeZone: "Europe/Belgrade" };
+const LITERAL = { ...BELGRADE, dst: "Literal" } as const;
 const utc = (text: string): Date => new Date(`${text}Z`);
 
 /** The first `count` occurrences, each found from the one before. */
@@ -30,25 +31,25 @@ function first(count: number, text: string, after: string, options: Zoned = {}):
 
 describe("C8 daylight saving, Literal", () => {
   it("over the change of offset 09:00 keeps its wall time", () => {
-    expect(first(2, "0 9 * * *", "2026-03-28T00:00", BELGRADE)).toEqual([
+    expect(first(2, "0 9 * * *", "2026-03-28T00:00", LITERAL)).toEqual([
       "2026-03-28T08:00",
       "2026-03-29T07:00",
     ]);
-    expect(first(2, "0 9 * * *", "2026-10-24T00:00", BELGRADE)).toEqual([
+    expect(first(2, "0 9 * * *", "2026-10-24T00:00", LITERAL)).toEqual([
       "2026-10-24T07:00",
       "2026-10-25T08:00",
     ]);
   });
 
   it("a wall time that is absent does not occur", () => {
-    expect(first(2, "30 2 * * *", "2026-03-28T12:00", BELGRADE)).toEqual([
+    expect(first(2, "30 2 * * *", "2026-03-28T12:00", LITERAL)).toEqual([
       "2026-03-30T00:30",
       "2026-03-31T00:30",
     ]);
   });
 
   it("a wall time that repeats occurs twice", () => {
-    expect(first(3, "30 2 * * *", "2026-10-24T12:00", BELGRADE)).toEqual([
+    expect(first(3, "30 2 * * *", "2026-10-24T12:00", LITERAL)).toEqual([
       "2026-10-25T00:30",
       "2026-10-25T01:30",
       "2026-10-26T01:30",
@@ -56,21 +57,21 @@ describe("C8 daylight saving, Literal", () => {
   });
 
   it("the first minute of a gap is no occurrence, the first after it is one", () => {
-    expect(first(1, "0 2 * * *", "2026-03-28T12:00", BELGRADE)).toEqual(["2026-03-30T00:00"]);
-    expect(first(1, "0 3 * * *", "2026-03-28T12:00", BELGRADE)).toEqual(["2026-03-29T01:00"]);
+    expect(first(1, "0 2 * * *", "2026-03-28T12:00", LITERAL)).toEqual(["2026-03-30T00:00"]);
+    expect(first(1, "0 3 * * *", "2026-03-28T12:00", LITERAL)).toEqual(["2026-03-29T01:00"]);
     const before = utc("2026-03-29T02:00");
-    expect(previousOccurrence(parseCron("0 3 * * *"), before, BELGRADE)).toEqual(
+    expect(previousOccurrence(parseCron("0 3 * * *"), before, LITERAL)).toEqual(
       utc("2026-03-29T01:00"),
     );
-    expect(previousOccurrence(parseCron("0 2 * * *"), before, BELGRADE)).toEqual(
+    expect(previousOccurrence(parseCron("0 2 * * *"), before, LITERAL)).toEqual(
       utc("2026-03-28T01:00"),
     );
   });
 
   it("hour by hour it goes straight through", () => {
     const hours = (day: string) => [0, 1, 2, 3].map((hour) => `${day}T0${hour}:00`);
-    expect(first(4, "0 * * * *", "2026-03-28T23:30", BELGRADE)).toEqual(hours("2026-03-29"));
-    expect(first(4, "0 * * * *", "2026-10-24T23:30", BELGRADE)).toEqual(hours("2026-10-25"));
+    expect(first(4, "0 * * * *", "2026-03-28T23:30", LITERAL)).toEqual(hours("2026-03-29"));
+    expect(first(4, "0 * * * *", "2026-10-24T23:30", LITERAL)).toEqual(hours("2026-10-25"));
   });
 });
 
@@ -186,7 +187,7 @@ describe("C9 around odd changes of offset, word for word", () => {
   });
 
   it("is found far away, forwards and backwards, in a zone that changes twice a year", () => {
-    const options = { timeZone: "Europe/Belgrade", horizonMinutes: 12 * 527_040 };
+    const options = { ...LITERAL, horizonMinutes: 12 * 527_040 };
     const leap = parseCron("30 2 29 2 *");
     expect(nextOccurrence(leap, Date.UTC(2096, 5, 1), options)).toBe(Date.UTC(2104, 1, 29, 1, 30));
     expect(previousOccurrence(leap, Date.UTC(2103, 5, 1), options)).toBe(

@@ -35,7 +35,7 @@ const anyCron = fc.oneof(frequent, cronExpression());
 const dst = fc.constantFrom("Literal" as const, "Once" as const);
 
 describe("C11 laws", () => {
-  it("(a) next equals the minute-stepping reference, for any horizon (C5)", () => {
+  it("(a) with Literal, next equals the minute-stepping reference, for any horizon (C5)", () => {
     fc.assert(
       fc.property(
         anyCron,
@@ -43,7 +43,7 @@ describe("C11 laws", () => {
         fc.integer({ min: 0, max: 4000 }),
         (cron, at, horizonMinutes) => {
           const { timeZone, instant } = at;
-          const next = nextOccurrence(cron, instant, { timeZone, horizonMinutes });
+          const next = nextOccurrence(cron, instant, { timeZone, dst: "Literal", horizonMinutes });
           expect(next).toBe(nextByStepping(cron, instant, timeZone, horizonMinutes));
         },
       ),
@@ -235,7 +235,7 @@ describe("C9 Once", () => {
       fc.property(starred, zonedInstant, ({ text }, { timeZone, instant }) => {
         const cron = parseCron(text);
         const once = nextOccurrence(cron, instant, { timeZone, dst: "Once" });
-        expect(once).toBe(nextOccurrence(cron, instant, { timeZone }));
+        expect(once).toBe(nextOccurrence(cron, instant, { timeZone, dst: "Literal" }));
       }),
     );
   });

@@ -109,10 +109,12 @@ describe("C5 nextOccurrence", () => {
     );
   });
 
-  it("a date that always falls in a gap has no occurrence, however far the search goes", () => {
+  it("with Literal, a date that always falls in a gap has no occurrence, however far the search goes", () => {
     const cron = parseCron("30 2 25-31 3 0");
     const after = Date.UTC(2026, 0);
-    expect(nextOccurrence(cron, after, { ...BELGRADE, horizonMinutes: Infinity })).toBeUndefined();
+    expect(
+      nextOccurrence(cron, after, { ...BELGRADE, dst: "Literal", horizonMinutes: Infinity }),
+    ).toBeUndefined();
     expect(nextOccurrence(cron, after, { horizonMinutes: Infinity })).toBe(
       Date.UTC(2026, 2, 29, 2, 30),
     );
@@ -157,9 +159,27 @@ describe("C6 occurrencesBetween", () => {
     expect(occurrencesBetween(minutely, { after, through })).toEqual([]);
   });
 
-  it("a limit that is absent, 0 or negative is 100", () => {
+  it("without a limit, a day of `*/5 * * * *` has all its 288 occurrences", () => {
+    const day = { after: utc("2027-03-01T00:00"), through: utc("2027-03-02T00:00") };
+    for (const options of [undefined, {}, { limit: undefined }]) {
+      expect(occurrencesBetween(parseCron("*/5 * * * *"), day, options)).toHaveLength(288);
+    }
+  });
+
+  it("without a limit, over 100 000 occurrences are refused and not truncated", () => {
+    const minutes = (count: number) => ({ after: 0, through: count * 60_000 });
+    expect(occurrencesBetween(minutely, minutes(100_000))).toHaveLength(100_000);
+    const tooMany = () => occurrencesBetween(minutely, minutes(100_001));
+    expect(tooMany).toThrow(RangeError);
+    expect(tooMany).toThrow("there are over 100000 occurrences: pass a limit");
+    expect(occurrencesBetween(minutely, minutes(100_001), { limit: Infinity })).toHaveLength(
+      100_001,
+    );
+  });
+
+  it("a limit that is 0 or negative is 100", () => {
     const window = { after: utc("2026-10-13T12:00"), through: utc("2026-10-13T14:00") };
-    for (const options of [undefined, {}, { limit: undefined }, { limit: 0 }, { limit: -5 }]) {
+    for (const options of [{ limit: 0 }, { limit: -5 }]) {
       const found = occurrencesBetween(minutely, window, options);
       expect(found).toHaveLength(100);
       expect(found[0]).toEqual(utc("2026-10-13T12:01"));

@@ -105,7 +105,7 @@ describe("the bound of a search (C5, C10)", () => {
 describe("the bound of a list (C6, C10)", () => {
   const cron = parseCron("* * * * *");
 
-  it("is the limit if that is positive, else 100 for a list and none for an iterator", () => {
+  it("is a positive limit; any other limit is 100 for a list and none for an iterator", () => {
     const limits = fc.oneof(fc.constantFrom(undefined, -1, 0, 1, Infinity), fc.nat(130));
     fc.assert(
       fc.property(limits, fc.integer({ min: 95, max: 130 }), (limit, minutes) => {
@@ -113,7 +113,8 @@ describe("the bound of a list (C6, C10)", () => {
         const window = { after: new Date(0), through: new Date(minutes * MINUTE) };
         const options = limit === undefined ? undefined : { limit };
         const count = limit !== undefined && limit > 0 ? limit : undefined;
-        deepStrictEqual(occurrencesBetween(cron, window, options), all.slice(0, count ?? 100));
+        const listed = limit === undefined ? all : all.slice(0, count ?? 100);
+        deepStrictEqual(occurrencesBetween(cron, window, options), listed);
         deepStrictEqual([...occurrences(cron, window, options)], all.slice(0, count));
       }),
     );

@@ -231,7 +231,7 @@ describe("the table of a zone", () => {
       [-86_340, 86_340],
       [86_340, -86_340],
     ] as const) {
-      const { options } = sourceOf(first, [[START, second]]);
+      const options = { ...sourceOf(first, [[START, second]]).options, dst: "Literal" } as const;
       const daily = parseCron("30 12 * * *");
       const window = { after: START - 4 * DAY, through: START + 4 * DAY };
       const found = occurrencesBetween(daily, window, options);
@@ -261,7 +261,8 @@ describe("the table of a zone", () => {
     // The wall clock shows 02, 01, 00, and then 01 and 02 again.
     const fixed = parseCron("30 0,1,2 1 6 *");
     const long = { after: START, through: START + 6 * HOUR };
-    expect(occurrencesBetween(fixed, long, options)).toEqual([0, 1, 2, 3, 4].map(half));
+    const literal = { ...options, dst: "Literal" } as const;
+    expect(occurrencesBetween(fixed, long, literal)).toEqual([0, 1, 2, 3, 4].map(half));
     const once = { ...options, dst: "Once" } as const;
     expect(occurrencesBetween(fixed, long, once)).toEqual([0, 1, 2].map(half));
   });

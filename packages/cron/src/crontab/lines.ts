@@ -30,8 +30,8 @@ export interface CrontabLine {
   readonly expressions: readonly CronExpression[];
   /** The time zone that the crontab sets for this line. If absent, the machine's zone applies. */
   readonly timeZone?: string;
-  /** Set if the dialect runs a time exactly once when a clock change skips or repeats it. */
-  readonly dst?: "Once";
+  /** The `dst` that is closest to what the original program does at a clock change. */
+  readonly dst?: "Literal" | "Once";
   readonly user?: string;
   /** The command as the shell gets it. */
   readonly command?: string;
@@ -50,7 +50,7 @@ export type ReadLine = (
 ) => Omit<CrontabLine, "line" | "notes"> | undefined;
 
 /** The time zone options for the entries that follow; `undefined` after an unknown `CRON_TZ`. */
-type ZoneOptions = { readonly timeZone: string } | { readonly dst: "Once" } | undefined;
+type ZoneOptions = Pick<CrontabLine, "timeZone" | "dst"> | undefined;
 
 /**
  * Reads lines of Debian's cron and cronie. A line is a setting, or an entry: five fields or a word
@@ -72,9 +72,9 @@ export function readVixie(userColumn: boolean): ReadLine {
     if (!FOR_CRON.has(name)) environment.set(name, value);
     if (name === "CRON_TZ") {
       const known = value !== "" && isKnownZone(value, line, addNote);
-      // A line with a zone gets no `dst: "Once"`: with `CRON_TZ`, cronie does not treat fixed times
-      // specially when the clock changes.
-      time = value === "" ? { dst: "Once" } : known ? { timeZone: value } : undefined;
+      // With `CRON_TZ`, cronie does not treat fixed times specially when the clock changes.
+      time =
+        value === "" ? { dst: "Once" } : known ? { timeZone: value, dst: "Literal" } : undefined;
     }
     const note = value === "" ? undefined : SETTINGS.get(name);
     return note && addNote(line, { severity: "warning", ...note });
@@ -201,7 +201,7 @@ export function readKubernetes(): ReadLine {
       return noteWrongFields(schedule, "five fields", addNote);
     }
     const expressions = convertSchedule(schedule, KUBERNETES, addNote);
-    return { schedule: schedule.text, expressions, ...zone };
+    return { schedule: schedule.text, expressions, ...zone, dst: "Literal" };
   };
 }
 

@@ -34,7 +34,10 @@ export interface DialectSchedule {
 
 /** The dialect, time zone, start instant and limit for `dialectStarts`. */
 export interface StartsOptions extends Zoned {
-  /** With `vixie`, `dst: "Once"` means cron's own rule for changes of the clock. */
+  /**
+   * The program, whose own rule for clock changes applies. With `vixie`, `dst: "Literal"` selects
+   * cronie's rule for a line under `CRON_TZ`. With `kubernetes`, `dst` has no effect.
+   */
   readonly dialect: "vixie" | "kubernetes";
   readonly after: When;
   readonly limit: number;
@@ -72,7 +75,7 @@ export function dialectStarts(schedule: string, options: StartsOptions): readonl
     seek(zone, minute);
     return minute + zone.offset;
   };
-  const startsIn = dialect === "vixie" && dst === "Once" ? vixieStarts : literalStarts;
+  const startsIn = dialect === "vixie" && dst !== "Literal" ? vixieStarts : literalStarts;
   const found: number[] = [];
   let from = Math.floor(minuteOf(options.after, "after")) + 1;
   let end = from + MAX_DAYS * DAY;

@@ -4,7 +4,7 @@ import { join } from "../format/describe-words.ts";
 import type { CronDialect, CronSchedule } from "../model/schedule.ts";
 import { USE_DIALECT } from "../parse/diagnose.ts";
 import { characterMistake, type FieldCount, spaceHelp } from "../parse/mistakes.ts";
-import { bitsOf, isSatisfiable } from "../parse/parse.ts";
+import { isSatisfiable } from "../parse/parse.ts";
 import { extensionHelp } from "./fields.ts";
 import { CRON_DIALECTS, readSchedule } from "./read.ts";
 import { macroAdvice } from "./steps.ts";
@@ -84,25 +84,12 @@ function helpToRewrite([only, other]: Readings, takesDialect: boolean): string |
   const [meaning, schedules] = only;
   const shortest = shortestStrictText(schedules);
   if (shortest === undefined) return undefined;
-  const write = [
-    `write ${shortest}`,
-    // State the assumption: the dialect read the first of six fields as seconds, but the user may
-    // have meant the last as a year.
-    schedules[0]?.hasSeconds ? ` (${meaning}) if the first field is seconds` : "",
-    schedules.some(needsOnce) ? "; with dst Once, a clock change neither skips nor repeats it" : "",
-  ].join("");
+  // State the assumption: the dialect read the first of six fields as seconds, but the user may
+  // have meant the last as a year.
+  const assumption = schedules[0]?.hasSeconds ? ` (${meaning}) if the first field is seconds` : "";
+  const write = `write ${shortest}${assumption}`;
   return takesDialect ? `${write}; to keep the text as it is, ${setDialect(schedules)}` : write;
 }
-
-/**
- * Whether a strict rewrite needs `dst: "Once"` to behave as the dialect does: the schedule has a
- * fixed time from 01:00 to 03:59, the hours that nearly all clock changes affect.
- */
-const needsOnce = ({ dst, expressions }: CronSchedule): boolean =>
-  dst === "Once" &&
-  expressions.some(
-    ({ cron }) => bitsOf(cron).fixedTime && cron.hour.some((hour) => hour >= 1 && hour <= 3),
-  );
 
 const shortestStrictText = (schedules: readonly CronSchedule[]): string | undefined =>
   schedules.flatMap(strictText).sort((a, b) => a.length - b.length)[0];

@@ -25,7 +25,7 @@ export interface Dialect {
   readonly macros: Readonly<Record<string, string>>;
   /**
    * Whether the dialect treats these minute and hour fields as a fixed time, which runs exactly
-   * once when a clock change skips or repeats it. Absent if the dialect has no such rule.
+   * once when a clock change skips or repeats it. If absent, the rule of the strict form applies.
    */
   readonly isFixedTime?: (minute: string, hour: string, hours: readonly number[]) => boolean;
 }

@@ -89,7 +89,6 @@ export function readSchedule(
     seconds,
     hasSeconds,
     ...(years && { years }),
-    dst: dialect.isFixedTime ? "Once" : "Literal",
   };
   // Keep only the warnings about steps. The other notes describe a rewrite to strict fields, which
   // a user of the dialect never sees. Remove duplicates, because a field is read once for each

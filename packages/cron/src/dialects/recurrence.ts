@@ -173,7 +173,6 @@ function strictSchedule(cron: CronExpression): CronSchedule {
     expressions: [{ cron }],
     seconds: [0],
     hasSeconds: false,
-    dst: "Literal",
   };
 }
 

@@ -22,7 +22,7 @@ export function describeCron(cron: CronExpression | CronSchedule): string {
 }
 
 /** The times, days and years, in that order. Empty if no rule selects a day. */
-function describeValues({ expressions, seconds, years }: Omit<Recurrence, "dst">): string {
+function describeValues({ expressions, seconds, years }: Recurrence): string {
   if (expressions[0] === undefined) return "";
   const { minuteLow, minuteHigh, hour, month } = bitsOf(expressions[0].cron);
   const minutes = minuteValues(minuteLow, minuteHigh);

@@ -26,10 +26,8 @@ export interface Bits {
 
 /** What a dialect adds to the masks of minutes and hours. */
 export interface Extension {
-  readonly schedule: {
-    readonly dst: "Literal" | "Once";
-    readonly hasSeconds: boolean;
-  };
+  /** Whether the text has a field for seconds. */
+  readonly hasSeconds: boolean;
   /** The mask of a month's matching days. The search uses it instead of the three date masks. */
   readonly days: (year: number, month: number, first: number, length: number) => number;
   /** The minutes since the epoch between which all occurrences lie, in every zone. */

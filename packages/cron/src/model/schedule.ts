@@ -34,11 +34,6 @@ export interface Recurrence {
   readonly seconds: readonly number[];
   /** The years in which the schedule occurs, ascending. Absent for every year. */
   readonly years?: readonly number[];
-  /**
-   * The default for the `dst` option of searches and stored schedules: the value that is closest to
-   * what the dialect does at a clock change.
-   */
-  readonly dst: "Literal" | "Once";
 }
 
 /**

@@ -10,7 +10,7 @@ const CYCLE = { length: 28 };
 
 /** The masks of a schedule's times, and what its dialect adds to them. */
 export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpression) => Bits): Bits {
-  const { source, expressions, seconds, years, dialect } = schedule;
+  const { source, expressions, seconds, hasSeconds, years, dialect } = schedule;
   const times = bitsOf(expressions[0]?.cron ?? ({ source: "0 0 30 2 *" } as CronExpression));
   if (dialect === undefined) return times;
   const from = years ? firstDay(Math.min(...years), 0) * DAY_MINUTES : -Infinity;
@@ -32,7 +32,7 @@ export function scheduleBits(schedule: CronSchedule, bitsOf: (cron: CronExpressi
     ),
   );
   const offsets = seconds.map((second) => second * 1000);
-  const extension = { schedule, days, from, through, offsets };
+  const extension = { hasSeconds, days, from, through, offsets };
   return { ...times, source, everyDay: false, possible, extension };
 }
 

@@ -1,43 +1,38 @@
 import { argumentRangeError, type Instant } from "@mesh/input";
 import type { Bits } from "../model/bits.ts";
 import type { Zone } from "../zones/zone.ts";
-import { nextOnce, previousOnce } from "./once.ts";
 import { nextMinute, previousMinute } from "./zoned.ts";
 
-// Turns matching minutes into instants: chooses the search that fits the `dst` option, and applies
-// the seconds and years of a dialect.
+// Turns matching minutes into instants: reads the `dst` option, and applies the seconds and years
+// of a dialect.
 
 export const MINUTE = 60_000;
 
-export type ClockRule = "Literal" | "Once";
-
 /**
- * The effective `dst` setting: the option, or else the dialect's default. It is always `Literal`
- * for an expression with `*` in its minute or hour field.
+ * Whether the rule `Once` applies: unless `dst` is `Literal`, it does for an expression without `*`
+ * in its minute and hour fields.
  */
-export const clockRule = (bits: Bits, dst: string | undefined): ClockRule =>
-  dst === undefined && bits.extension === undefined ? "Literal" : chosenRule(bits, dst);
+export const occursOnce = (bits: Bits, dst: string | undefined): boolean =>
+  dst === undefined ? bits.fixedTime : checkDst(dst) === "Once" && bits.fixedTime;
 
-function chosenRule({ fixedTime, extension }: Bits, dst: string | undefined): ClockRule {
-  if (dst !== undefined && dst !== "Literal" && dst !== "Once") {
-    throw argumentRangeError('dst must be "Literal" or "Once"');
-  }
-  return (fixedTime && (dst ?? extension?.schedule.dst)) || "Literal";
+function checkDst(dst: string): string {
+  if (dst === "Literal" || dst === "Once") return dst;
+  throw argumentRangeError('dst must be "Literal" or "Once"');
 }
 
 /** The first occurrence later than `after`, up to the minute `last`, else `Infinity`. */
 export function nextInstant(
   bits: Bits,
   zone: Zone,
-  rule: ClockRule,
+  isOnce: boolean,
   after: Instant,
   last: number,
 ): Instant {
   const { extension } = bits;
   const from = Math.floor((after - (extension?.offsets.at(-1) ?? 0)) / MINUTE) + 1;
-  if (!extension) return nextMatch(bits, zone, rule, from, last) * MINUTE;
+  if (!extension) return nextMatch(bits, zone, isOnce, from, last) * MINUTE;
   const through = Math.min(last, extension.through);
-  const minute = nextMatch(bits, zone, rule, Math.max(from, extension.from), through);
+  const minute = nextMatch(bits, zone, isOnce, Math.max(from, extension.from), through);
   return firstAfter(minute * MINUTE, extension.offsets, after);
 }
 
@@ -45,21 +40,19 @@ export function nextInstant(
 export function nextMatch(
   bits: Bits,
   zone: Zone,
-  rule: ClockRule,
+  isOnce: boolean,
   from: number,
   through: number,
 ): number {
   if (!bits.possible) return Infinity;
-  return rule === "Literal"
-    ? nextMinute(bits, zone, from, through)
-    : nextOnce(bits, zone, from, through);
+  return nextMinute(bits, zone, isOnce, from, through);
 }
 
 /** The last occurrence earlier than `before`, back to the minute `last`, else `-Infinity`. */
 export function previousInstant(
   bits: Bits,
   zone: Zone,
-  rule: ClockRule,
+  isOnce: boolean,
   before: Instant,
   last: number,
 ): Instant {
@@ -71,10 +64,7 @@ export function previousInstant(
     from = Math.min(from, extension.through);
     through = Math.max(through, extension.from);
   }
-  const at =
-    (rule === "Literal"
-      ? previousMinute(bits, zone, from, through)
-      : previousOnce(bits, zone, from, through)) * MINUTE;
+  const at = previousMinute(bits, zone, isOnce, from, through) * MINUTE;
   return extension ? lastBefore(at, extension.offsets, before) : at;
 }
 

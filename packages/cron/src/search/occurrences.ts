@@ -7,26 +7,20 @@ import type { CronSchedule } from "../model/schedule.ts";
 import { bitsOf } from "../parse/parse.ts";
 import { misnamedZone } from "../zones/misnamed.ts";
 import type { ZoneSource } from "../zones/source.ts";
-import { type Zone, zoneIn } from "../zones/zone.ts";
-import {
-  type ClockRule,
-  clockRule,
-  MINUTE,
-  nextInstant,
-  nextMatch,
-  previousInstant,
-} from "./instants.ts";
-import { matchesMinute } from "./zoned.ts";
+import { seek, type Zone, zoneIn } from "../zones/zone.ts";
+import { MINUTE, nextInstant, nextMatch, occursOnce, previousInstant } from "./instants.ts";
+import { matchesLocal } from "./wall-clock.ts";
+import { MAX_SHIFT } from "./zoned.ts";
 
 /** The time zone of an expression, and what happens when clocks are changed there. */
 export interface Zoned {
   /** An IANA name such as `Europe/Belgrade`. The default is `UTC`, not the zone of the process. */
   readonly timeZone?: string | undefined;
   /**
-   * What happens to a time that the clock skips or shows twice. `Literal`, the default: a skipped
-   * time does not occur, a repeated time occurs twice. `Once`: both occur once, a skipped time when
-   * the clock has jumped, a repeated time when it is first shown. Expressions with a `*` in the
-   * minute or hour field are read as `Literal`. A dialect has its own default and exceptions.
+   * What happens to a time that the clock skips or shows twice. `Once`, the default: both occur
+   * once, a skipped time when the clock has jumped, a repeated time when it is first shown.
+   * `Literal`: a skipped time does not occur, a repeated time occurs twice. Expressions with a `*`
+   * in the minute or hour field are read as `Literal`, with exceptions in some dialects.
    */
   readonly dst?: "Literal" | "Once" | undefined;
   /** The source of time zone data. The default is the JavaScript engine. */
@@ -40,7 +34,9 @@ export interface Horizon {
 }
 
 const DEFAULT_HORIZON = 527_040;
-const DEFAULT_LIMIT = 100;
+/** The limit of `occurrencesBetween` if the given one is 0 or negative. */
+const FALLBACK_LIMIT = 100;
+const MAX_WITHOUT_LIMIT = 100_000;
 
 /**
  * The first occurrence later than `after`: a `Date` if `after` is one, else a number.
@@ -74,15 +70,15 @@ export function nextOccurrence(
   const zone = zoneIn(options);
   const start = Math.floor(from / MINUTE);
   const horizon = horizonOf(options?.horizonMinutes, bits, start);
-  const rule = clockRule(bits, options?.dst);
+  const isOnce = occursOnce(bits, options?.dst);
   if (!bits.possible) return undefined;
   const last = Math.min(start + horizon, MAX_INSTANT / MINUTE);
   // Without a dialect, search in minutes: they are small integers, which the JavaScript engine
   // passes without allocating memory.
   const at =
     bits.extension === undefined
-      ? nextMatch(bits, zone, rule, start + 1, last) * MINUTE
-      : nextInstant(bits, zone, rule, from, last);
+      ? nextMatch(bits, zone, isOnce, start + 1, last) * MINUTE
+      : nextInstant(bits, zone, isOnce, from, last);
   if (at > from + horizon * MINUTE || at > MAX_INSTANT) return undefined;
   return typeof after === "number" ? at : new Date(at);
 }
@@ -115,16 +111,16 @@ export function previousOccurrence(
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
   const end = Math.max(from - horizonOf(options?.horizonMinutes, bits) * MINUTE, -MAX_INSTANT);
-  const rule = clockRule(bits, options?.dst);
-  const at = previousInstant(bits, zone, rule, from, Math.floor(end / MINUTE));
+  const isOnce = occursOnce(bits, options?.dst);
+  const at = previousInstant(bits, zone, isOnce, from, Math.floor(end / MINUTE));
   if (at < end) return undefined;
   return typeof before === "number" ? at : new Date(at);
 }
 
 /**
- * The occurrences later than `after`, up to and including `through`, oldest first. There are at
- * most `limit` of them: 100 if it is absent or not positive, all if it is `Infinity`.
- * There is no horizon.
+ * The occurrences later than `after`, up to and including `through`, oldest first. Without
+ * `limit`, returns all of them, and throws a `RangeError` if there are over 100 000. With it,
+ * returns at most that many, or 100 if it is not positive. There is no horizon.
  */
 export function occurrencesBetween(
   cron: CronExpression | CronSchedule,
@@ -142,22 +138,23 @@ export function occurrencesBetween(
   options?: Zoned & { readonly limit?: number | undefined },
 ): When[] {
   const { after, through } = checkWindow(window, options);
-  let at = instantOf(after, "after");
+  const from = instantOf(after, "after");
   const end = instantOf(through, "through");
   checkSameKind(after, through);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const rule = clockRule(bits, options?.dst);
-  const limit = checkLimit(options?.limit ?? 0);
-  const count = limit > 0 ? limit : DEFAULT_LIMIT;
+  const isOnce = occursOnce(bits, options?.dst);
   const last = Math.floor(end / MINUTE);
-  const found: When[] = [];
-  while (found.length + 1 <= count) {
-    at = nextInstant(bits, zone, rule, at, last);
-    if (at > end) break;
-    found.push(typeof after === "number" ? at : new Date(at));
-  }
-  return found;
+  return listUpTo(options?.limit ?? undefined, (limit) => {
+    const count = limit > 0 ? limit : FALLBACK_LIMIT;
+    const found: When[] = [];
+    for (let at = from; found.length + 1 <= count; ) {
+      at = nextInstant(bits, zone, isOnce, at, last);
+      if (at > end) break;
+      found.push(typeof after === "number" ? at : new Date(at));
+    }
+    return found;
+  });
 }
 
 /**
@@ -187,7 +184,7 @@ export function occurrences(
   const zone = zoneIn(options);
   const limit = checkLimit(options?.limit ?? 0);
   const range = { from, end, count: limit > 0 ? limit : Infinity };
-  return iterate(bits, zone, clockRule(bits, options?.dst), range, typeof after === "number");
+  return iterate(bits, zone, occursOnce(bits, options?.dst), range, typeof after === "number");
 }
 
 /** Whether the minute of `at` is an occurrence, or its second if the expression has that field. */
@@ -200,15 +197,28 @@ export function matchesCron(
   const minute = Math.floor(instant / MINUTE);
   const bits = bitsOf(cron);
   const zone = zoneIn(options);
-  const rule = clockRule(bits, options?.dst);
-  if (rule === "Literal" && !bits.extension) return matchesMinute(bits, zone, minute);
-  const unit = bits.extension?.schedule.hasSeconds ? 1000 : MINUTE;
+  const isOnce = occursOnce(bits, options?.dst);
+  seek(zone, minute);
+  // The two rules differ only shortly after a change of offset.
+  const isLiteral = !isOnce || minute - MAX_SHIFT >= zone.from;
+  if (isLiteral && !bits.extension) return matchesLocal(bits, minute + zone.offset);
+  const unit = bits.extension?.hasSeconds ? 1000 : MINUTE;
   const start = Math.floor(instant / unit) * unit;
-  return nextInstant(bits, zone, rule, start - 1000, minute) === start;
+  return nextInstant(bits, zone, isOnce, start - 1000, minute) === start;
+}
+
+/**
+ * What `list` returns for `limit`. Without a limit, it is the whole list, or a `RangeError` if that
+ * is too long, so that a list is never truncated silently.
+ */
+export function listUpTo<T>(limit: number | undefined, list: (limit: number) => T[]): T[] {
+  const found = list(limit === undefined ? MAX_WITHOUT_LIMIT + 1 : checkLimit(limit));
+  if (limit !== undefined || found.length <= MAX_WITHOUT_LIMIT) return found;
+  throw argumentRangeError(`there are over ${MAX_WITHOUT_LIMIT} occurrences: pass a limit`);
 }
 
 /** Returns `limit`, or throws a `TypeError` if it is not a number. */
-export function checkLimit(limit: number): number {
+function checkLimit(limit: number): number {
   if (typeof limit === "number" && !Number.isNaN(limit)) return limit;
   throw argumentTypeError("limit must be a number");
 }
@@ -216,13 +226,13 @@ export function checkLimit(limit: number): number {
 function* iterate(
   bits: Bits,
   zone: Zone,
-  rule: ClockRule,
+  isOnce: boolean,
   { from, end, count }: { readonly from: Instant; readonly end: Instant; readonly count: number },
   asNumber: boolean,
 ): Generator<When, undefined, undefined> {
   for (let at = from, nth = 1; nth <= count; nth++) {
     const last = Math.min(at + horizonOf(Infinity, bits, at / MINUTE) * MINUTE, end);
-    at = nextInstant(bits, zone, rule, at, Math.floor(last / MINUTE));
+    at = nextInstant(bits, zone, isOnce, at, Math.floor(last / MINUTE));
     if (at > end) return;
     yield asNumber ? at : new Date(at);
   }

@@ -5,7 +5,7 @@ import { instantOf, MAX_INSTANT, type When } from "../model/instant.ts";
 import type { CronSchedule } from "../model/schedule.ts";
 import { parseCron } from "../parse/parse.ts";
 import {
-  checkLimit,
+  listUpTo,
   nextOccurrence,
   occurrencesBetween,
   previousOccurrence,
@@ -49,7 +49,6 @@ interface Times extends Sequence {
   excluded(after: Instant, through: Instant): readonly Times[];
 }
 
-const MAX_WITHOUT_LIMIT = 100_000;
 /**
  * How far a search without an end goes with `monthlyPosition`, `everyWeeks` or `everyDays`. The
  * rarest position, such as the fifth Monday of February, recurs within 40 years.
@@ -90,12 +89,10 @@ function checked(times: Times): Timetable {
     first: (after, through) =>
       times.first(edge(after, "after"), through === undefined ? through : edge(through, "through")),
     last: (after, through) => times.last(edge(after, "after"), edge(through, "through")),
-    between(after, through, limit) {
-      const count = checkLimit(limit === undefined ? MAX_WITHOUT_LIMIT + 1 : limit);
-      const found = times.between(edge(after, "after"), edge(through, "through"), count);
-      if (limit !== undefined || found.length < count) return found;
-      throw argumentRangeError(`there are over ${MAX_WITHOUT_LIMIT} occurrences: pass a limit`);
-    },
+    between: (after, through, limit) =>
+      listUpTo(limit, (count) =>
+        times.between(edge(after, "after"), edge(through, "through"), count),
+      ),
     excluded: (after, through) =>
       times.excluded(edge(after, "after"), edge(through, "through")).map(checked),
   };

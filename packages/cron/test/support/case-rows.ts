@@ -32,9 +32,9 @@ export function readRows<T>(name: string): readonly T[] {
 
 const iso = (instant: number): string => new Date(instant).toISOString().replace(".000Z", "Z");
 
-/** What this package returns for a row, in the row's own form. */
+/** What this package returns for a row, in the row's own form. Rows follow C8, `Literal`. */
 export function resultOf(row: Row, zones?: ZoneSource): readonly string[] | "none" | "error" {
-  const options = { timeZone: row.tz, zones };
+  const options = { timeZone: row.tz, dst: "Literal", zones } as const;
   const after = Date.parse(row.after);
   if (row.kind === "parse") {
     try {

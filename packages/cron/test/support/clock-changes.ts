@@ -73,12 +73,11 @@ const aims = fc.tuple(
   ),
 );
 
-/** Each form of expression, with the rule that it follows if the options name none. */
 const forms = fc.constantFrom(
-  { dialect: undefined, hasStar: false, usualRule: "Literal" } as const,
-  { dialect: undefined, hasStar: true, usualRule: "Literal" } as const,
-  { dialect: "spring", hasStar: false, usualRule: "Literal" } as const,
-  { dialect: "quartz", hasStar: false, usualRule: "Once" } as const,
+  { dialect: undefined, hasStar: false } as const,
+  { dialect: undefined, hasStar: true } as const,
+  { dialect: "spring", hasStar: false } as const,
+  { dialect: "quartz", hasStar: false } as const,
 );
 
 export const clockChangeCase: fc.Arbitrary<ClockChangeCase> = fc
@@ -91,7 +90,7 @@ export const clockChangeCase: fc.Arbitrary<ClockChangeCase> = fc
     dst: fc.constantFrom("Once" as const, "Once" as const, "Literal" as const, undefined),
   })
   .map(({ segments, aimed, isDaily, form, dialectSeconds, dst }) => {
-    const { dialect, hasStar, usualRule } = form;
+    const { dialect, hasStar } = form;
     const edges = segments
       .flatMap(({ from, until, offset }) => [from + offset, until + offset])
       .slice(1, -1);
@@ -107,7 +106,7 @@ export const clockChangeCase: fc.Arbitrary<ClockChangeCase> = fc
     const changes = segments.slice(1).map(({ from }) => from);
     const center = changes[0] as number;
     const window = { after: (center - REACH) * MINUTE - 1, through: (center + REACH) * MINUTE - 1 };
-    const isOnce = !hasStar && (dst ?? usualRule) === "Once";
+    const isOnce = !hasStar && dst !== "Literal";
     const matching = matchingLocals(center, days, hours, minutes).flatMap((local) =>
       isOnce ? occurrencesOnce(segments, local) : showings(segments, local),
     );
