@@ -37,55 +37,57 @@ describe("what to know of a schedule before it is stored", () => {
   });
 });
 
-describe("clock changes within a year, with both readings (C8, C9)", () => {
-  it("a time that comes twice and one that does not exist", () => {
-    const found = check(belgrade);
-    expect(found).toMatchObject([
-      { code: "schedule.clock-change", severity: "warning", pointer: "/schedule" },
-      { help: "set dst to the behaviour that you want; it is Literal now" },
-    ]);
-    expect(found.map(({ message }) => message)).toEqual([
-      "on 2026-10-25 the clocks of Europe/Belgrade change, and 02:30 comes twice: " +
-        "with dst Literal it runs at 02:30+02:00 and 02:30+01:00, with dst Once it runs at 02:30+02:00",
-      "on 2027-03-28 the clocks of Europe/Belgrade change, and 02:30 does not exist: " +
-        "with dst Literal it is left out, with dst Once it runs at 03:00+02:00",
-    ]);
-    expect(check({ ...belgrade, dst: "Once" })[0]?.help).toMatch(/it is Once now$/);
-  });
+describe("clock changes within a year (C8, C9)", () => {
+  const literal = { ...belgrade, dst: "Literal" } as const;
 
-  it("where both readings are one, it says to choose another hour", () => {
-    const [twice, never] = check({ ...belgrade, schedule: "*/30 2 * * *" });
-    expect(twice?.message).toMatch(
-      /02:00 and 02:30 come twice: it runs at 02:00\+02:00, 02:30\+02:00, 02:00\+01:00 and 02:30\+01:00$/,
-    );
-    expect(never?.message).toMatch(/02:00 and 02:30 do not exist: they are left out$/);
-    expect(never?.help).toBe("choose a time that no clock change skips or repeats");
-  });
-
-  it("changes at midnight, and by half an hour", () => {
-    expect(messages({ schedule: "0 0 * * *", timezone: "Africa/Cairo" })).toEqual([
-      expect.stringMatching(
-        /^on 2027-04-30 .* 00:00 does not exist: .* Once it runs at 01:00\+03:00$/,
-      ),
+  it("dst Literal gets a warning for a repeated time, and one for a skipped time", () => {
+    const warning = {
+      code: "schedule.clock-change",
+      severity: "warning",
+      pointer: "/schedule",
+      help: "remove dst to run it once",
+    };
+    expect(check(literal)).toMatchObject([warning, warning]);
+    expect(messages(literal)).toEqual([
+      "Europe/Belgrade repeats 02:00 to 03:00 on 2026-10-25: with dst Literal, a run in that time starts twice",
+      "Europe/Belgrade skips 02:00 to 03:00 on 2027-03-28: with dst Literal, a run in that time is left out",
     ]);
-    const howe = messages({ schedule: "0,45 2 * * *", timezone: "Australia/Lord_Howe" });
-    expect(howe).toEqual([expect.stringMatching(/^on 2026-10-04 .* 02:00 does not exist/)]);
-    const back = messages({ schedule: "45 1 * * *", timezone: "Australia/Lord_Howe" });
-    expect(back).toEqual([expect.stringMatching(/^on 2027-04-04 .* 01:45 comes twice/)]);
   });
 
   it.each([
-    ["a day of the week without a change", { ...belgrade, schedule: "30 2 * * 1" }],
-    ["every hour", { ...belgrade, schedule: "30 * * * *" }],
-    ["every other hour", { ...belgrade, schedule: "0 */2 * * *" }],
-    ["a zone without changes", { timezone: "Asia/Kolkata" }],
-    ["UTC", { timezone: "UTC" }],
+    ["0 0 * * *", "Africa/Cairo", "skips 00:00 to 01:00 on 2027-04-30"],
+    ["30 23 * * *", "Africa/Cairo", "repeats 23:00 to 00:00 on 2026-10-29"],
+    ["0,45 2 * * *", "Australia/Lord_Howe", "skips 02:00 to 02:30 on 2026-10-04"],
+    ["45 1 * * *", "Australia/Lord_Howe", "repeats 01:30 to 02:00 on 2027-04-04"],
+  ])("for %s, the warning says that %s %s", (schedule, timezone, change) => {
+    expect(messages({ ...literal, schedule, timezone })).toEqual([expect.stringContaining(change)]);
+  });
+
+  it.each([
+    ["the default", belgrade],
+    ["dst Once", { ...belgrade, dst: "Once" } as const],
+    ["a day of the week without a change", { ...literal, schedule: "30 2 * * 1" }],
+    ["every hour", { ...literal, schedule: "30 * * * *" }],
+    ["every hour as a range", { ...literal, schedule: "30 0-23 * * *" }],
+    ["every other hour", { ...literal, schedule: "0 */2 * * *" }],
+    ["a schedule that ends before the change", { ...literal, endAt: "2026-10-24T12:00Z" }],
+    ["a zone without changes", { ...literal, timezone: "Asia/Kolkata" }],
+    ["UTC", { ...literal, timezone: "UTC" }],
   ])("there is no warning for %s", (_, spec) => {
     expect(check(spec)).toEqual([]);
   });
 
+  it.each([
+    [{ ...literal, schedule: "30 2 25-31 3 0" }, true],
+    [{ ...belgrade, schedule: "*/30 2 25-31 3 0" }, true],
+    [{ ...belgrade, schedule: "30 2 25-31 3 0" }, false],
+    [{ ...belgrade, startAt: "2070-01-01T00:00Z" }, false],
+  ])("%j can never run, because each of its times is skipped: %s", (spec, isSkipped) => {
+    expect(check(spec).some(({ code }) => code === "timing.never")).toBe(isSkipped);
+  });
+
   it("without `now` clock changes are not checked: time is an argument", () => {
-    const spec = { name: "nightly", schedule: "30 2 * * *", ...belgrade };
+    const spec = { name: "nightly", schedule: "30 2 * * *", ...literal };
     expect(checkSchedule(spec)).toEqual([]);
     expect(() => checkSchedule(spec, { now: new Date(now) as unknown as number })).toThrow(
       "pass now.getTime()",

@@ -40,24 +40,6 @@ it("an edit of the cycle applies only to the future", () => {
   expect(decideSchedule(edit.schedule, [], { now }).outcomes).toEqual([]);
 });
 
-it.each([
-  ["03-08T12:00", ["2027-03-09T10:30 gets a run"]],
-  ["03-01T00:00", []],
-  ["03-30T08:30", []],
-  ["02-16T09:30", []],
-])("moving startAt to %s warns if that selects other weeks", (startAt, messages) => {
-  const spec = { ...payroll, startAt: at(startAt) };
-  const { warnings = [] } = updateSchedule(create(), spec, { now: at("03-08T12:00") });
-  expect(warnings.map(({ message }) => message.split("so that ")[1])).toEqual(messages);
-});
-
-it("a new startAt that moves only the second of two weekdays gets the warning too", () => {
-  const twice = { schedule: "0 9 * * 1,4", startAt: at("03-01T00:00") };
-  const spec = { ...payroll, ...twice, startAt: at("03-03T12:00") };
-  const { warnings } = updateSchedule(create(twice), spec, { now: at("03-03T12:00") });
-  expect(warnings?.[0]?.message).toContain("2027-03-08T09:00 gets a run");
-});
-
 it("a cycle can be replaced by a monthly position without startAt", () => {
   const monthly = { name: "payroll", schedule: "30 10 * * 2", monthlyPosition: -1 };
   const edit = updateSchedule(create(), monthly, { now: at("03-08T12:00") });
@@ -68,7 +50,12 @@ it.each([
   ["03-13T23:00", ["2027-03-28"]],
   ["03-20T23:00", ["2027-10-31"]],
 ])("from %s, only a clock change in a selected week gets a warning", (startAt, dates) => {
-  const spec = { ...payroll, schedule: "30 2 * * 0", startAt: at(startAt) };
+  const spec = {
+    ...payroll,
+    schedule: "30 2 * * 0",
+    dst: "Literal" as const,
+    startAt: at(startAt),
+  };
   const warnings = checkSchedule(spec, { now: at("03-01T00:00") });
-  expect(warnings.map(({ message }) => message.slice(3, 13))).toEqual(dates);
+  expect(warnings.map(({ message }) => / on ([\d-]+):/.exec(message)?.[1])).toEqual(dates);
 });

@@ -26,7 +26,7 @@ describe("a schedule with a dialect", () => {
   it.each<[Fields, string, string]>([
     [{ schedule: "@daily", dialect: "vixie" }, "Once", "All"],
     [{ schedule: "@daily", dialect: "vixie", dst: "Literal" }, "Literal", "All"],
-    [{ schedule: "@daily", dialect: "kubernetes" }, "Literal", "All"],
+    [{ schedule: "@daily", dialect: "kubernetes" }, "Once", "All"],
     [{ schedule: "30 0 9 * * *", dialect: "cron-parser" }, "Once", "All"],
     [{ schedule: "0/5 * * * * ?", dialect: "quartz" }, "Once", "Latest"],
     [{ schedule: "cron(0 9 * * ? *)", dialect: "eventbridge" }, "Once", "All"],
@@ -45,41 +45,45 @@ describe("a schedule with a dialect", () => {
     expect(replayDecision(stored)).toEqual(decision);
   });
 
-  it.each<[Fields, Fields, number | undefined]>([
-    [{ schedule: "0 9 * * 5" }, { schedule: "0 0 9 ? * 6", dialect: "quartz" }, undefined],
-    [{ schedule: "0 9 1 * 5" }, { schedule: "0 9 1 * 5", dialect: "kubernetes" }, 1],
-    [{ schedule: "0 9 * * 5" }, { schedule: "1 0 9 ? * 6", dialect: "quartz" }, 1],
-    [quartz("0 0 9 ? * 6 2027"), eventbridge("cron(0 9 ? * FRI 2027)"), undefined],
-    [quartz("0 0 9 1W * ?"), quartz("0 0 9 2W * ?"), 1],
-    [quartz("0 0 9 ? * 6 2027"), quartz("0 0 9 ? * 6 2028"), 1],
-    [quartz("0 0 9 ? * 6"), { ...quartz("0 0 9 ? * 6"), dst: "Literal" }, 1],
-  ])("an edit from %j to %j skips a backlog only if it changes the times", (from, to, count) => {
-    const edit = updateSchedule(create(from), { name: "s", ...to }, { now: START + DAY });
+  it.each<[Fields, Fields]>([
+    [{ schedule: "0 9 * * 5" }, { schedule: "0 0 9 ? * 6", dialect: "quartz" }],
+    [{ schedule: "0 9 1 * 5" }, { schedule: "0 9 1 * 5", dialect: "kubernetes" }],
+    [{ schedule: "0 9 * * 5" }, { schedule: "1 0 9 ? * 6", dialect: "quartz" }],
+    [quartz("0 0 9 ? * 6 2027"), eventbridge("cron(0 9 ? * FRI 2027)")],
+    [quartz("0 0 9 1W * ?"), quartz("0 0 9 2W * ?")],
+    [quartz("0 0 9 ? * 6 2027"), quartz("0 0 9 ? * 6 2028")],
+    [quartz("0 0 9 ? * 6"), { ...quartz("0 0 9 ? * 6"), dst: "Literal" }],
+  ])("an edit from %j to %j keeps what is due", (from, to) => {
+    const now = START + DAY;
+    const edit = updateSchedule(create(from), { name: "s", ...to }, { now });
     expect(edit.schedule.spec).toMatchObject(to);
-    expect(edit.passedOver?.count).toBe(count);
+    expect(decideSchedule(edit.schedule, [], { now }).evidence.due).toEqual([
+      START + 9 * 3_600_000,
+    ]);
   });
 
-  const [same, differs] = ["schedule.clock-change", "schedule.dialect-clock-change"];
+  const [literal, differs] = ["schedule.clock-change", "schedule.dialect-clock-change"];
   const either = "crontab.either-day";
   const warningsOf = (fields: Fields) =>
     checkSchedule({ name: "s", timezone: "Europe/Belgrade", ...fields }, { now: START });
 
   it.each<[Fields, string[]]>([
-    [{ schedule: "30 2 * * SUN", dialect: "vixie" }, [same, same]],
-    [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [either, differs, same]],
+    [{ schedule: "30 2 * * SUN", dialect: "vixie" }, []],
+    [{ schedule: "*/10 30 2 L * 7L", dialect: "cron-parser" }, [either, differs]],
     [{ schedule: "30 2 1 * MON", dialect: "cron-parser" }, [either]],
     [{ schedule: "* * * * * *", dialect: "cron-parser" }, []],
-    [{ schedule: "0 30 2 * * ?", dialect: "quartz" }, [differs, differs]],
-    [{ ...quartz("0 30 2 * * ?"), dst: "Literal" }, [same, differs]],
+    [quartz("0 30 2 * * ?"), [differs, differs]],
+    [{ ...quartz("0 30 2 * * ?"), dst: "Literal" }, [literal, literal]],
     [quartz("0 30 2 * * ? 2030"), []],
-    [eventbridge("30 2 * * ? *"), [differs, same]],
-    [{ ...eventbridge("30 2 * * ? *"), dst: "Literal" }, [same, differs]],
-    [eventbridge("0 2,3 * * ? *"), [same, same]],
+    [quartz("0 30 * * * ?"), []],
+    [eventbridge("30 2 * * ? *"), [differs]],
+    [{ ...eventbridge("30 2 * * ? *"), dst: "Literal" }, [literal, literal]],
+    [eventbridge("0 2,3 * * ? *"), []],
     [eventbridge("30 * * * ? *"), []],
-    [{ schedule: "0 30 2 * * *", dialect: "spring" }, [same, same]],
-    [{ schedule: "30 2 * * 1", dialect: "cloudflare" }, [same, same]],
     [eventbridge("30 2 28 3 ? 2027"), [differs]],
-    [{ schedule: "0 30 * * * ?", dialect: "quartz" }, [differs]],
+    [{ schedule: "30 2 * * *", dialect: "kubernetes" }, []],
+    [{ schedule: "0 30 2 * * *", dialect: "spring" }, []],
+    [{ schedule: "30 2 * * 1", dialect: "cloudflare" }, []],
   ])("%j gets the warnings %j for clock changes", (fields, codes) => {
     expect(warningsOf(fields).map(({ code }) => code)).toEqual(codes);
   });
@@ -87,10 +91,9 @@ describe("a schedule with a dialect", () => {
   it("says what its dialect does at a clock change that no dst equals", () => {
     expect(warningsOf({ schedule: "15 30 2 * * *", dialect: "cron-parser" })[0]).toMatchObject({
       message:
-        "on 2027-03-28 the clocks of Europe/Belgrade change, and 02:30 does not exist: " +
-        "with dst Literal it is left out, with dst Once it runs at 03:00+02:00; " +
-        "cron-parser moves a skipped time to the same minute of the next hour",
-      help: "set dst to the behaviour that you want; it is Once now",
+        "Europe/Belgrade skips 02:00 to 03:00 on 2027-03-28: a run in that time starts at its " +
+        "end; cron-parser keeps its minute in the next hour",
+      help: "if that matters, choose a time that no clock change skips or repeats",
     });
   });
 });

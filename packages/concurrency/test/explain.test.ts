@@ -6,7 +6,9 @@ import {
   explainReason,
   type OutcomeReason,
   resumeSchedule,
+  type ScheduleState,
   suspendSchedule,
+  updateSchedule,
 } from "../src/index.ts";
 import { explainWait } from "../src/internal.ts";
 import { at, running, schedule } from "./example-schedule.ts";
@@ -157,8 +159,12 @@ describe("a decision in words", () => {
   });
 
   it("a zone's times carry their offset, so that a repeated hour reads as two (C8)", () => {
-    const belgrade = { schedule: "30 2 * * *", timezone: "Europe/Belgrade" };
-    const state = schedule(belgrade, at("12:00", "2026-10-24"));
+    const belgrade = {
+      schedule: "30 2 * * *",
+      timezone: "Europe/Belgrade",
+      dst: "Literal",
+    } as const;
+    const state = schedule({ ...belgrade, dst: "Literal" }, at("12:00", "2026-10-24"));
     const decision = decideSchedule(state, [], { now: at("02:00", "2026-10-25") });
     expect(explainDecision(decision)).toContain(
       "due: 2026-10-25T00:30Z (2026-10-25T02:30+02:00), 2026-10-25T01:30Z (2026-10-25T02:30+01:00)",
@@ -220,6 +226,32 @@ describe("a decision in words", () => {
   });
 });
 
+describe("an occurrence that was held before an edit or a suspension", () => {
+  const forbid = schedule({ schedule: "0 * * * *", concurrencyPolicy: "Forbid" });
+  const whileBusy = (state: ScheduleState, time: string) =>
+    decideSchedule(state, running("r1"), { now: at(time) });
+
+  it("is explained by the timing that it came due under", () => {
+    const spec = { ...forbid.spec, schedule: "30 * * * *" };
+    const held = whileBusy(updateSchedule(forbid, spec, { now: at("14:10") }).schedule, "14:40");
+    const started = decideSchedule(held.schedule, [], { now: at("14:50") });
+    expect(explainOccurrence([held], at("13:00"))).toBe(
+      "2026-10-13T13:00Z: held, still due, because a run of this schedule is active (r1)",
+    );
+    expect(explainOccurrence([held, started], at("13:00"))).toContain(
+      "created report-202610131300",
+    );
+    expect(explainOccurrence([held], at("13:30"))).toContain("0 * * * * does not match");
+  });
+
+  it("does not make an occurrence of the suspension look held", () => {
+    const suspended = suspendSchedule(forbid, { now: at("13:10") }).schedule;
+    const held = whileBusy(resumeSchedule(suspended, { now: at("14:10") }).schedule, "15:00");
+    expect(explainOccurrence([held], at("13:00"))).toContain("held, still due");
+    expect(explainOccurrence([held], at("14:00"))).toContain("nothing, because");
+  });
+});
+
 describe("what a run waited for", () => {
   const run = { id: "report-2", dueAt: at("12:02"), createdAt: at("12:03:30") };
   const earlier = { id: "report-1", dueAt: at("12:01"), createdAt: at("12:01") };
@@ -251,5 +283,14 @@ describe("what a run waited for", () => {
       "due at 2026-10-13T12:02Z, created at 2026-10-13T12:02Z, " +
         "begun at 2026-10-13T12:03:30Z (1 min 30 s later, once a worker or node took it)",
     );
+  });
+
+  it.each([
+    ["12:03:29", "in its turn after report-1"],
+    ["12:02:30", "once a worker or node took it"],
+  ])("with its turn at %s, it begins %s", (time, cause) => {
+    const waited = { ...run, createdAt: at("12:02"), turnAt: at(time), startedAt: at("12:03:30") };
+    const older = { ...earlier, id: "report-0", endedAt: at("12:01:50") };
+    expect(explainWait(waited, { others: [older, ...others] })).toContain(`later, ${cause})`);
   });
 });

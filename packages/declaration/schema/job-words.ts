@@ -65,9 +65,10 @@ const jobTemplate: MapWords = {
     examples: ["backup"],
   },
   backoffLimit: {
-    description: "The number of retries after a failure. With 0 there is only one attempt.",
+    description:
+      "The number of retries after a failure. With 0 there is only one attempt. " +
+      "Default: 3 with a backoff other than None, and otherwise 0.",
     examples: [0, 2],
-    default: 0,
   },
   backoff: {
     description: "How long to wait between a failure and the next attempt. Default: no delay.",
@@ -151,7 +152,9 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
       examples: [["2027-12-25"]],
     },
     startAt: {
-      description: "The inclusive lower bound of occurrences, with a UTC offset.",
+      description:
+        "The inclusive lower bound of occurrences, with a UTC offset. " +
+        "A value that moves with the clock from one apply to the next is ignored or refused.",
       examples: ["2027-01-01T00:00Z"],
     },
     endAt: {
@@ -170,33 +173,35 @@ export const JOB_WORDS: Readonly<Record<string, MapWords>> = {
     },
     dst: {
       description:
-        "What happens to a time that is skipped or repeated when clocks change. Literal: a " +
-        "skipped time does not occur, a repeated time occurs twice. Once: both occur once, " +
-        "which is the default with every dialect except kubernetes. Otherwise it is Literal.",
-      examples: ["Once"],
+        "What happens to a fixed time that is skipped or repeated when clocks change. Once: " +
+        "both occur once. Literal: a skipped time does not occur, a repeated time occurs twice.",
+      examples: ["Literal"],
+      default: "Once",
     },
     concurrencyPolicy: {
       description:
         "What happens if a new run is due while an earlier run is active. Allow: both run. " +
-        "Forbid: the new run waits. Replace: the earlier run is deleted. Skip: the new run is " +
-        "skipped. Queue: runs start one after another. Supersede: the earlier run is stopped, " +
-        "and only the newest starts.",
+        "Forbid and Queue: runs start one after another. Replace: the earlier run is deleted, " +
+        "and the new one starts when it has stopped. Skip: the new run is skipped. Supersede: " +
+        "the earlier run is stopped, and only the newest starts.",
       examples: ["Forbid", "Skip"],
       default: "Allow",
     },
     missed: {
       description:
         "Which missed runs are still started: All, only the Latest, or None. " +
-        "The default is All, but Latest with everySeconds or several runs a minute.",
+        "The default is All. With everySeconds or several runs a minute it is Latest, unless " +
+        "the policy is Queue.",
       examples: ["Latest"],
     },
     missedScheduleLimit: {
-      description: "How many missed runs are started at a time, the earliest first. 0 means 100.",
+      description: "How many missed runs are created at a time, the earliest first. 0 means 100.",
       examples: [100],
       default: 100,
     },
     startingDeadlineSeconds: seconds(
-      "A missed run is no longer started after this many seconds. By default there is no limit.",
+      "A missed run is no longer started after this many seconds, at least 1. " +
+        "By default there is no limit.",
       300,
     ),
     suspended: {

@@ -75,7 +75,7 @@ function datedWarning(fields: object): readonly Diagnostic[] {
 
 const nightly = { schedule: "30 2 * * *", timezone: "Europe/Berlin" };
 const DATED_EXAMPLES = {
-  "schedule.clock-change": datedWarning(nightly),
+  "schedule.clock-change": datedWarning({ ...nightly, dst: "Literal" }),
   "schedule.dialect-clock-change": datedWarning({ ...nightly, dialect: "cron-parser" }),
 };
 

@@ -72,10 +72,10 @@ describe.skipIf(process.env.MESH_TEST_POSTGRES_URL === undefined)("the productio
     expect(await web.job("too-late")).toMatchObject({ status: "pending", attempts: 0 });
   });
 
-  it("logs the warning about a schedule that is moved into a clock change", async () => {
-    const moved = code.replace('"0 4 * * *"', '"30 2 * * *"').replace('dst: "Once",', "");
+  it("logs the warning about a schedule that a clock change will skip", async () => {
+    const moved = code.replace('"0 4 * * *"', '"30 2 * * *", dst: "Literal"');
     const worker = startWorker(moved, { DATABASE_URL: await freshDatabase() });
-    await worker.logs({ level: "warn", code: "schedule.clock-change" }, /02:30/);
+    await worker.logs({ level: "warn", code: "schedule.clock-change" }, /02:00 to 03:00/);
     worker.child.kill("SIGKILL");
     await worker.exited;
   });

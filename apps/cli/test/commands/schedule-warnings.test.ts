@@ -10,14 +10,14 @@ const berlin = (schedule: string) => ({ schedule, timezone: "Europe/Berlin" });
 const CHANGE = "schedule.clock-change";
 
 describe.each([
-  ["skips and doubles a run", berlin("30 2 * * *"), [CHANGE, CHANGE], "next "],
-  ["has dst: Once", { ...berlin("30 2 * * *"), dst: "Once" }, [], "next "],
-  ["avoids the clock change", berlin("30 3 * * *"), [], "next "],
+  ["has dst: Literal", { ...berlin("30 2 * * *"), dst: "Literal" }, [CHANGE, CHANGE], "next "],
+  ["has no dst", berlin("30 2 * * *"), [], "next "],
+  ["avoids the clock change", { ...berlin("30 3 * * *"), dst: "Literal" }, [], "next "],
   ["has ended", { endAt: "2020-01-01T00:00Z" }, ["timing.never"], "ended: "],
   [
     "matches only a skipped hour",
     { ...berlin("30 2 * 3 0L"), dialect: "cron-parser", dst: "Literal" },
-    ["timing.never", "schedule.dialect-clock-change"],
+    ["timing.never", CHANGE],
     "it never runs",
   ],
 ])("a schedule that %s", (_, fields, codes, line) => {

@@ -46,8 +46,8 @@ export function checkSchedule(
   const ended = checkTiming(copy, { after: now, zones }).map(
     (found): Diagnostic => ({ ...found, severity: "warning" }),
   );
-  if (recurrence === undefined || (copy.timezone ?? "UTC") === "UTC")
-    return [...settings, ...ended];
+  const isUtc = (copy.timezone ?? "UTC") === "UTC";
+  if (recurrence === undefined || isUtc) return [...settings, ...ended];
   const never = ended.length > 0 ? ended : alwaysSkipped(copy, now, zones);
   return [...settings, ...never, ...clockChanges(copy, recurrence, { now, zones })];
 }

@@ -48,7 +48,7 @@ function admitForContainer(text: string): ParseResult<unknown> {
 const CRONJOB_FIELD = /\b(timezone|everySeconds|monthlyPosition|dialect)\b/;
 
 function forContainer(diagnostic: Diagnostic): Diagnostic {
-  const help = diagnostic.help?.replace(/; with dst Once.*|, or everySeconds$/, "");
+  const help = diagnostic.help?.replace(/, or everySeconds$/, "");
   if (help === undefined) return diagnostic;
   const instead = "use a CronJob for this: a module's schedule has five plain fields, in UTC";
   return { ...diagnostic, help: CRONJOB_FIELD.test(help) ? instead : help };

@@ -7,8 +7,7 @@ const DATED = ["timing.never", "schedule.clock-change", "schedule.dialect-clock-
 
 /**
  * The warnings of `checkSchedule` that depend on the current date, for a CronJob from
- * `parseManifest`: the schedule has no future occurrence, or a daylight saving change skips or
- * doubles an occurrence. `dst: Once` prevents the latter.
+ * `parseManifest`: the schedule has no future occurrence, or a clock change affects one.
  */
 export function checkManifestDates(
   manifest: Manifest,
@@ -17,9 +16,6 @@ export function checkManifestDates(
   if (manifest.kind !== "CronJob") return [];
   const { kind: _, jobTemplate: __, ...schedule } = manifest;
   return checkSchedule(schedule, options).filter(
-    ({ code, severity }) =>
-      severity === "warning" &&
-      DATED.includes(code) &&
-      !(code === "schedule.clock-change" && schedule.dst === "Once"),
+    ({ code, severity }) => severity === "warning" && DATED.includes(code),
   );
 }

@@ -15,7 +15,7 @@ export interface YamlOptions {
   readonly file?: string | undefined;
   /**
    * The current time. If set, adds a warning for a CronJob that has no future occurrence, or whose
-   * occurrence a daylight saving change skips or doubles.
+   * `dst: Literal` or dialect matters at a coming clock change.
    */
   readonly now?: Instant | undefined;
   /** The time zone data for the checks that `now` enables. Defaults to the JavaScript engine's. */
