@@ -90,19 +90,17 @@ function entryOf(line: TimingLine, at: Place, exclusion: Exclusion): Entry {
     ...(placement === undefined ? {} : { placement }),
   };
   const name = nameFor(nameOfCommand(hideSecrets(command).text));
-  const manifests = line.timings.map((timing, index): CronJobManifest => {
-    const isFixed = timing.everySeconds === undefined && !/^\S*\*|^\S+ \S*\*/.test(timing.schedule);
-    return {
+  const manifests = line.timings.map(
+    (timing, index): CronJobManifest => ({
       kind: "CronJob",
       name: index === 0 ? name : nameFor(`${name.slice(0, 31)}-weekdays`),
       ...timing,
       timezone: timeZone,
-      ...(dst === "Once" && isFixed && timeZone !== "UTC" ? { dst } : {}),
       ...(concurrencyPolicy === undefined ? {} : { concurrencyPolicy }),
       ...NEVER_LATE,
       jobTemplate,
-    };
-  });
+    }),
+  );
   const notes = [...notesOf(line, { ...at, names: Object.keys(environment) }), ...exclusion.notes];
   const startsThere: Entry["startsThere"] = (search) =>
     line.expressions.length === 0

@@ -116,7 +116,7 @@ function timeOfDay(text: string, { now, reader }: Asked, direction: Direction): 
   const time = new Date(read.value);
   const daily = parseCron(`${time.getUTCMinutes()} ${time.getUTCHours()} * * *`);
   const restMs = time.getUTCSeconds() * 1000 + time.getUTCMilliseconds();
-  const zoned = { ...(withOffset.ok ? {} : reader), dst: "Once" } as const;
+  const zoned = withOffset.ok ? {} : reader;
   const minute =
     direction === "past"
       ? previousOccurrence(daily, now - restMs + 1, zoned)

@@ -7,6 +7,8 @@ describe("mesh cron next", () => {
       "cron",
       "next",
       "30 2 * * *",
+      "--dst",
+      "Literal",
       "--tz",
       "Europe/Belgrade",
       "--after",
@@ -31,6 +33,8 @@ describe("mesh cron next", () => {
       "cron",
       "next",
       "30 2 25 10 *",
+      "--dst",
+      "Literal",
       "--tz",
       "Europe/Belgrade",
       "--count",
@@ -58,8 +62,8 @@ describe("mesh cron next", () => {
     ]);
   });
 
-  it("fires once a night with --dst Once, whatever the clocks do (C9)", async () => {
-    const asked = ["cron", "next", "30 2 * * *", "--tz", "Europe/Belgrade", "--dst", "Once"];
+  it("fires once a night by default, whatever the clocks do (C9)", async () => {
+    const asked = ["cron", "next", "30 2 * * *", "--tz", "Europe/Belgrade"];
     const autumn = await mesh([...asked, "--after", "2026-10-24T12:00:00Z", "--count", "2"]);
     expect(autumn.out.split("\n").slice(1)).toEqual([
       "2026-10-25T00:30:00Z  Sun 2026-10-25 02:30:00 +02:00 first time round",

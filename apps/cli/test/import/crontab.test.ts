@@ -39,7 +39,6 @@ describe("mesh import crontab", () => {
       name: "report",
       schedule: "30 2 * * *",
       timezone: "Europe/Belgrade",
-      dst: "Once",
       missed: "None",
       startingDeadlineSeconds: 60,
       jobTemplate: { command: ["/bin/sh", "-c", "/opt/report.py --all"] },

@@ -85,7 +85,7 @@ export function hasFixedTime({ source }: CronExpression): boolean {
 
 /** Whether one notices nothing, as with `every five minutes`: the time between runs is the same. */
 function keepsPace(cron: CronExpression, { dst }: Reading, { from, to }: ClockChange): boolean {
-  if (cron.hour.length < 24 || (dst === "Once" && hasFixedTime(cron))) return false;
+  if (cron.hour.length < 24 || (dst !== "Literal" && hasFixedTime(cron))) return false;
   const shift = Math.abs(to - from) / MINUTE;
   return cron.minute.every((minute) => cron.minute.includes((minute + shift) % 60));
 }
@@ -96,7 +96,7 @@ export const shown = (local: Instant): string => new Date(local).toISOString().s
 /** `02:30 does not exist that night, so there is no run.` */
 export function sayTouch(touch: Touch, { expressions }: CronSchedule, { dst }: Reading): string {
   const { from, to, times } = touch;
-  const isOnce = dst === "Once" && expressions.some(({ cron }) => hasFixedTime(cron));
+  const isOnce = dst !== "Literal" && expressions.some(({ cron }) => hasFixedTime(cron));
   const isOne = times.length === 1;
   const night = new Date(Math.min(from, to)).getUTCHours() < 6 ? "that night" : "that day";
   if (isSkip(touch)) {

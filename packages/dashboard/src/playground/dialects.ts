@@ -117,7 +117,7 @@ function compare(cron: CronExpression, line: CrontabLine | undefined, question: 
     const why = `Not when the clock changes: ${sayRun(odd.at, odd.isThere, question)}`;
     return { verdict: "Nearly the same", why };
   }
-  const why = dst === undefined ? oddClock(cron, question) : manySkipped(only, question);
+  const why = dst === "Literal" ? oddClock(cron, question) : manySkipped(only, question);
   return why === undefined ? { verdict: "Same" } : { verdict: "Nearly the same", why };
 }
 

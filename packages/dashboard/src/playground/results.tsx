@@ -126,12 +126,12 @@ export function WhenClocksChange({ cron, reading, now, changes, onDst }: ClockPr
             and runs a repeated time once.
           </p>
         )}
-        {isFixed && (touches.length > 0 || dst !== cron.dst) && (
+        {isFixed && (touches.length > 0 || dst === "Literal") && (
           <label class="row">
             <input
               type="checkbox"
-              checked={dst === "Once"}
-              onChange={(event) => onDst(event.currentTarget.checked ? "Once" : "Literal")}
+              checked={dst !== "Literal"}
+              onChange={(event) => onDst(event.currentTarget.checked ? undefined : "Literal")}
             />
             Run such a time exactly once <code class="quiet">dst: "Once"</code>
           </label>

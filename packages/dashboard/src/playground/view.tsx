@@ -174,8 +174,7 @@ interface ResultProps {
 }
 
 function Result({ form, cron, onTry, onDst }: ResultProps) {
-  // The default of `dst` is that of a stored schedule.
-  const { expression, dialect, timeZone, dst = cron?.dst } = form;
+  const { expression, dialect, timeZone, dst } = form;
   const time = useNow();
   const now = time - (time % MINUTE);
   const changes = useMemo(() => clockChanges(timeZone, now), [timeZone, now]);

@@ -8,8 +8,8 @@ import {
 } from "../../src/playground/clock-changes.ts";
 
 const now = Date.parse("2026-12-17T18:00Z");
-const belgrade: Reading = { timeZone: "Europe/Belgrade" };
-const once: Reading = { ...belgrade, dst: "Once" };
+const once: Reading = { timeZone: "Europe/Belgrade" };
+const literal: Reading = { ...once, dst: "Literal" };
 
 function touches(text: string, reading: Reading) {
   const cron = parseSchedule(text);
@@ -23,8 +23,8 @@ const says = (text: string, reading: Reading): readonly string[] =>
   touches(text, reading).map((touch) => touch.says);
 
 describe("what a change of the clock does to an expression", () => {
-  it("a skipped time does not run, and a repeated one runs twice (C8)", () => {
-    expect(touches("30 2 * * *", belgrade)).toEqual([
+  it("with Literal a skipped time does not run, and a repeated one runs twice (C8)", () => {
+    expect(touches("30 2 * * *", literal)).toEqual([
       {
         says: "02:30 does not exist that night, so there is no run.",
         runs: ["2027-03-27T02:30", "2027-03-29T02:30"],
@@ -36,7 +36,7 @@ describe("what a change of the clock does to an expression", () => {
     ]);
   });
 
-  it("with Once it runs after the gap, and only the first time (C9)", () => {
+  it("by default it runs after the gap, and only the first time (C9)", () => {
     expect(touches("30 2 * * *", once)).toEqual([
       {
         says: "02:30 does not exist that night, so it runs at 03:00 instead.",
@@ -57,19 +57,19 @@ describe("what a change of the clock does to an expression", () => {
     ],
     ["30 2 29 3 *", "02:30 does not exist that night, so there is no run."],
   ])("%s: %s", (text, wanted) => {
-    expect(says(text, belgrade)[0]).toBe(wanted);
+    expect(says(text, literal)[0]).toBe(wanted);
   });
 
   it("Once means nothing for an expression with a * in the minute (C9)", () => {
-    expect(says("*/5 2 * * *", once)).toEqual(says("*/5 2 * * *", belgrade));
+    expect(says("*/5 2 * * *", once)).toEqual(says("*/5 2 * * *", literal));
   });
 
   it.each(["0 9 * * *", "*/5 * * * *", "0 * * * *"])("%s is not touched", (text) => {
-    expect(touches(text, belgrade)).toEqual([]);
+    expect(touches(text, literal)).toEqual([]);
   });
 
   it("every hour by its numbers is a list of fixed times, which Once runs once (C9)", () => {
-    expect(says("0 0-23 * * *", belgrade)).toEqual([]);
+    expect(says("0 0-23 * * *", literal)).toEqual([]);
     expect(says("0 0-23 * * *", once)).toHaveLength(2);
   });
 

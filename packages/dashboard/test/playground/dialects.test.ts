@@ -37,8 +37,8 @@ describe("what a line that is accepted here means elsewhere", () => {
     expect([vixie?.verdict, kubernetes?.verdict]).toEqual(["Same", "Different"]);
   });
 
-  it("Vixie cron runs a fixed time once when the clock changes, Kubernetes as we do (C8)", () => {
-    const { vixie, kubernetes } = elsewhere("30 2 * * *");
+  it("Vixie cron runs a fixed time once when the clock changes, Kubernetes as Literal does (C8)", () => {
+    const { vixie, kubernetes } = elsewhere("30 2 * * *", { ...belgrade, dst: "Literal" });
     expect(vixie).toMatchObject({
       verdict: "Nearly the same",
       why: "Not when the clock changes: on Sunday 28 March 2027 at 03:00 it runs there, not here.",
@@ -46,8 +46,8 @@ describe("what a line that is accepted here means elsewhere", () => {
     expect(kubernetes?.verdict).toBe("Same");
   });
 
-  it("with Once it is the other way round (C9)", () => {
-    const { vixie, kubernetes } = elsewhere("30 2 * * *", { ...belgrade, dst: "Once" });
+  it("by default it is the other way round (C9)", () => {
+    const { vixie, kubernetes } = elsewhere("30 2 * * *");
     expect(vixie?.verdict).toBe("Same");
     expect(kubernetes).toMatchObject({
       verdict: "Nearly the same",
@@ -56,7 +56,7 @@ describe("what a line that is accepted here means elsewhere", () => {
   });
 
   it("several skipped times are one run here, and one each for Vixie cron (C9)", () => {
-    const { vixie } = elsewhere("0,30 2 * * *", { ...belgrade, dst: "Once" });
+    const { vixie } = elsewhere("0,30 2 * * *");
     expect(vixie?.why).toBe("There it runs once for each time that the clock skips.");
   });
 

@@ -40,7 +40,7 @@ export function addCronCommand(program: Command, surroundings: Surroundings): vo
     .addOption(
       new Option(
         "--dst <rule>",
-        "policy for times that daylight saving skips or repeats; by default as in a CronJob",
+        "policy for times that daylight saving skips or repeats; by default Once",
       ).choices(["Literal", "Once"]),
     )
     .addHelpText("after", nextExamples)
