@@ -148,7 +148,7 @@ export const schedule: fc.Arbitrary<CronJobInput> = some<CronJobInput>(
     everyWeeks: one(2),
     everyDays: one(1, 2),
     timezone: one("Europe/Belgrade"),
-    dst: one("Once"),
+    dst: one("Once", "Literal"),
     monthlyPosition: one(-2),
     excludedDates: one(["2027-01-30"]),
     startAt: instant,

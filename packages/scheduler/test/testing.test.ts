@@ -9,7 +9,7 @@ const nightly = {
 } as const;
 
 describe("the test scheduler", () => {
-  it("a repeated 02:30 runs twice by default, and once with dst: Once (C8, C9)", async () => {
+  it("a repeated 02:30 runs once by default, and twice with dst: Literal (C8, C9)", async () => {
     const starts: string[] = [];
     const work = {
       report: ({ scheduledAt }: { scheduledAt?: Date | undefined }) =>
@@ -17,7 +17,7 @@ describe("the test scheduler", () => {
     };
     const test = createTestScheduler({ now: "2026-10-24T12:00Z", work });
     await test.apply(nightly);
-    await test.apply({ ...nightly, name: "once", dst: "Once" });
+    await test.apply({ ...nightly, name: "twice", dst: "Literal" });
     await test.runUntil("2026-10-26T00:00Z");
     expect(starts).toEqual([
       "2026-10-25T00:30:00.000Z",

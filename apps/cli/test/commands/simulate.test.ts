@@ -39,6 +39,17 @@ describe("mesh simulate", () => {
     expect((await until("2026-01-01T00:00Z")).out).toContain("the schedule ends at");
   });
 
+  it.each([
+    ["skips", "2027-03-27T12:00Z", "report-202703280100"],
+    ["repeats", "2027-10-30T12:00Z", "report-202710310030"],
+  ])("starts one nightly run when the clock %s its time (C9)", async (_, from, run) => {
+    const timing = 'schedule: "30 2 * * *"\ntimezone: Europe/Berlin';
+    const { out } = await mesh(["simulate", "-", "--from", from, "--through", "24h"], {
+      stdin: stdin("Allow").replace(/schedule:.*/, timing),
+    });
+    expect(out.match(/\S+(?= starts)/g)).toEqual([run]);
+  });
+
   it("uses the dst of a stored schedule, and reports when its years are over", async () => {
     const timing = 'schedule: "30 2 28 3 ? 2027"\ndialect: eventbridge\ntimezone: Europe/Belgrade';
     const from = (at: string) =>

@@ -49,9 +49,9 @@ describe.each(WRITES)("a server that ends at the %s of a decision", (write) => {
     expect(found.state.lastScheduleAt).toBe(due);
   });
 
-  it("between the two 02:30s of an autumn night: two runs, each once", async () => {
+  it("between the two 02:30s of an autumn night, with dst Literal: two runs, each once", async () => {
     const [early, late] = [Date.UTC(2026, 9, 25, 0, 30), Date.UTC(2026, 9, 25, 1, 30)];
-    const schedule = { schedule: "30 2 * * *", timezone: "Europe/Belgrade" };
+    const schedule = { schedule: "30 2 * * *", timezone: "Europe/Belgrade", dst: "Literal" };
     const found = await endAt(write, { now: early - MINUTE, schedule, until: late });
     expect(found.times.map((run) => "firstAt" in run && run.firstAt)).toEqual([late, early]);
     expect(found.state.lastScheduleAt).toBe(late);
