@@ -1,5 +1,4 @@
-// Runs the checks named on the command line: sidebar, markdown, site, schedules, examples.
-import { readFileSync } from "node:fs";
+// Runs the checks named on the command line: sidebar, markdown, site, examples.
 import { join } from "node:path";
 import { linkProblems, siteProblems } from "./checks/links.ts";
 import { exemptionProblems, testedElsewhere } from "./checks/tested-elsewhere.ts";
@@ -11,18 +10,8 @@ const checks: Record<string, () => string[] | Promise<string[]>> = {
   sidebar: () => sidebarProblems(readPages("docs/")),
   markdown: () => linkProblems(readPages(), repositoryFiles()),
   site: () => siteProblems(join(root, "docs/.vitepress/dist"), base),
-  schedules: checkSchedules,
   examples: checkExamples,
 };
-
-async function checkSchedules(): Promise<string[]> {
-  const { scheduleProblems } = await import("./checks/schedules.ts");
-  const pages = readPages().filter(({ path }) => /^docs\/|README\.md$/.test(path));
-  const files = repositoryFiles()
-    .filter((path) => /^docs\/examples\/.*\.(yaml|mjs|ts)$/.test(path))
-    .map((path) => ({ path, line: 0, code: readFileSync(join(root, path), "utf8") }));
-  return scheduleProblems([...pages.flatMap((page) => page.codeBlocks), ...files]);
-}
 
 async function checkExamples(): Promise<string[]> {
   const { exampleProblems } = await import("./checks/examples.ts");

@@ -3,7 +3,6 @@
 name: nightly
 schedule: "30 2 * * *"
 timezone: Europe/Belgrade
-dst: Once
 concurrencyPolicy: Skip
 missed: Latest
 startingDeadlineSeconds: 21600
