@@ -7,7 +7,8 @@ import {
   suspendSchedule,
   updateSchedule,
 } from "../src/index.ts";
-import { at, created, dueBy, others, running, schedule } from "./example-schedule.ts";
+import { skipAbsence } from "../src/internal.ts";
+import { at, clock, created, dueBy, others, running, schedule } from "./example-schedule.ts";
 
 describe("edits are not retroactive (D2a)", () => {
   const state = schedule();
@@ -16,24 +17,18 @@ describe("edits are not retroactive (D2a)", () => {
   it.each([
     ["the expression", { schedule: "*/2 * * * *" }],
     ["the zone", { timezone: "Asia/Kolkata" }],
-    ["daylight saving", { dst: "Once" }],
-  ] as const)("changing %s passes over what is due, counted with the old spec", (_, change) => {
+    ["daylight saving", { dst: "Literal" }],
+    ["the text, but not the fields", { schedule: "0-59 * * * *" }],
+  ] as const)("changing %s keeps what is due under the old spec", (_, change) => {
     const edit = updateSchedule(state, { ...state.spec, ...change }, { now });
-    expect(edit.passedOver).toEqual({
-      firstAt: at("12:01"),
-      lastAt: at("12:03"),
-      count: 3,
-      countIsExact: true,
-    });
-    expect(edit.reason).toBe("edited");
+    expect(Object.keys(edit)).toEqual(["schedule"]);
     expect(edit.schedule).toMatchObject({ generation: 2, effectiveFrom: now });
-    expect(dueBy(edit.schedule, now)).toEqual([]);
+    expect(dueBy(edit.schedule, now).map(clock)).toEqual(["12:01", "12:02", "12:03"]);
   });
 
   it.each([
     ["the policy", { concurrencyPolicy: "Queue" }],
     ["the limit", { missedScheduleLimit: 7 }],
-    ["the text, but not the fields", { schedule: "0-59 * * * *" }],
   ] as const)("changing %s is an edit of the spec and keeps what is due", (_, change) => {
     const edit = updateSchedule(state, { ...state.spec, ...change }, { now });
     expect(edit).toEqual({
@@ -56,28 +51,24 @@ describe("edits are not retroactive (D2a)", () => {
     expect(edited.schedule.spec).toMatchObject({ suspended: true, concurrencyPolicy: "Queue" });
     expect(dueBy(edited.schedule, now)).toEqual([]);
     const resumed = updateSchedule(paused, { ...spec, suspended: false }, { now });
-    expect(resumed).toMatchObject({ reason: "suspended", passedOver: { count: 3 } });
+    expect(resumed).toMatchObject({ reason: "suspended", passedOver: { count: 2 } });
     expect(resumed.schedule.spec.suspended).toBe(false);
   });
 
-  it("nothing due: an edit passes over nothing and says nothing", () => {
-    const edit = updateSchedule(
-      state,
-      { ...state.spec, schedule: "0 * * * *" },
-      { now: at("12:00:59") },
-    );
-    expect(Object.keys(edit)).toEqual(["schedule"]);
+  it("an edit with nothing due stores no backlog", () => {
+    const spec = { ...state.spec, schedule: "0 * * * *" };
+    const edit = updateSchedule(state, spec, { now: at("12:00:59") });
+    expect(edit.schedule).not.toHaveProperty("backlog");
   });
 
-  it("the interval's count stops at the limit and says so", () => {
+  it("a backlog beyond the limit is decided in parts, and then leaves the state", () => {
     const limited = schedule({ missedScheduleLimit: 2 });
     const edit = updateSchedule(limited, { ...limited.spec, schedule: "0 * * * *" }, { now });
-    expect(edit.passedOver).toEqual({
-      firstAt: at("12:01"),
-      lastAt: at("12:03"),
-      count: 2,
-      countIsExact: false,
-    });
+    const first = decideSchedule(edit.schedule, [], { now });
+    const second = decideSchedule(first.schedule, [], { now });
+    expect([created(first), created(second)]).toEqual([["12:01", "12:02"], ["12:03"]]);
+    expect(second.schedule).not.toHaveProperty("backlog");
+    expect(second.wake).toEqual({ kind: "at", at: at("13:00") });
   });
 
   it("an edit while the clock is behind never moves effectiveFrom back", () => {
@@ -87,18 +78,19 @@ describe("edits are not retroactive (D2a)", () => {
     expect(again.passedOver).toBeUndefined();
   });
 
-  it("later decisions do not report again what an edit passed over", () => {
+  it("one decision has the occurrences of the old timing and of the new one", () => {
     const edit = updateSchedule(state, { ...state.spec, schedule: "*/2 * * * *" }, { now });
-    const decision = decideSchedule(edit.schedule, [], { now: at("12:04") });
-    expect([...created(decision), ...others(decision)]).toEqual(["12:04"]);
+    const decision = decideSchedule(edit.schedule, [], { now: at("12:06") });
+    expect(created(decision)).toEqual(["12:01", "12:02", "12:03", "12:04", "12:06"]);
+    expect(others(decision)).toEqual([]);
   });
 
-  it("what a policy held is passed over as well", () => {
+  it("what a policy held still runs", () => {
     const forbid = schedule({ concurrencyPolicy: "Forbid" });
     const held = decideSchedule(forbid, running("r1"), { now }).schedule;
     const edit = updateSchedule(held, { ...held.spec, schedule: "*/2 * * * *" }, { now });
-    expect(edit.passedOver?.count).toBe(3);
-    expect(decideSchedule(edit.schedule, [], { now }).outcomes).toEqual([]);
+    const decision = decideSchedule(edit.schedule, [], { now });
+    expect(created(decision)).toEqual(["12:01", "12:02", "12:03"]);
   });
 
   it("a schedule keeps its name", () => {
@@ -140,19 +132,60 @@ describe("suspend and resume (D2, D2a)", () => {
     expect(suspended).toEqual(suspendSchedule(state, { now }));
     const resumed = updateSchedule(suspended.schedule, spec, { now: at("12:10:30") });
     expect(resumed).toEqual(resumeSchedule(suspended.schedule, { now: at("12:10:30") }));
-    expect(resumed).toMatchObject({ passedOver: { count: 10 }, reason: "suspended" });
+    expect(resumed).toMatchObject({ passedOver: { count: 5 }, reason: "suspended" });
   });
 
-  it("an edit of the timing while suspended passes over what came due meanwhile", () => {
+  it("a resume passes over what came due under each timing of the suspension", () => {
     const suspended = suspendSchedule(state, { now: at("12:00") }).schedule;
     const edit = updateSchedule(
       suspended,
       { ...suspended.spec, schedule: "*/2 * * * *" },
       { now: at("12:03") },
     );
-    expect(edit).toMatchObject({ passedOver: { count: 3 }, reason: "suspended" });
+    expect(edit.passedOver).toBeUndefined();
     const resumed = resumeSchedule(edit.schedule, { now: at("12:05") });
-    expect(resumed.passedOver).toMatchObject({ firstAt: at("12:04"), count: 1 });
+    expect(resumed.passedOver).toMatchObject({
+      firstAt: at("12:01"),
+      lastAt: at("12:04"),
+      count: 4,
+    });
+  });
+
+  it("the count of what a resume passes over stops at the limit and says so", () => {
+    const suspended = schedule({ missedScheduleLimit: 2, suspended: true });
+    expect(resumeSchedule(suspended, { now: at("12:03") }).passedOver).toEqual({
+      firstAt: at("12:01"),
+      lastAt: at("12:03"),
+      count: 2,
+      countIsExact: false,
+    });
+  });
+
+  it.each([
+    ["11:21", undefined],
+    ["13:21", 2],
+  ])("runs that Queue held before a suspension start after a resume at %s", (time, count) => {
+    let state = schedule({ schedule: "0 * * * *", concurrencyPolicy: "Queue" }, at("09:30"));
+    state = decideSchedule(state, running("slow"), { now: at("11:00") }).schedule;
+    state = suspendSchedule(state, { now: at("11:20") }).schedule;
+    const resumed = resumeSchedule(state, { now: at(time) });
+    expect(resumed.passedOver?.count).toBe(count);
+    state = resumed.schedule;
+    const started = [1, 2, 3].flatMap((minutes) => {
+      const decision = decideSchedule(state, [], { now: at(time) + minutes * 60_000 });
+      state = decision.schedule;
+      return created(decision);
+    });
+    expect(started).toEqual(["10:00", "11:00"]);
+  });
+
+  it("a longer spread does not move a held occurrence into the suspension", () => {
+    const hourly = schedule({ schedule: "0 * * * *" });
+    const suspended = suspendSchedule(hourly, { now: at("13:00:01") }).schedule;
+    const spec = { ...suspended.spec, spreadSeconds: 1800 };
+    const edited = updateSchedule(suspended, spec, { now: at("13:10") }).schedule;
+    const resumed = resumeSchedule(edited, { now: at("13:40") });
+    expect(dueBy(resumed.schedule, at("13:40"))).toEqual([at("13:00")]);
   });
 
   it("repeated suspend and resume change nothing", () => {
@@ -169,6 +202,22 @@ describe("suspend and resume (D2, D2a)", () => {
     const { schedule: resumed } = resumeSchedule(suspended, { now: at("12:03"), catchUp: true });
     expect(resumed).toEqual({ ...state, generation: 3 });
     expect(created(decideSchedule(resumed, [], { now: at("12:03") }))).toHaveLength(3);
+  });
+});
+
+describe("a removed schedule that returns (D2a)", () => {
+  const state = schedule({ schedule: "*/5 * * * *" });
+  const returnAt = (time: string) =>
+    skipAbsence(state, { removedAt: at("12:06"), now: at(time), zones: undefined });
+
+  it("catches up on an absence of up to 15 minutes", () => {
+    expect(returnAt("12:21")).toEqual({ schedule: state });
+  });
+
+  it("passes over a longer absence, and keeps what was due before it", () => {
+    const edit = returnAt("12:21:01");
+    expect(edit.passedOver).toMatchObject({ firstAt: at("12:10"), lastAt: at("12:20"), count: 3 });
+    expect(dueBy(edit.schedule, at("12:25")).map(clock)).toEqual(["12:05", "12:25"]);
   });
 });
 

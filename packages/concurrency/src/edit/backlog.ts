@@ -27,6 +27,14 @@ export function closeTiming(
   return withBacklog(state, undecidedIn(state, { after: -Infinity, through }, zones), through);
 }
 
+/** The schedule with a record of what has come due, which a longer spread would delay again. */
+export function closeSpread(state: ScheduleState, now: Instant): ScheduleState {
+  const lastActiveAt = state.spec.suspended ? state.suspendedAt : now;
+  if (lastActiveAt === undefined) return state;
+  const through = lastActiveAt - spreadOffsetMs(state);
+  return { ...state, dueThrough: Math.max(state.dueThrough ?? through, through) };
+}
+
 /**
  * The schedule without the occurrences that came due after `since`, up to `now`. Earlier ones stay
  * due. With `spreadSeconds`, an occurrence comes due at its delayed start.
@@ -36,7 +44,9 @@ export function passOver(
   { since, now, zones }: { since: Instant; now: Instant; zones: ZoneSource | undefined },
 ): Shortened {
   const offsetMs = spreadOffsetMs(state);
-  const after = Math.max(Math.min(since, now) - offsetMs, baseOf(state));
+  const from = Math.min(since, now);
+  const wasDue = Math.min(state.dueThrough ?? -Infinity, from);
+  const after = Math.max(from - offsetMs, wasDue, baseOf(state));
   const through = Math.max(now - offsetMs, after);
   const effectiveFrom = Math.max(state.effectiveFrom ?? through, through);
   const earlier = undecidedIn(state, { after: -Infinity, through: after }, zones);

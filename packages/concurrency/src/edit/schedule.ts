@@ -14,7 +14,7 @@ import { adoptDefaults } from "../parse/adopt-defaults.ts";
 import { checkState } from "../parse/arguments.ts";
 import { ScheduleSpecError } from "../parse/errors.ts";
 import { admitSpec } from "../parse/spec.ts";
-import { closeTiming, passOver, withBacklog } from "./backlog.ts";
+import { closeSpread, closeTiming, passOver, withBacklog } from "./backlog.ts";
 import { calendarWarnings, withoutStaleCheckpoint } from "./calendar-warnings.ts";
 import { decideStartAt } from "./moving-start.ts";
 
@@ -103,10 +103,12 @@ export function updateSchedule(
   if (hasSame(fields, known.spec, next)) return withWarnings({ schedule: known }, ofStart);
   const edit = next.suspended ? suspendSchedule(known, at) : resumeSchedule(known, at);
   const changes = { spec: next, generation: known.generation + 1, ...(start && { start }) };
+  const hasSameSpread = known.spec.spreadSeconds === next.spreadSeconds;
+  const old = hasSameSpread ? edit.schedule : closeSpread(edit.schedule, at.now);
   if (hasSame(TIMING, known.spec, next)) {
-    return withWarnings({ ...edit, schedule: { ...edit.schedule, ...changes } }, ofStart);
+    return withWarnings({ ...edit, schedule: { ...old, ...changes } }, ofStart);
   }
-  const closed = closeTiming(edit.schedule, at);
+  const closed = closeTiming(old, at);
   const ofMonths = calendarWarnings({
     ...at,
     before: known.spec,

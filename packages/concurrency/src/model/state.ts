@@ -20,6 +20,8 @@ export interface ScheduleState {
   readonly backlog?: readonly Period[];
   /** When it was suspended. A resume passes over only what came due since. */
   readonly suspendedAt?: Instant;
+  /** The occurrences up to this instant had come due when an edit changed `spreadSeconds`. */
+  readonly dueThrough?: Instant;
   /** Present once an edit has changed `startAt`. */
   readonly start?: StartOrigin;
   /** The occurrence that waits until a run has stopped, with `Supersede` and `missed: "None"`. */

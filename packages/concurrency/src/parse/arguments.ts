@@ -50,6 +50,7 @@ export function findInvalidFields(
   check(effectiveFrom === undefined || isInstant(effectiveFrom), "effectiveFrom");
   check(state.backlog === undefined || isBacklog(state.backlog), "backlog");
   check(state.suspendedAt === undefined || isInstant(state.suspendedAt), "suspendedAt");
+  check(state.dueThrough === undefined || isInstant(state.dueThrough), "dueThrough");
   check(heldAt === undefined || isInstant(heldAt), "heldAt");
   check(passedOver === undefined || isInterval(passedOver), "passedOver");
   check(isWhole(generation, 1, Number.MAX_SAFE_INTEGER), "generation");
