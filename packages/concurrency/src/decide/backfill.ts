@@ -4,7 +4,7 @@
 import { type Timetable, timetable, type ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
 import { baseOf, type ScheduleState } from "../model/state.ts";
-import type { Interval } from "../model/window.ts";
+import { type Interval, type Times, timesOf } from "../model/window.ts";
 
 /** A row of the ledger. Its `origin` is `schedule` unless somebody requested the run. */
 export interface LedgerRow extends Interval {
@@ -18,8 +18,8 @@ export interface BackfillFacts {
   /** The past occurrences in the requested range, oldest first. */
   readonly occurrences: readonly Instant[];
   /**
-   * The rows of that range. If it begins before the schedule's creation, also all earlier rows, and
-   * that of the schedule's first occurrence.
+   * The rows of that range. If it begins before the schedule's creation, also all rows up to that of
+   * the schedule's first occurrence.
    */
   readonly rows: readonly LedgerRow[];
   /** Rows that were decided before this instant may have been deleted. */
@@ -48,6 +48,10 @@ export function planBackfill(state: ScheduleState, facts: BackfillFacts): Backfi
     .sort((a, b) => a.firstAt - b.firstAt);
   const knowsEarlierTime = knowsTimeBeforeCreation(state, facts, times);
   const baseAt = baseOf(state);
+  const { effectiveFrom = baseAt } = state;
+  const undecided = timesOf(state, zones);
+  const isPast = (at: Instant): boolean =>
+    at <= baseAt || (at <= effectiveFrom && !occursAt(undecided, at));
   const occurrences: Instant[] = [];
   const unknown: Instant[] = [];
   let next = 0;
@@ -57,7 +61,7 @@ export function planBackfill(state: ScheduleState, facts: BackfillFacts): Backfi
     const isMissed = gap?.reason === "missed" || gap?.reason === "deadline";
     if (gap !== undefined || (at <= state.createdAt && knowsEarlierTime)) {
       if (only === undefined || isMissed) occurrences.push(at);
-    } else if (at <= baseAt) unknown.push(at);
+    } else if (isPast(at)) unknown.push(at);
   }
   const [firstAt, lastAt] = [unknown[0], unknown.at(-1)];
   if (firstAt === undefined || lastAt === undefined) return { occurrences };
@@ -79,18 +83,23 @@ function provesGap(row: LedgerRow, times: Timetable): boolean {
 /** Whether the rows show every run for the time before the schedule, under the present timing. */
 function knowsTimeBeforeCreation(
   state: ScheduleState,
-  { rows, keptSince, hasUnlistedRuns }: BackfillFacts,
+  { rows, keptSince, hasUnlistedRuns, zones }: BackfillFacts,
   times: Timetable,
 ): boolean {
   const { createdAt } = state;
   if (hasUnlistedRuns || createdAt < keptSince) return false;
   const firstAt = times.first(createdAt) ?? Infinity;
-  const hasFirstRow = rows.some((row) => row.origin === "schedule" && row.firstAt === firstAt);
-  const earlier = rows.filter(({ lastAt }) => lastAt < createdAt);
-  return (
-    (hasFirstRow || firstAt > baseOf(state)) &&
-    earlier.every(({ lastAt }) => occursAt(times, lastAt))
+  // If the schedule began with another occurrence, that one may stand for the day of its creation.
+  const decided = rows.filter((row) => row.origin === "schedule" && row.reason !== "excluded");
+  const beganAt = decided.reduce(
+    (least, row) => Math.min(least, row.firstAt),
+    timesOf(state, zones).first(baseOf(state)) ?? Infinity,
   );
+  // A trigger has the time of its request, which can be that of the creation.
+  const earlier = rows.filter(
+    (row) => row.lastAt <= createdAt && !row.origin.startsWith("trigger"),
+  );
+  return beganAt === firstAt && earlier.every(({ lastAt }) => occursAt(times, lastAt));
 }
 
-const occursAt = (times: Timetable, at: Instant): boolean => times.first(at - 1, at) !== undefined;
+const occursAt = (times: Times, at: Instant): boolean => times.first(at - 1, at) !== undefined;
