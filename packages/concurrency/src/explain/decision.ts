@@ -3,7 +3,7 @@ import { checkInstant, checkList, checkObject, checkString, type Instant } from 
 import type { Decision, Outcome, OutcomeReason } from "../model/decision.ts";
 import { mayHaveSeconds, type ScheduleSpec } from "../model/spec.ts";
 import type { ScheduleState } from "../model/state.ts";
-import { type Interval, MINUTE } from "../model/window.ts";
+import { type Interval, MINUTE, timesOf } from "../model/window.ts";
 import { checkDecision } from "../parse/arguments.ts";
 import { formatDuration, formatInZone, formatUtc, LATE_MS } from "./time.ts";
 
@@ -132,7 +132,10 @@ export function explainOccurrence(
   );
   const minute = resolveOccurrence(specAt(then.schedule, at), at, options);
   const found = decisions
-    .filter(({ evidence }) => isOccurrence(specAt(evidence.schedule, minute), minute, zones))
+    // The range of an outcome can span a suspension, whose occurrences are not part of it.
+    .filter(
+      ({ evidence }) => timesOf(evidence.schedule, zones).first(minute - 1, minute) !== undefined,
+    )
     .flatMap((decision) => {
       const outcome = decision.outcomes.find((one) => isAbout(one, minute));
       return outcome === undefined ? [] : [{ decision, outcome }];
