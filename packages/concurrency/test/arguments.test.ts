@@ -1,6 +1,12 @@
 // `wrong-arguments.test.ts` of `@mesh/declaration` covers every export. These pin the messages.
 import { expect, it } from "vitest";
-import { createSchedule, decideSchedule, decideStarts, recoverClock } from "../src/index.ts";
+import {
+  createSchedule,
+  decideSchedule,
+  decideStarts,
+  decideTurns,
+  recoverClock,
+} from "../src/index.ts";
 import { debouncedDueAt } from "../src/internal.ts";
 import { at, schedule } from "./example-schedule.ts";
 
@@ -35,5 +41,11 @@ it("flow control accepts fractions of a millisecond and a pause without an end",
 it("a uid that is not a string is refused", () => {
   expect(() => createSchedule(state.spec, { uid: 7 as never, now: 0 })).toThrow(
     "uid must be a non-empty string",
+  );
+});
+
+it("a misspelled policy is refused, so that its runs do not take turns unnoticed", () => {
+  expect(() => decideTurns("allow" as never, { active: [], waiting: [] })).toThrow(
+    "policy must be one of Allow, Forbid, Replace, Skip, Queue, Supersede, found allow",
   );
 });

@@ -120,6 +120,7 @@ const flow = { limits: { rateLimit }, handler: usage, group: usage, now };
 
 const CONCURRENCY = {
   baseOf: { state },
+  catchUpRuns: { decision, "options?": { since: before } },
   checkFlowLimits: { "value|map": { rateLimit } },
   checkSchedule: specs.map((one) => ({ "spec|plain data": one, "options?": { now } })),
   createSchedule: specs.map((one) => ({ "spec|schedule": one, options: { uid: "s1", now } })),
@@ -129,6 +130,10 @@ const CONCURRENCY = {
     options: { now, decided },
   },
   decideStarts: { facts: flow },
+  decideTurns: {
+    "policy?": "Forbid",
+    runs: { active: [{ id: "a" }], waiting: [{ id: "b", isCatchUp: true }] },
+  },
   explainDecision: { decision },
   explainOccurrence: { decisions: [decision], at: at("11:15") },
   explainReason: { reason: "missed", "spec?": spec },

@@ -1,8 +1,15 @@
 // A decision says which runs are created. This file says when they start.
 
-import { checkList, checkObject, type Instant } from "@mesh/input";
+import {
+  argumentRangeError,
+  checkList,
+  checkObject,
+  checkString,
+  checkTimes,
+  type Instant,
+} from "@mesh/input";
 import type { Decision } from "../model/decision.ts";
-import type { ConcurrencyPolicy } from "../model/spec.ts";
+import { type ConcurrencyPolicy, POLICIES } from "../model/spec.ts";
 import { MINUTE } from "../model/window.ts";
 
 /** A run of a schedule that has not finished. */
@@ -36,8 +43,11 @@ export function decideTurns(
   policy: ConcurrencyPolicy | undefined,
   runs: { readonly active: readonly TurnRun[]; readonly waiting: readonly TurnRun[] },
 ): Turns {
-  const active = checkList(checkObject(runs, "runs").active, "runs.active");
-  const waiting = checkList(runs.waiting, "runs.waiting");
+  if (policy !== undefined && !POLICIES.includes(policy)) {
+    throw argumentRangeError(`policy must be one of ${POLICIES.join(", ")}, found ${policy}`);
+  }
+  const active = checkRuns(checkObject(runs, "runs").active, "runs.active");
+  const waiting = checkRuns(runs.waiting, "runs.waiting");
   const takesTurn = ({ isCatchUp = false }: TurnRun): boolean =>
     isCatchUp || (policy ?? "Allow") !== "Allow";
   const line = waiting.filter(takesTurn);
@@ -59,9 +69,20 @@ export function catchUpRuns(
 ): readonly string[] {
   const { outcomes, evidence } = checkObject(decision, "decision");
   const created = outcomes.filter((outcome) => outcome.outcome === "create");
-  const { now, offsetMs = 0, truncated } = evidence;
-  const { since = created.length > 1 ? now : -Infinity } = checkObject(options, "options");
-  const dueAt = (created.at(-1)?.at ?? now) + offsetMs;
+  const { now, offsetMs = 0, truncated } = checkTimes(evidence, "decision.evidence", ["now"]);
+  const { since = created.length > 1 ? now : -Infinity } = checkTimes(
+    options,
+    "options",
+    [],
+    ["since"],
+  );
+  const dueAt =
+    checkTimes(created.at(-1) ?? { at: now }, "decision.outcomes", ["at"]).at + offsetMs;
   const isOnTime = !truncated && now - dueAt < MINUTE && dueAt > since;
   return (isOnTime ? created.slice(0, -1) : created).map(({ runName }) => runName);
+}
+
+function checkRuns(runs: readonly TurnRun[], argument: string): readonly TurnRun[] {
+  for (const run of checkList(runs, argument)) checkString(run?.id, `each id in ${argument}`);
+  return runs;
 }
