@@ -89,7 +89,7 @@ it("undoing an edit that lost or repeated a run needs no warning", () => {
   }
 });
 
-it("an edit or a restore keeps a run that waits for its delayed start, unless it changes", () => {
+it("an edit or a restore keeps a run that waits for its delayed start", () => {
   const daily = { schedule: "0 8 * * *", spreadSeconds: 86_400 };
   const state = create(daily);
   const occurrence = at("12-01T08:00");
@@ -99,7 +99,7 @@ it("an edit or a restore keeps a run that waits for its delayed start, unless it
   expect(dueAfter(restoreSchedule(state, { now }))).toEqual([occurrence]);
   expect(dueAfter(edit(state, { ...daily, schedule: "0 8,20 * * *" }, now))).toEqual([occurrence]);
   const moved = edit(state, { ...daily, schedule: "0 7 * * *" }, now);
-  expect([dueAfter(moved), moved.passedOver?.firstAt]).toEqual([[], occurrence]);
+  expect([dueAfter(moved), moved.passedOver]).toEqual([[occurrence], undefined]);
 });
 
 it.each([

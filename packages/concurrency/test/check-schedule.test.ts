@@ -102,14 +102,11 @@ describe("a setting that does not do what it seems to say", () => {
   const queue = { concurrencyPolicy: "Queue" } as const;
 
   it.each([
-    [{ startingDeadlineSeconds: 0 }, "schedule.zero-deadline", "remove it to have no deadline"],
     [{ ...interval(14), ...belgrade }, "schedule.interval-of-days", "everyWeeks: 2 and startAt"],
     [{ ...interval(3), ...belgrade }, "schedule.interval-of-days", "everyDays: 3 and startAt"],
     [{ ...interval(1), timezone: "Asia/Tokyo" }, "schedule.interval-of-days", /\* \*" instead$/],
-    [{ ...interval(1), ...queue }, "schedule.queue-drops-runs", "set missed to All"],
-    [{ ...seconds("0,30"), ...queue }, "schedule.queue-drops-runs", "set missed to All"],
   ])("%j gets a warning, with and without the time", (fields, code, help) => {
-    const spec = { name: "a", schedule: "0 9 * * *", ...fields };
+    const spec = { name: "a", ...fields };
     for (const found of [checkSchedule(spec), checkSchedule(spec, { now })]) {
       expect(found).toMatchObject([{ code, severity: "warning" }]);
       expect(found[0]?.help).toMatch(help);
@@ -121,9 +118,8 @@ describe("a setting that does not do what it seems to say", () => {
     interval(14),
     { ...interval(14), timezone: "UTC" },
     { ...interval(1.5), ...belgrade },
-    queue,
-    { ...seconds("30"), ...queue },
-    { ...interval(1), ...queue, missed: "All" } as const,
+    { ...seconds("0,30"), ...queue },
+    { ...interval(1), ...queue },
     { ...interval(1), ...queue, missed: "Latest" } as const,
     { ...interval(1), concurrencyPolicy: "Forbid" } as const,
   ])("%j is not one", (fields) => {

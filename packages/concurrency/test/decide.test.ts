@@ -96,9 +96,9 @@ describe("zones", () => {
     ]);
   });
 
-  it("a repeated hour makes two runs with two names (D10)", () => {
+  it("with dst Literal, a repeated hour makes two runs with two names (D10)", () => {
     const state = schedule(
-      { schedule: "30 2 * * *", timezone: "Europe/Belgrade" },
+      { schedule: "30 2 * * *", timezone: "Europe/Belgrade", dst: "Literal" },
       at("12:00", "2026-10-24"),
     );
     const { outcomes } = decideSchedule(state, [], { now: at("03:00", "2026-10-25") });

@@ -14,7 +14,7 @@ import {
   stopRequest,
   type Wake,
 } from "../src/index.ts";
-import { policyBesideRequestedRun, startableRuns } from "../src/internal.ts";
+import { policyBesideRequestedRun } from "../src/internal.ts";
 import { POLICIES } from "../src/model/spec.ts";
 import { activeRuns } from "../src/testing.ts";
 import { type Backlog, backlogs, dateOf } from "./backlogs.ts";
@@ -45,15 +45,8 @@ describe.each([...POLICIES, undefined])("under the policy %s", (policy) => {
     fc.assert(law, { numRuns: 200 });
   });
 
-  it("backfills start together only under Allow and Replace, and none is lost (D10)", () => {
-    const overlaps = [undefined, "Allow", "Replace"].includes(policy);
-    fc.assert(
-      fc.property(fc.nat(2), fc.nat(3), (active, waiting) => {
-        const serial = active === 0 && waiting > 0 ? 1 : 0;
-        strictEqual(startableRuns(policy, { active, waiting }), overlaps ? waiting : serial);
-      }),
-    );
-    const keepsPolicy = overlaps || policy === "Forbid";
+  it("no occurrence is lost beside a backfill (D10)", () => {
+    const keepsPolicy = [undefined, "Allow", "Replace", "Forbid"].includes(policy);
     strictEqual(policyBesideRequestedRun(policy), keepsPolicy ? policy : "Queue");
   });
 });

@@ -8,6 +8,7 @@ import {
   isScheduleStateError,
   parseScheduleState,
   type ScheduleSpec,
+  type ScheduleState,
   updateSchedule,
 } from "../src/index.ts";
 import { at, running, schedule } from "./example-schedule.ts";
@@ -20,18 +21,28 @@ const create = (more: object) => () =>
     now: 0,
   });
 
+const weekly = schedule({ schedule: "", everySeconds: 604_800, startAt: "2026-10-13T00:00Z" });
+
+/** Applies the schedule at a time in October, with that day's midnight as `startAt`. */
+function startAtMidnight(state: ScheduleState, time: string): ScheduleState {
+  const spec = { ...state.spec, startAt: `2026-10-${time.slice(0, 2)}T00:00Z` };
+  return updateSchedule(state, spec, { now: Date.parse(`2026-10-${time}Z`) }).schedule;
+}
+
 /** One example for each code. */
 const examples: Readonly<Record<string, () => unknown>> = {
   "limit.range": create({ missedScheduleLimit: 10_001 }),
   "name.fixed": () => updateSchedule(schedule(), { ...schedule().spec, name: "other" }, { now: 0 }),
   "name.invalid": create({ name: "Nightly Report" }),
+  "schedule.zero-deadline": create({ startingDeadlineSeconds: 0 }),
   "shape.empty": create({ timezone: "" }),
   "shape.enum": create({ concurrencyPolicy: "forbid" }),
   "shape.missing": create({ schedule: undefined }),
   "shape.type": create({ suspended: "no" }),
   "shape.unknown-key": create({ suspend: true }),
   "state.invariant": () => decideSchedule(schedule(), running("r1", "r1"), { now: at("12:01") }),
-  "version.unsupported": () => parseScheduleState({ ...schedule(), v: 2 }),
+  "timing.start-moves": () => startAtMidnight(startAtMidnight(weekly, "14T09:00"), "15T16:00"),
+  "version.unsupported": () => parseScheduleState({ ...schedule(), v: 3 }),
 };
 
 function diagnosticsOf(work: () => unknown): readonly Diagnostic[] {

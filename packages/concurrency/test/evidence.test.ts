@@ -11,7 +11,7 @@ import {
   type ScheduleSpec,
   type ScheduleState,
 } from "../src/index.ts";
-import { at, running, schedule } from "./example-schedule.ts";
+import { at, schedule as created, running } from "./example-schedule.ts";
 
 /**
  * Decisions as they were once committed. A file is written once, with `RECORD_EVIDENCE=1`, when its
@@ -23,6 +23,12 @@ const stopping: readonly ActiveRun[] = [
   { id: "r1", status: "stopping", occurrenceAt: at("12:00") },
 ];
 const r1 = running("r1");
+
+/** A state as the files have it: of version 1, in which `dst` defaulted to `Literal`. */
+const schedule = (spec: Partial<ScheduleSpec>): ScheduleState => ({
+  ...created({ dst: "Literal", ...spec }),
+  v: 1,
+});
 
 function decided(
   spec: Partial<ScheduleSpec>,

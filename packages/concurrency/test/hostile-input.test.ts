@@ -97,7 +97,7 @@ describe("what becomes evidence is checked before it is decided on (D9a)", () =>
 describe("stored data is plain", () => {
   it("a minus before zero does not reach what is stored", () => {
     const made = createSchedule(
-      { ...state.spec, missedScheduleLimit: -0, startingDeadlineSeconds: -0 },
+      { ...state.spec, missedScheduleLimit: -0, failedJobsHistoryLimit: -0 },
       { uid: "u", now: -0 },
     );
     const decision = decideSchedule(made, [], { now: -0, decided: [-0] });

@@ -41,21 +41,28 @@ describe("the laws of D11", () => {
       fc.property(scheduleSpecs(), instants(), scheduleEvents(), (spec, now, events) => {
         const world = worldOf(stateOf(spec, now));
         let through = now;
+        let suspendedAt = -Infinity;
         for (const event of events) {
           const before = world.finals.length;
           const { state } = world;
           const base = baseOf(state);
           happen(world, event);
           pass(world);
-          const decided = world.finals.slice(before).map(({ at }) => at);
-          // What this step decided is a prefix of what was due by the spec that then held.
-          const due = allOccurrences(state, base, world.now);
-          expect(decided).toEqual(due.slice(0, decided.length));
-          // What it did not decide is still due, unless nothing is due while suspended.
-          if (event.type !== "edit" && !world.state.spec.suspended) {
-            const rest = allOccurrences(world.state, baseOf(world.state), world.now);
-            expect(rest).toEqual(due.slice(decided.length));
-          }
+          const finals = world.finals.slice(before);
+          const passedOver = finals.filter(({ outcome }) => outcome === "passedOver");
+          const decided = finals.slice(passedOver.length).map(({ at }) => at);
+          // Only a resume passes over occurrences, and only those of the suspension.
+          const isSuspended = (at: number): boolean =>
+            event.type === "resume" &&
+            !event.catchUp &&
+            state.spec.suspended === true &&
+            at > suspendedAt;
+          const all = allOccurrences(state, base, world.now);
+          expect(passedOver.map(({ at }) => at)).toEqual(all.filter(isSuspended));
+          // What this step decided is a prefix of the others, and the rest is still due.
+          const rest = allOccurrences(world.state, baseOf(world.state), world.now);
+          expect([...decided, ...rest]).toEqual(all.filter((at) => !isSuspended(at)));
+          if (event.type === "suspend" && !state.spec.suspended) suspendedAt = world.now;
           through = Math.max(through, world.now);
         }
         const finals = world.finals.map(({ at }) => at);

@@ -12,24 +12,33 @@ import {
 } from "../src/index.ts";
 import type { ScheduleEvent } from "../src/testing.ts";
 
-/** Every occurrence of a schedule in (after, through], read straight from its expression. */
+/**
+ * Every occurrence of a schedule in (after, through], read straight from its expressions. While it
+ * has a backlog, only those periods have occurrences up to `effectiveFrom`.
+ */
 export function allOccurrences(
-  { spec }: ScheduleState,
+  { spec, backlog, effectiveFrom = -Infinity }: ScheduleState,
   after: number,
   through: number,
   limit = Infinity,
 ): readonly number[] {
-  if (through <= after) return [];
-  return occurrencesBetween(
-    parseCron(spec.schedule),
-    { after, through },
-    { timeZone: spec.timezone, dst: spec.dst, limit },
-  );
+  const present = { spec, after: backlog ? effectiveFrom : -Infinity, through: Infinity };
+  return [...(backlog ?? []), present]
+    .flatMap(({ spec, ...period }) => {
+      const window = {
+        after: Math.max(after, period.after),
+        through: Math.min(through, period.through),
+      };
+      if (window.through <= window.after) return [];
+      const options = { timeZone: spec.timezone, dst: spec.dst, limit };
+      return occurrencesBetween(parseCron(spec.schedule), window, options);
+    })
+    .slice(0, limit);
 }
 
 export function baseOf(state: ScheduleState): number {
   const base = state.lastScheduleAt ?? state.createdAt;
-  return Math.max(base, state.effectiveFrom ?? base);
+  return Math.max(base, state.backlog?.[0]?.after ?? state.effectiveFrom ?? base);
 }
 
 /** The occurrences that an interval stands for, under the spec that it was counted with. */
@@ -74,7 +83,7 @@ export function pass(world: World): Decision {
   return decision;
 }
 
-/** Lets one event happen; an edit records what it passes over. */
+/** Lets one event happen; a resume records what it passes over. */
 export function happen(world: World, event: ScheduleEvent): void {
   const { now, state } = world;
   const passOver = (edit: ScheduleEdit): void => {

@@ -130,14 +130,16 @@ describe("missed runs (D8)", () => {
       expect(standsFor(next)).toEqual([undefined]);
     });
 
-    it("an edit of the timing forgets it, and so does another setting of `missed`", () => {
+    it("an edit of the timing keeps it, and another setting of `missed` forgets it", () => {
       const { schedule: held } = decideSchedule(schedule(latest), running("r1"), {
         now: at("12:03"),
       });
       expect(held.passedOver).toEqual(interval("12:01", "12:02", 2));
       const now = at("12:04");
       const edit = updateSchedule(held, { ...held.spec, schedule: "*/2 * * * *" }, { now });
-      expect(edit.schedule).not.toHaveProperty("passedOver");
+      expect(standsFor(decideSchedule(edit.schedule, [], { now }))).toEqual([
+        interval("12:01", "12:03", 3),
+      ]);
       const all = updateSchedule(held, { ...held.spec, missed: "All" }, { now }).schedule;
       const decision = decideSchedule(all, [], { now });
       expect(standsFor(decision)).toEqual([undefined, undefined]);

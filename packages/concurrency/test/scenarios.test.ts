@@ -123,7 +123,7 @@ describe("scenarios of other schedulers", () => {
   });
 
   it("T60: an absent hour makes no run, a repeated one makes two, one hour apart", () => {
-    const la = { timezone: "America/Los_Angeles" };
+    const la = { timezone: "America/Los_Angeles", dst: "Literal" } as const;
     const gap = schedule({ ...la, schedule: "1 2 * * *" }, at("08:00", "2019-03-10"));
     expect(created(decideSchedule(gap, [], { now: at("08:00", "2019-03-11") }))).toEqual([]);
     const fold = schedule({ ...la, schedule: "30 1 * * *" }, at("07:00", "2019-11-03"));

@@ -16,13 +16,13 @@ function refusal(spec: unknown): ScheduleSpecError {
 describe("specs (D1)", () => {
   it("every default that a decision reads is written out", () => {
     expect(createSchedule(good, { uid: "s1", now: 0 })).toEqual({
-      v: 1,
+      v: 2,
       uid: "s1",
       spec: {
         name: "report",
         schedule: "0 9 * * 1-5",
         timezone: "UTC",
-        dst: "Literal",
+        dst: "Once",
         concurrencyPolicy: "Allow",
         missed: "All",
         missedScheduleLimit: 100,

@@ -123,7 +123,9 @@ describe("what would happen", () => {
     expect(steps.map(short)).toEqual([
       "12:03 create 12:01",
       "12:03 create 12:02",
+      "12:03 waits 1202",
       "12:03 create 12:03",
+      "12:03 waits 1203",
     ]);
   });
 

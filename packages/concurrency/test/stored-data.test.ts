@@ -34,12 +34,12 @@ describe("stored states", () => {
   });
 
   it("an unknown version is refused, and only that is reported", () => {
-    const error = refused(() => parseScheduleState({ v: 2, everything: "else" }));
+    const error = refused(() => parseScheduleState({ v: 3, everything: "else" }));
     expect(error.message).toBe(
-      "this schedule cannot be read\n  /v: this release supports version 1, found 2\n    help: read it with the release that wrote it, or a newer one",
+      "this schedule cannot be read\n  /v: this release supports version 1 and 2, found 3\n    help: read it with the release that wrote it, or a newer one",
     );
     expect(error.diagnostics).toMatchObject([
-      { code: "version.unsupported", found: "2", allowed: ["1"] },
+      { code: "version.unsupported", found: "3", allowed: ["1", "2"] },
     ]);
   });
 
@@ -212,7 +212,7 @@ describe("states that were never admitted", () => {
   });
 
   it("an unknown version of a state is not decided on", () => {
-    const state = { ...schedule(), v: 2 } as unknown as ScheduleState;
+    const state = { ...schedule(), v: 3 } as unknown as ScheduleState;
     expect(problemsOf(() => decideSchedule(state, [], { now: at("12:01") }))).toEqual([
       "state.invariant /schedule/v",
     ]);

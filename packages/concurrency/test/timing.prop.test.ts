@@ -149,7 +149,7 @@ it("a new holiday keeps the backlog, and a later end does not revive the past", 
       now,
     }).evidence.due;
   expect(dueWith({ excludedDates: ["2027-01-01"] })).toEqual([START + HOUR]);
-  expect(dueWith({ endAt: undefined })).toEqual([]);
+  expect(dueWith({ endAt: undefined })).toEqual([START + HOUR]);
 });
 
 it.each([

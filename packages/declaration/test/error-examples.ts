@@ -28,7 +28,6 @@ const source = "source: /var/lib/mesh/kometa";
 export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   "account.not-scoped": `${module("")}account: postgres\n`,
   "account.reserved": `${module("")}account: root\n`,
-  "backoff.no-retry": job("backoff: {kind: Constant, delaySeconds: 5}"),
   "bound.option": container("privileged: true"),
   "bound.shape": module("{type: timer, name: nightly}"),
   "command.control-char": container('command: ["a\\0b"]'),
@@ -115,7 +114,6 @@ export const MANIFEST_EXAMPLES: Readonly<Record<string, string>> = {
   ),
   "run.exclusive": container('run-once: true, schedule: "0 3 * * *"'),
   "schedule.interval-of-days": `name: report\neverySeconds: 1209600\ntimezone: Europe/Berlin\n${template}\n`,
-  "schedule.queue-drops-runs": `name: report\neverySeconds: 15\nconcurrencyPolicy: Queue\n${template}\n`,
   "schedule.zero-deadline": `name: report\neverySeconds: 15\nstartingDeadlineSeconds: 0\n${template}\n`,
   "timing.cycle-start": `name: pay\nschedule: "0 9 * * *"\neveryDays: 14\ntimezone: America/Lima\nstartAt: 2027-03-05T00:00Z\n${template}\n`,
   "secret.service": container("secrets: [{name: tracker, env: TOKEN}]"),

@@ -31,15 +31,25 @@ export function checkLaws(local: Local, decision: Decision): void {
   }
 }
 
-/** The base never goes back, and every occurrence that it moves over is in the ledger by then. */
-export function checkCovered(before: Local, after: Local): void {
+/** The base never goes back, and each occurrence up to `now` is in the ledger or still due. */
+export function checkCovered(before: Local, after: Local, now: number): void {
   const [from, to] = [baseOf(before.schedule), baseOf(after.schedule)];
   demand(from <= to, () => ["the base goes back", before.schedule, after.schedule]);
-  for (const at of allOccurrences(before.schedule, from, to)) {
-    demand(after.rows[at / MINUTE - 1] !== "", () => ["an occurrence is lost", after.schedule]);
-  }
+  const isOpen = (at: number): boolean => after.rows[at / MINUTE - 1] === "";
+  const open = allOccurrences(before.schedule, from, now).filter(isOpen);
+  const due = allOccurrences(after.schedule, to, now);
+  demand(
+    open.every((at) => due.includes(at)),
+    () => ["an occurrence is lost", after.schedule],
+  );
+  demand(
+    due.every((at) => open.includes(at)),
+    () => ["a decided or new occurrence is due in the past", after.schedule],
+  );
   after.rows.forEach((row, i) => {
-    demand(row === "" || (i + 1) * MINUTE <= to, () => ["decided ahead of the base", after.rows]);
+    // A resume passes over occurrences that are newer than those it keeps.
+    const through = row === "resume" ? now : to;
+    demand(row === "" || (i + 1) * MINUTE <= through, () => ["decided too early", after.rows]);
   });
 }
 

@@ -60,13 +60,14 @@ export function firstLocal(spec: Omit<ScheduleSpec, "name" | "schedule">): Local
 
 /** Everything that tells two stores apart; instants inside Jobs and edit counts do not matter. */
 export function keyOf({ schedule, deleted, edited, triggered, wake, rows, runs }: Local): string {
-  const { lastScheduleAt, effectiveFrom, heldAt, spec } = schedule;
+  const { lastScheduleAt, effectiveFrom, heldAt, suspendedAt, backlog = [], spec } = schedule;
   const jobs = runs.map(({ id, job }) => {
     const task = job.tasks.at(-1);
     return `${id}${job.job.status[0]}${job.job.deletedAt === undefined ? "" : "d"}${task?.nodeId}`;
   });
   const flags = [deleted, edited, triggered, spec.suspended].map(Number).join("");
-  const instants = [lastScheduleAt, effectiveFrom, heldAt].join();
+  const periods = backlog.map((one) => `${one.after}-${one.through} ${one.spec.schedule}`);
+  const instants = [lastScheduleAt, effectiveFrom, heldAt, suspendedAt, ...periods].join();
   return `${instants}|${flags}|${wake}|${rows.join()}|${jobs.join()}`;
 }
 
@@ -112,7 +113,7 @@ export function commit(local: Local, decision: Decision): Local {
   const type =
     schedule.spec.concurrencyPolicy === "Replace" ? "deleteRequested" : "cancelRequested";
   for (const id of stopRunIds) next = happenToRun(next, id, { type }, evidence.now).to;
-  checkCovered(local, next);
+  checkCovered(local, next, evidence.now);
   return next;
 }
 
@@ -141,7 +142,7 @@ export function moves(local: Local, minute: number): readonly Move[] {
     if (change.schedule === schedule) return;
     const rows = passOver(local, change, name);
     const to: Local = { ...local, ...more, schedule: change.schedule, rows, wake: "now" };
-    checkCovered(local, to);
+    checkCovered(local, to, now);
     // Resuming is part of the disturbance that suspending was.
     found.push({ name, to, raised: true, cost: schedule.spec.suspended ? 0 : 1 });
   };
@@ -253,6 +254,10 @@ function passOver(local: Local, { passedOver }: ScheduleEdit, name: string): rea
     passedOver,
   ]);
   for (const at of over) {
+    demand(name === "resume" && at > (local.schedule.suspendedAt ?? Infinity), () => [
+      "a due occurrence is dropped",
+      name,
+    ]);
     demand(rows[at / MINUTE - 1] === "", () => ["passed over twice", passedOver]);
     rows[at / MINUTE - 1] = name;
   }
