@@ -57,7 +57,8 @@ export const apiGroups: Readonly<Record<string, Groups>> = {
       parseScheduleState`,
     "Writing a spec": "ScheduleInput ScheduleSpec ConcurrencyPolicy MissedRuns DaylightSaving",
     "Committing a decision": `stopRequest DecideOptions ActiveRun Decision Outcome OutcomeReason
-      Wake Interval ScheduleState Instant`,
+      Wake Interval ScheduleState Period StartOrigin Instant`,
+    "Starting runs in turn": "decideTurns catchUpRuns TurnRun Turns",
     "Suspending and restoring": "suspendSchedule resumeSchedule restoreSchedule ScheduleEdit",
     "Recovering from a wrong clock": "recoverClock rememberDecided baseOf ClockRecovery DecidedRow",
     "Previewing a schedule": "nextOccurrenceOf simulate SimulatedStep",
