@@ -95,7 +95,10 @@ export const DEFECTS: Readonly<Record<string, Defect>> = {
   ),
   "cleanup-repeats-children": inScheduler("stores/sql/jobs", "entryOfDeleted(before)", "undefined"),
   "cleanup-repeats-grandchildren": inScheduler("manage/rewrite", "reopenable.size === 0", "true"),
-  "resume-drops-spread-run": inScheduleState("isKept ? after : now", "now"),
+  "resume-drops-spread-run": {
+    file: "concurrency/src/edit/backlog.ts",
+    edit: ["Math.max(now - offsetMs, after)", "Math.max(now, after)"],
+  },
   "calendar-edit-is-silent": inScheduleState("warnings.length === 0 ? edit :", "true ? edit :"),
   "notifications-are-ignored": inScheduler("service/background", "worker.wake(works, ticket);"),
   "end-gives-no-turn": inScheduler(

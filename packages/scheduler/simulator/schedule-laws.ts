@@ -126,22 +126,29 @@ function* reasons(history: History, journal: Journal, judged: Tally): Iterable<s
 
 function isTrue(row: RunView, period: Period, history: History, journal: Journal): boolean {
   const { spec, isSuspended, isRemoved } = period;
-  const { concurrencyPolicy: policy, missed = isFrequent(spec) ? "Latest" : "All" } = spec;
+  const { concurrencyPolicy: policy } = spec;
+  const { missed = isFrequent(spec) && policy !== "Queue" ? "Latest" : "All" } = spec;
   const [at, decidedAt] = [Number(row.lastAt), Number(row.decidedAt)];
   const ageMs = decidedAt - at - offsetOf(history, period);
-  const times = timesOf(spec);
+  // An occurrence keeps the timing that it came due under.
+  const timings = [period, ...periodsAt(history, at)].map((one) => timesOf(one.spec));
   const next = history.periods[history.periods.indexOf(period) + 1];
-  if (row.reason === "suspended" || row.reason === "edited") {
-    if (next === undefined || next.earliestAt > decidedAt) return false;
-    const isRetimed = timingOf(next.spec) !== timingOf(spec);
-    return row.reason === "edited" ? isRetimed : isSuspended && (isRetimed || ageMs >= 0);
+  if (row.reason === "suspended" || row.reason === "removed") {
+    if (next === undefined || next.earliestAt > decidedAt || ageMs < 0) return false;
+    const cameDue = [Number(row.firstAt), at].map((one) => one + offsetOf(history, period));
+    const wasOff = (one: Period): boolean =>
+      row.reason === "removed" ? one.isRemoved : one.isSuspended;
+    return wasOff(period) && cameDue.every((one) => periodsAt(history, one).some(wasOff));
   }
   if (isSuspended || isRemoved || ageMs < 0) return false;
-  const hasNewer = times.first(at, at + ageMs) !== undefined;
+  const since = history.periods.filter(
+    (one, i) => one.earliestAt <= decidedAt && (history.periods[i + 1]?.certainAt ?? at) >= at,
+  );
+  const hasNewer = since.some((one) => timesOf(one.spec).first(at, at + ageMs) !== undefined);
   const created = history.runs.filter((run) => run.jobId && run.decidedAt <= row.decidedAt);
   const truths: Record<string, () => boolean> = {
-    due: () => times.first(at - 1) === at,
-    excluded: () => times.excluded(at - 1, at).length > 0,
+    due: () => timings.some((times) => times.first(at - 1) === at),
+    excluded: () => timings.some((times) => times.excluded(at - 1, at).length > 0),
     deadline: () => ageMs > (spec.startingDeadlineSeconds ?? Infinity) * 1_000,
     missed: () => missed !== "All" && (hasNewer || (missed === "None" && ageMs >= 60_000)),
     newerDue: () => policy === "Supersede" && hasNewer,
@@ -152,23 +159,19 @@ function isTrue(row: RunView, period: Period, history: History, journal: Journal
   return truths[row.reason]?.() ?? false;
 }
 
-/** No run starts beside another, unless it was triggered or the policy allows it. */
+/** No run starts beside another, unless the policy is `Allow`. */
 function* overlaps({ periods, runs }: History, journal: Journal, judged: Tally): Iterable<string> {
   const policies = periods.map(({ spec }) => spec.concurrencyPolicy ?? "Allow");
-  if (journal.faults.length > 0 || policies.some((one) => /Allow|Replace/.test(one))) return;
-  const attempts = runs
-    .filter(({ origin }) => !origin.startsWith("trigger:"))
-    .flatMap((run) => attemptsOf(run, journal).map((attempt) => ({ ...attempt, run })));
+  if (journal.faults.length > 0 || policies.includes("Allow")) return;
+  const attempts = runs.flatMap((run) =>
+    attemptsOf(run, journal).map((attempt) => ({ ...attempt, run })),
+  );
   for (const first of attempts) {
     judged();
     const graceMs = (journal.releases[first.process]?.graceSeconds ?? 20) * 1_000;
-    // `Forbid` starts a backlog together, and does not wait for a run that is stopping.
-    const isForbid = policies.includes("Forbid");
-    const end = Math.min(first.to, first.abortedAt + (isForbid ? -SETTLED_MS : graceMs));
+    const end = Math.min(first.to, first.abortedAt + graceMs);
     for (const next of attempts) {
       if (next.run === first.run || next.from < first.from || next.from >= end) continue;
-      const isBacklog = [first, next].every(({ run }) => run.origin === "schedule");
-      if (isForbid && isBacklog && +first.run.decidedAt === +next.run.decidedAt) continue;
       yield `${next.runId} started beside ${first.runId}`;
     }
   }

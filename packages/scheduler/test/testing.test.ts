@@ -106,7 +106,7 @@ describe("the test scheduler", () => {
     expect(await test.job("other")).toMatchObject({ status: "failed", attempts: 3 });
   });
 
-  it("an occurrence that an edit skips emits an event, and is explained", async () => {
+  it("an occurrence that a resume skips emits an event, and is explained", async () => {
     const test = createTestScheduler({
       now: "2026-10-13T00:00Z",
       work: { report: () => undefined },
@@ -115,7 +115,7 @@ describe("the test scheduler", () => {
     await test.apply(daily);
     await test.suspend("nightly");
     await test.runUntil("2026-10-13T08:00Z");
-    await test.apply({ ...daily, schedule: "0 3 * * *" });
+    await test.apply({ ...daily, schedule: "0 3 * * *", suspended: false });
     expect(test.events.map(({ type }) => type)).toEqual(["run.expired"]);
     const why = await test.why("nightly", { at: "2026-10-13T02:00Z" });
     expect(why).toMatch(/^2026-10-13T02:00Z: nothing, because it came due while .* suspended/);

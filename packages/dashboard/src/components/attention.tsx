@@ -91,7 +91,9 @@ export function AllClear(props: { readonly all: readonly ListedSchedule[]; reado
   );
 }
 
-const FOLD_VERBS: Partial<Record<Attention["kind"], string>> = {
+const FOLD_VERBS: Partial<Record<NonNullable<Attention["condition" | "kind"]>, string>> = {
+  overdue: "is overdue",
+  blocked: "is blocked",
   failed: "failed",
   missed: "did not run",
   problem: "cannot be evaluated",
@@ -113,7 +115,8 @@ function FoldCard({ fold, ...context }: Context & { readonly fold: AttentionFold
     <article class={`card ${kind}`}>
       <div>
         {namespace === "default" ? "" : <span class="quiet">{namespace}/</span>}
-        <strong>{scheduleName}</strong> {isOverdue ? "is overdue" : FOLD_VERBS[kind]} for {keys}
+        <strong>{scheduleName}</strong> {FOLD_VERBS[condition ?? kind] ?? FOLD_VERBS[kind]} for{" "}
+        {keys}
         {kind === "problem" ? since : `, last at ${time(lastAt)}`}
         <p class="quiet">
           <span class={kind === "failed" ? "code" : ""}>

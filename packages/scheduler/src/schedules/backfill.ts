@@ -1,4 +1,4 @@
-import type { Interval } from "@mesh/concurrency";
+import { baseOf, type Interval } from "@mesh/concurrency";
 import { type BackfillPlan, planBackfill } from "@mesh/concurrency/internal";
 import { timetable } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
@@ -47,7 +47,7 @@ export async function withoutRun(
   const times = timetable(state.spec, { zones });
   const searched = only === undefined ? MAX_RUNS : MAX_SEARCHED;
   // What is not decided yet may still get a run.
-  const through = Math.min(to, now, Math.max(schedule.baseAt, state.effectiveFrom ?? 0));
+  const through = Math.min(to, now, Math.max(baseOf(state), state.effectiveFrom ?? 0));
   const occurrences = atMost(searched, times.between(from - 1, through, searched + 1));
   if (occurrences.length === 0) return { occurrences };
   const isEarly = from <= state.createdAt;

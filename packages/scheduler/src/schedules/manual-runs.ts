@@ -1,3 +1,4 @@
+import { baseOf } from "@mesh/concurrency";
 import {
   backfillName,
   occurrenceName,
@@ -132,9 +133,10 @@ async function occurrenceOf(
   const at = Date.UTC(year, month - 1, day, hour, minute, second);
   const span = { since: at, until: at };
   const rows = await store.listRuns({ scheduleUid: schedule.uid, ...span, limit: 100 });
+  const state = stateOf(schedule);
   const isDecided =
-    at <= schedule.baseAt && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
-  const occurs = isDecided && timetable(stateOf(schedule).spec, { zones }).first(at - 1, at) === at;
+    at <= baseOf(state) && id === occurrenceName(schedule.name, at) + secondsSuffix(at);
+  const occurs = isDecided && timetable(state.spec, { zones }).first(at - 1, at) === at;
   if (!occurs && !rows.some(({ row }) => row.jobId === id)) throw unknown;
   return { schedule, at };
 }

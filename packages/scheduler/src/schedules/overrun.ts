@@ -1,7 +1,7 @@
 import { overrunAt } from "@mesh/concurrency/internal";
 import type { ZoneSource } from "@mesh/cron";
 import type { Instant } from "@mesh/input";
-import { deadlineOf } from "@mesh/jobs";
+import { currentTask, deadlineOf } from "@mesh/jobs";
 import { readJob, startsOf, type WorkState } from "../model/job-state.ts";
 import { isActive } from "../model/phase.ts";
 import type { JobRecord, ScheduleRecord } from "../model/records.ts";
@@ -25,8 +25,11 @@ export function overrunOf(
 ): Overrun | undefined {
   try {
     const state = readJob(run);
-    const assignedAt = run.worker === undefined ? undefined : state.tasks.at(-1)?.updatedAt;
-    const startedAt = startsOf(state).firstAt ?? assignedAt;
+    const { snoozedAt, updatedAt } = currentTask(state);
+    // An attempt that has begun to wait has no start time, so its turn stands in for that.
+    const turnAt = snoozedAt && (state.job.budget?.startedAt ?? state.job.createdAt);
+    const assignedAt = run.worker === undefined ? undefined : updatedAt;
+    const startedAt = turnAt ?? startsOf(state).firstAt ?? assignedAt;
     if (startedAt === undefined) return undefined;
     const at = overrunAt(stateOf(schedule), { startedAt, deadlineAt: stopTimeOf(state), zones });
     return at === undefined ? undefined : { runId: run.id, startedAt, at };

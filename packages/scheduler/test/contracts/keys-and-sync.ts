@@ -140,7 +140,7 @@ export function syncContract(name: string, storeAt?: StoreAt): void {
       expect(await names()).toEqual(["a", "c"]);
     });
 
-    it("an old replica's restart repeats no run and loses no history", async () => {
+    it("a schedule that returns repeats no run, skips its absence and keeps its history", async () => {
       const { scheduler, runAt } = setUp(storeAt);
       await scheduler.sync([a, b, c], owner);
       await scheduler.suspend("c");
@@ -149,9 +149,10 @@ export function syncContract(name: string, storeAt?: StoreAt): void {
       await scheduler.sync([a], owner);
       expect(await runAt(2)).toBe("a@2");
       expect(await scheduler.sync([a, b, c], owner)).toMatchObject({ restored: 2, unchanged: 1 });
-      expect(await runAt(3)).toBe("a@3 k@2 k@3");
+      expect(await runAt(3)).toBe("a@3 k@3");
       expect(await scheduler.schedules()).toMatchObject(before);
-      expect(await scheduler.runs({ schedule: "b", key: "k" })).toHaveLength(3);
+      const runs = await scheduler.runs({ schedule: "b", key: "k" });
+      expect(runs.map(({ reason }) => reason)).toEqual(["due", "removed", "due"]);
     });
 
     it("restores nothing after `remove`, not even an earlier holder of the name", async () => {

@@ -226,7 +226,7 @@ function deadlines(storeAt: StoreAt): void {
 }
 
 function cycle(storeAt: StoreAt): void {
-  it("runs every other Tuesday at its local time, and warns if a deploy moves it", async () => {
+  it("runs every other Tuesday at its local time, also if a deploy moves its start", async () => {
     const { scheduler, runAt } = worldOf(storeAt);
     const payroll = {
       name: "payroll",
@@ -242,7 +242,11 @@ function cycle(storeAt: StoreAt): void {
     expect(runs).toEqual(["10131330", "10271430", "11101430"].map((at) => `payroll-2026${at}`));
 
     const moved = await scheduler.apply({ ...payroll, startAt: new Date(START + 35 * 86_400_000) });
-    expect(moved.warnings).toMatchObject([{ code: "timing.cycle-moved" }]);
+    expect(moved.warnings).toMatchObject([{ code: "timing.start-kept" }]);
+    expect([await runAt(36 * 86_400), await runAt(43 * 86_400)]).toEqual([
+      [],
+      ["payroll-202611241430"],
+    ]);
   });
 
   it("warns of a cycle that starts at a midnight of another local date", async () => {

@@ -1,0 +1,355 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, it, onTestFinished } from "vitest";
+import {
+  type CronJobInput,
+  createScheduler,
+  type HandlerContext,
+  type SchedulerEvent,
+} from "../../src/index.ts";
+import { waitUntil } from "../support/time.ts";
+import type { StoreAt } from "./flow.ts";
+
+const START = Date.parse("2027-03-01T09:00:30Z");
+const MINUTE = 60_000;
+const DAY = 1440 * MINUTE;
+
+/** When the runs of a schedule start, and which occurrences get one, on every store. */
+export function turnsContract(name: string, storeAt: StoreAt): void {
+  describe(`catch-up runs on ${name}`, () => catchUp(storeAt));
+  describe(`the turns of runs on ${name}`, () => turns(storeAt));
+  describe(`edits of a schedule on ${name}`, () => edits(storeAt));
+  describe(`a backfill on ${name}`, () => backfills(storeAt));
+}
+
+/** A scheduler for a schedule `s`. After `hold`, a run works until `releaseAll` is called. */
+function worldOf(storeAt: StoreAt) {
+  let now = START;
+  const started: string[] = [];
+  const events: SchedulerEvent[] = [];
+  const gates = new Map<string, { promise: Promise<void>; resolve(): void }>();
+  const counts = { active: 0, most: 0 };
+  const newGate = () => {
+    let resolve = () => {};
+    const promise = new Promise<void>((done) => (resolve = done));
+    return { promise, resolve };
+  };
+  const work = async (name: string) => {
+    started.push(name);
+    counts.most = Math.max(counts.most, ++counts.active);
+    await (gates.get(name)?.promise ?? sleep(2));
+    counts.active -= 1;
+  };
+  const scheduler = createScheduler({
+    store: storeAt(() => now),
+    leaseSeconds: 86_400,
+    authorize: () => true,
+    onEvent: (event) => void events.push(event),
+    work: {
+      w: ({ scheduledAt }: HandlerContext) => work(timeOf(scheduledAt)),
+      waits: ({ receive }: HandlerContext) => receive("go", { timeoutSeconds: 7 * 86_400 }),
+      tree: ({ children, scheduledAt }: HandlerContext) =>
+        children("parts", [{ work: "part", input: timeOf(scheduledAt) }, { work: "fail" }]),
+      part: ({ input }: HandlerContext<string>) => work(input),
+      async fail() {
+        await waitUntil(() => counts.active > 0 || gates.size === 0);
+        throw new Error("out of order");
+      },
+    },
+  });
+  const releaseAll = () => {
+    for (const gate of gates.values()) gate.resolve();
+    gates.clear();
+  };
+  onTestFinished(() => {
+    releaseAll();
+    return scheduler.stop();
+  });
+  const specOf = (fields: Partial<CronJobInput>) =>
+    ({ name: "s", schedule: "*/5 * * * *", jobTemplate: { work: "w" }, ...fields }) as CronJobInput;
+  return {
+    scheduler,
+    started,
+    events,
+    counts,
+    specOf,
+    releaseAll,
+    hold: (name: string) => void gates.set(name, newGate()),
+    apply: (fields: Partial<CronJobInput> = {}) => scheduler.apply(specOf(fields)),
+    pass: (ms: number) => (now += ms),
+    async runAfter(ms: number) {
+      now += ms;
+      await scheduler.runDue();
+    },
+    hasStarted: (name: string) => waitUntil(() => started.includes(name), `the run of ${name}`),
+    /** Waits for a Job, and returns why it waits. */
+    async whyJob(id: string) {
+      await waitUntil(() => scheduler.job(id), id);
+      return scheduler.whyJob(id);
+    },
+  };
+}
+
+const timeOf = (at: Date | undefined): string => at?.toISOString().slice(5, 16) ?? "";
+
+function catchUp(storeAt: StoreAt): void {
+  it.each([
+    ["Allow", 100],
+    ["Allow", 1],
+    ["Allow", 11],
+    ["Forbid", 100],
+    ["Forbid", 5],
+    ["Replace", 100],
+    ["Queue", 100],
+  ] as const)(
+    "%s with a limit of %i starts them one by one, oldest first",
+    async (policy, limit) => {
+      const { apply, runAfter, started, counts } = worldOf(storeAt);
+      await apply({ concurrencyPolicy: policy, missedScheduleLimit: limit });
+      await runAfter(60 * MINUTE);
+      expect([started.length, counts.most]).toEqual([12, 1]);
+      expect(started).toEqual(started.toSorted());
+    },
+  );
+
+  it("a run that is on time does not wait for them under Allow", async () => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, started, whyJob } =
+      worldOf(storeAt);
+    await apply();
+    hold("03-01T09:05");
+    pass(15 * MINUTE);
+    const running = scheduler.runDue();
+    await hasStarted("03-01T09:05");
+    pass(5 * MINUTE);
+    await hasStarted("03-01T09:20");
+    expect(await whyJob("s-202703010915")).toMatchObject({ blockedBy: ["s-202703010905"] });
+    const why = await scheduler.why("s", { at: "2027-03-01T09:10Z" });
+    expect(why).toContain("it waits for its turn after s-202703010905");
+    releaseAll();
+    await running;
+    expect(started.map((time) => time.slice(-2))).toEqual(["05", "20", "10", "15"]);
+    expect(await scheduler.why("s", { at: "2027-03-01T09:10Z" })).toContain("in its turn after");
+  });
+
+  it("waiting uses up no deadline, and a run that hangs is reported once", async () => {
+    const { scheduler, apply, runAfter, events } = worldOf(storeAt);
+    await apply({ endAt: START + 10 * MINUTE, jobTemplate: { work: "waits" } });
+    await runAfter(10 * MINUTE);
+    const reports = () => events.filter(({ type }) => type === "schedule.blocked");
+    await runAfter(29 * MINUTE);
+    expect(reports()).toEqual([]);
+    for (let i = 0; i < 3; i += 1) await runAfter(MINUTE);
+    expect(reports()).toMatchObject([{ schedule: "s", jobId: "s-202703010905" }]);
+    const attention = await scheduler.handler(new Request("http://localhost/api/attention"));
+    expect(await attention.json()).toMatchObject([
+      { condition: "blocked", jobId: "s-202703010905" },
+    ]);
+
+    await apply({
+      concurrencyPolicy: "Queue",
+      endAt: START + 10 * MINUTE,
+      jobTemplate: { work: "w", activeDeadlineSeconds: 60 },
+    });
+    const id = await scheduler.trigger("s");
+    await runAfter(DAY);
+    await scheduler.cancel("s-202703010910");
+    await scheduler.cancel("s-202703010905");
+    await runAfter(0);
+    expect(await scheduler.job(id)).toMatchObject({ status: "succeeded" });
+  });
+
+  it("the next occurrence under Replace deletes all that still wait", async () => {
+    const { scheduler, apply, runAfter } = worldOf(storeAt);
+    await apply({ concurrencyPolicy: "Replace", jobTemplate: { work: "waits" } });
+    await runAfter(35 * 5 * MINUTE);
+    expect((await scheduler.jobs({ limit: 100 })).items).toHaveLength(35);
+    await runAfter(5 * MINUTE);
+    expect((await scheduler.jobs()).items).toMatchObject([{ id: "s-202703011200" }]);
+    expect(await scheduler.whyJob("s-202703011200")).toMatchObject({ reason: "snoozed" });
+  });
+
+  it("they go before a backfill that was requested earlier", async () => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, started } = worldOf(storeAt);
+    await apply({ concurrencyPolicy: "Forbid" });
+    hold("03-01T08:00");
+    await scheduler.backfill("s", { from: "2027-03-01T08:00Z", to: "2027-03-01T09:00Z" });
+    const running = scheduler.runDue();
+    await hasStarted("03-01T08:00");
+    pass(15 * MINUTE);
+    releaseAll();
+    await running;
+    const times = started.map((time) => time.slice(-5));
+    expect(times.slice(0, 5)).toEqual(["08:00", "09:05", "09:10", "09:15", "08:05"]);
+    expect(times).toHaveLength(16);
+  });
+}
+
+function turns(storeAt: StoreAt): void {
+  const SERIAL = ["Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
+
+  it.each(SERIAL)("a triggered run waits for the active one under %s", async (policy) => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, counts, whyJob } =
+      worldOf(storeAt);
+    await apply({ concurrencyPolicy: policy });
+    hold("03-01T09:05");
+    pass(6 * MINUTE);
+    const running = scheduler.runDue();
+    await hasStarted("03-01T09:05");
+    const id = await scheduler.trigger("s");
+    expect(await whyJob(id)).toMatchObject({ reason: "ordered", blockedBy: ["s-202703010905"] });
+    releaseAll();
+    await running;
+    expect([(await scheduler.job(id))?.status, counts.most]).toEqual(["succeeded", 1]);
+  });
+
+  it.each(["Replace", "Forbid"] as const)("%s waits for a run that is stopping", async (policy) => {
+    const { scheduler, apply, pass, hold, hasStarted, releaseAll, started, counts, whyJob } =
+      worldOf(storeAt);
+    await apply({ concurrencyPolicy: policy });
+    hold("03-01T09:05");
+    pass(5 * MINUTE);
+    const running = scheduler.runDue();
+    await hasStarted("03-01T09:05");
+    if (policy === "Forbid") await scheduler.cancel("s-202703010905");
+    pass(5 * MINUTE);
+    expect(await whyJob("s-202703010910")).toMatchObject({ blockedBy: ["s-202703010905"] });
+    releaseAll();
+    await running;
+    expect([started.length, counts.most]).toEqual([2, 1]);
+  });
+
+  it.each(SERIAL)(
+    "the child of a failed and deleted run counts as that run under %s",
+    async (policy) => {
+      const { scheduler, apply, pass, hold, hasStarted, releaseAll, counts, whyJob } =
+        worldOf(storeAt);
+      await apply({
+        concurrencyPolicy: policy,
+        failedJobsHistoryLimit: 0,
+        jobTemplate: { work: "tree" },
+      });
+      hold("03-01T09:05");
+      pass(5 * MINUTE);
+      const running = scheduler.runDue();
+      await hasStarted("03-01T09:05");
+      await waitUntil(async () => (await scheduler.job("s-202703010905")) === undefined);
+      const id = await scheduler.trigger("s");
+      expect(await whyJob(id)).toMatchObject({ blockedBy: ["s-202703010905"] });
+      pass(MINUTE);
+      releaseAll();
+      await running;
+      expect([(await scheduler.runs({ schedule: "s" }))[0]?.status, counts.most]).toEqual([
+        "failed",
+        1,
+      ]);
+    },
+  );
+}
+
+function edits(storeAt: StoreAt): void {
+  it("what is due under the old timing still runs, and the new one is not retroactive", async () => {
+    const { apply, pass, runAfter, started } = worldOf(storeAt);
+    await apply({ schedule: "0 * * * *", concurrencyPolicy: "Queue" });
+    pass(135 * MINUTE);
+    const edit = await apply({ schedule: "10,30 * * * *", concurrencyPolicy: "Queue" });
+    expect(edit.passedOver).toBeUndefined();
+    await runAfter(20 * MINUTE);
+    expect(started).toEqual(["03-01T10:00", "03-01T11:00", "03-01T11:30"]);
+  });
+
+  it("a resume skips only what came due during the suspension", async () => {
+    const { scheduler, apply, pass, runAfter, started } = worldOf(storeAt);
+    await apply({ concurrencyPolicy: "Queue" });
+    pass(10 * MINUTE);
+    await scheduler.suspend("s");
+    await runAfter(10 * MINUTE);
+    expect(await scheduler.resume("s")).toMatchObject({ count: 2 });
+    await runAfter(5 * MINUTE);
+    expect(started).toEqual(["03-01T09:05", "03-01T09:10", "03-01T09:25"]);
+  });
+
+  it("Queue runs every occurrence of an interval", async () => {
+    const { apply, runAfter, started } = worldOf(storeAt);
+    await apply({ schedule: undefined, everySeconds: 3_600, concurrencyPolicy: "Queue" });
+    await runAfter(300 * MINUTE);
+    expect(started).toHaveLength(5);
+  });
+
+  it.each([
+    [10 * MINUTE, 2],
+    [60 * DAY, 0],
+  ])("a schedule that returns after %i ms catches up %i runs", async (absenceMs, count) => {
+    const { scheduler, specOf, runAfter, started } = worldOf(storeAt);
+    await scheduler.sync([specOf({})], { owner: "shop" });
+    await scheduler.sync([], { owner: "shop" });
+    await runAfter(absenceMs);
+    await scheduler.sync([specOf({})], { owner: "shop" });
+    await runAfter(0);
+    expect(started).toHaveLength(count);
+  });
+
+  it("an interval keeps its pace if its start moves with each deploy", async () => {
+    const { apply, pass, runAfter, started } = worldOf(storeAt);
+    const daily = { schedule: undefined, everySeconds: 86_400 };
+    for (let deploy = 0; deploy < 6; deploy += 1) {
+      await apply({ ...daily, startAt: pass(0) + DAY });
+      await runAfter(20 * 60 * MINUTE);
+    }
+    expect(started).toEqual([2, 3, 4, 5, 6].map((day) => `03-0${day}T09:00`));
+    await apply({ ...daily, startAt: "2027-03-09T03:00Z" });
+    await runAfter(3 * DAY);
+    expect(started.slice(5)).toEqual(["03-09T03:00"]);
+  });
+}
+
+function backfills(storeAt: StoreAt): void {
+  /** Runs a nightly schedule for some days, skips the last but one, and may move it to 03:00. */
+  async function runNights(days: number, movedOn = Infinity) {
+    const world = worldOf(storeAt);
+    const { scheduler, apply, runAfter, started } = world;
+    await apply({ schedule: "0 2 * * *" });
+    for (let day = 1; day <= days; day += 1) {
+      if (day === movedOn) await apply({ schedule: "0 3 * * *" });
+      if (day === days - 1) await scheduler.suspend("s");
+      await runAfter(DAY);
+      if (day === days - 1) await scheduler.resume("s");
+    }
+    started.length = 0;
+    return { ...world, span: { from: START, to: START + days * DAY } };
+  }
+
+  it("fills the gap, and reports the days that are older than the ledger", async () => {
+    const { scheduler, runAfter, started, events, span } = await runNights(95);
+    const ids = await scheduler.backfill("s", span);
+    await runAfter(0);
+    expect([ids.length, started]).toEqual([1, ["06-03T02:00"]]);
+    const leftOut = { firstAt: Date.parse("2027-03-02T02:00Z"), count: 4 };
+    expect(ids.leftOut).toMatchObject(leftOut);
+    const reports = events.filter(({ type }) => type === "schedule.backfillIncomplete");
+    expect(reports).toMatchObject([{ occurrences: leftOut }]);
+
+    await scheduler.rerun("s-202703020200");
+    await runAfter(0);
+    expect(started.at(-1)).toBe("03-02T02:00");
+    await expect(scheduler.rerun("s-202703020300")).rejects.toThrow("there is no run");
+  });
+
+  it("leaves out the days before a change of the timing", async () => {
+    const { scheduler, span } = await runNights(8, 5);
+    const found = await scheduler.withoutRun("s", span);
+    expect([...found]).toEqual([new Date("2027-03-08T03:00Z")]);
+    expect(found.leftOut).toMatchObject({ count: 4 });
+  });
+
+  it("runs the time before a new schedule once, unless another one had its name", async () => {
+    const { scheduler, apply, runAfter, started } = worldOf(storeAt);
+    const span = { from: START - 3 * DAY, to: START };
+    await apply({ schedule: "0 2 * * *" });
+    const twice = await Promise.all([scheduler.backfill("s", span), scheduler.backfill("s", span)]);
+    expect(twice.flat()).toHaveLength(3);
+    await runAfter(MINUTE);
+    await scheduler.remove("s");
+    await apply({ schedule: "0 2 * * *" });
+    expect(await scheduler.backfill("s", span)).toMatchObject({ length: 0, leftOut: { count: 3 } });
+    expect(started).toHaveLength(3);
+  });
+}
