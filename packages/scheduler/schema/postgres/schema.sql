@@ -118,11 +118,16 @@ create table jobs (
   parent_id text collate "C",
   parent_call text collate "C",
   has_waits boolean not null default false,
+  run_id text,
   check (due_at is null or worker is null) not valid,
   primary key (namespace, id)
 ) with (fillfactor=48);
 create index jobs_awaited on jobs (namespace, id)
   where is_awaited and (status = any (array['succeeded', 'cancelled']));
+create index jobs_blocked_runs on jobs (schedule_uid,
+    (case when history is null and run ~~ '{"origin":"schedule"%' then 0 else 1 end), created_at,
+    seq)
+  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index jobs_by_group on jobs (group_key, created_at, status, work) where group_key <> '';
 create index jobs_cancelled on jobs (created_at, work, namespace) where status = 'cancelled';
 create index jobs_children on jobs (parent_id, namespace, status, parent_call)
@@ -148,6 +153,8 @@ create index jobs_newest on jobs (created_at, seq, status, work, namespace)
   with (fillfactor='48', deduplicate_items=off);
 create index jobs_of_debounce_key on jobs (work, debounce_key, seq)
   where debounce_key ~~ 'debounce:%';
+create index jobs_of_runs on jobs (run_id, namespace)
+  where run_id is not null and (status = 'pending' or lease_expires_at is not null);
 create index jobs_ordered on jobs (work, group_key, seq)
   where due_at is not null and worker is null and group_key <> '';
 create index jobs_queue on jobs (work, lane, due_at, seq)
@@ -287,6 +294,7 @@ create table schedules (
   declared_name text,
   key text,
   owner text,
+  blocked_by text,
   primary key (uid)
 ) with (fillfactor=80);
 create index schedules_decided on schedules (base_at);

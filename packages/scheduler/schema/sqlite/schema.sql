@@ -175,10 +175,14 @@ create table mesh_jobs (
   parent_id text,
   parent_call text,
   has_waits int not null default 0,
+  run_id text,
   primary key (namespace, id)
 );
 create index mesh_jobs_awaited on mesh_jobs (namespace, id)
   where is_awaited and status in ('succeeded', 'cancelled');
+create index mesh_jobs_blocked_runs on mesh_jobs (schedule_uid,
+    (case when history is null and run like '{"origin":"schedule"%' then 0 else 1 end), created_at)
+  where schedule_uid is not null and due_at is null and worker is null and status = 'pending';
 create index mesh_jobs_by_group on mesh_jobs (group_key, created_at, status, work)
   where group_key <> '';
 create index mesh_jobs_by_status on mesh_jobs (status, work, namespace, created_at);
@@ -204,6 +208,8 @@ create index mesh_jobs_leases_in_group on mesh_jobs (work, group_key)
 create index mesh_jobs_newest on mesh_jobs (created_at);
 create index mesh_jobs_of_debounce_key on mesh_jobs (work, debounce_key)
   where debounce_key like 'debounce:%';
+create index mesh_jobs_of_runs on mesh_jobs (run_id, namespace)
+  where run_id is not null and (status = 'pending' or lease_expires_at is not null);
 create index mesh_jobs_ordered on mesh_jobs (work, group_key)
   where due_at is not null and worker is null and group_key <> '';
 create index mesh_jobs_queue on mesh_jobs (work, lane, due_at)
@@ -441,7 +447,8 @@ create table mesh_schedules (
   deleted_at int,
   declared_name text,
   key text,
-  owner text
+  owner text,
+  blocked_by text
 ) without rowid;
 create index mesh_schedules_decided on mesh_schedules (base_at);
 create index mesh_schedules_declared on mesh_schedules (coalesce(declared_name, name), namespace,
