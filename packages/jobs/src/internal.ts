@@ -2,6 +2,7 @@
 // imports it bundles a copy, so nothing here may keep state or throw this package's error classes.
 
 export { awaitsFirstStart, rescheduleJob } from "./lifecycle/reschedule.ts";
+export { backoffLimitOf } from "./model/spec.ts";
 export { fitText, MAX_MESSAGE_BYTES, wholeMs } from "./parse/bounds.ts";
 export {
   attemptDeadlineOf,
@@ -16,7 +17,7 @@ export {
   startWindowMs,
   ttlSecondsOf,
 } from "./policy/deadlines.ts";
-export { backoffLimitOf, mergeDefaults } from "./policy/defaults.ts";
+export { mergeDefaults } from "./policy/defaults.ts";
 export { addRefusal, extraDelayMs, isPersistent, type Refusals } from "./policy/refusals.ts";
 export { retryDelaySeconds, ruleFor } from "./policy/retry.ts";
 export { decideApplication } from "./queries/apply.ts";

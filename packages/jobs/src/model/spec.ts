@@ -152,3 +152,15 @@ export interface JobSpec
   /** The name of a user that a host offers. It replaces the account of the namespace. */
   readonly user?: string | undefined;
 }
+
+const RETRIES_WITH_BACKOFF = 3;
+
+/**
+ * The number of retries that a policy allows: its `backoffLimit`, or else 3 if it has a `backoff`
+ * other than `None`, or else 0. Merge a handler's defaults first, since they may have a limit.
+ */
+export function backoffLimitOf(policy: Pick<JobPolicy, "backoff" | "backoffLimit">): number {
+  const { backoffLimit, backoff } = policy;
+  if (backoffLimit !== undefined) return backoffLimit;
+  return backoff === undefined || backoff.kind === "None" ? 0 : RETRIES_WITH_BACKOFF;
+}

@@ -16,8 +16,7 @@ import {
   variantOf,
   wholeNumber,
 } from "@mesh/input";
-import { type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
-import { backoffLimitOf } from "../policy/defaults.ts";
+import { backoffLimitOf, type JobPolicy, MAX_SECONDS } from "../model/spec.ts";
 import { exitCode } from "./bounds.ts";
 import { JobSpecError } from "./errors.ts";
 

@@ -6,18 +6,6 @@ interface Settings extends Omit<JobPolicy, "name"> {
   readonly countsLost?: boolean | undefined;
 }
 
-const RETRIES_WITH_BACKOFF = 3;
-
-/**
- * The number of retries that a policy allows: its `backoffLimit`, or else 3 if it has a `backoff`
- * other than `None`, or else 0. Merge a handler's defaults first, since they may have a limit.
- */
-export function backoffLimitOf(policy: Pick<JobPolicy, "backoff" | "backoffLimit">): number {
-  const { backoffLimit, backoff } = policy;
-  if (backoffLimit !== undefined) return backoffLimit;
-  return backoff === undefined || backoff.kind === "None" ? 0 : RETRIES_WITH_BACKOFF;
-}
-
 /**
  * The Job with the defaults in the fields that it leaves out, except where a default would overrule
  * another field of the Job. The Job need not be valid: `createJob` checks the result.

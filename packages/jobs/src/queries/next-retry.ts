@@ -17,10 +17,9 @@ import {
   wholeNumber,
 } from "@mesh/input";
 import type { Job } from "../model/job.ts";
-import type { JobPolicy } from "../model/spec.ts";
+import { backoffLimitOf, type JobPolicy } from "../model/spec.ts";
 import { fitDelayMs, floorTime } from "../parse/bounds.ts";
 import { findMisspelled, isPolicyField, shapesOfRetries } from "../parse/spec.ts";
-import { backoffLimitOf } from "../policy/defaults.ts";
 import { ignoredAmong, type NextRetry, planRetry } from "../policy/retry.ts";
 
 /** The failure that `nextRetry` decides about. */
