@@ -141,3 +141,23 @@ it.each([
   expect(compareManifests(absent, written).changes).toHaveLength(count);
   expect(compareManifests(written, absent).changes).toHaveLength(count);
 });
+
+describe("compareManifests: the default of backoffLimit follows each side's backoff", () => {
+  const backoff = { kind: "Constant", delaySeconds: 5 };
+  it.each([
+    [{ backoff }, { backoff, backoffLimit: 3 }, []],
+    [{ backoff, backoffLimit: 3 }, { backoff }, []],
+    [{ backoffLimit: 3 }, { backoff }, []],
+    [{ backoff: { kind: "None" } }, { backoffLimit: 0 }, []],
+    [{ backoff, backoffLimit: 0 }, { backoff }, [[0, 3]]],
+    [{}, { backoff }, [[0, 3]]],
+    [{ backoff }, {}, [[3, 0]]],
+  ])("from %j to %j, the limit's changes are %j", (was, is, expected) => {
+    for (const manifestOf of [job, (template: object) => cronJob({}, template)]) {
+      const { changes, before } = compareManifests(manifestOf(was), manifestOf(is));
+      const own = changes.filter(({ path }) => path.at(-1) === "backoffLimit");
+      expect(own.map((one) => [one.before, one.after])).toEqual(expected);
+      expect(changesOf(manifestOf(was), before)).toEqual([]);
+    }
+  });
+});

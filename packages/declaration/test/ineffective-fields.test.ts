@@ -12,26 +12,11 @@ const cronJob = (fields: object = {}) => ({
   jobTemplate: { image, ...fields },
 });
 
-describe("a backoff", () => {
-  const backoff = { kind: "Exponential", delaySeconds: 5 };
-  const failurePolicy = { rules: [{ action: "Ignore", onReasons: ["nodeLost"] }] };
-  const warningsOf = (manifest: object): readonly string[] | undefined => {
-    const result = safeParseManifest(manifest);
-    return result.ok ? result.warnings.map((one) => `${one.code} ${one.pointer}`) : undefined;
-  };
-
-  it.each([{ backoff }, { backoff, backoffLimit: 0 }, { backoff, failurePolicy }])(
-    "that no retry waits for is a warning: %j",
-    (fields) => {
-      expect(warningsOf(job(fields))).toEqual(["backoff.no-retry /backoff"]);
-      expect(warningsOf(cronJob(fields))).toEqual(["backoff.no-retry /jobTemplate/backoff"]);
-    },
-  );
-
-  it.each([{ backoff, backoffLimit: 1 }, { backoff: { kind: "None" } }, {}])(
-    "is no warning in %j",
-    (fields) => expect([job(fields), cronJob(fields)].map(warningsOf)).toEqual([[], []]),
-  );
+it.each([undefined, 0, 1])("a backoff with the backoffLimit %s is no warning", (backoffLimit) => {
+  const fields = { backoff: { kind: "Exponential", delaySeconds: 5 }, backoffLimit };
+  for (const manifest of [job(fields), cronJob(fields)]) {
+    expect(safeParseManifest(manifest)).toMatchObject({ ok: true, warnings: [] });
+  }
 });
 
 describe.each([

@@ -3,7 +3,7 @@ import { HOUR, IMAGE, MINUTE, NOON, refusalOf, startBench } from "../support/har
 import { created, late, minutely } from "../support/schedules.ts";
 
 describe("edits are not retroactive (D2a)", () => {
-  it("a new expression passes over what had come due, as one recorded interval", async () => {
+  it("an edit that resumes passes over the suspension, as one recorded interval", async () => {
     const bench = await startBench();
     const { mesh } = bench;
     await mesh.createCronJob("default", { ...minutely, suspended: true });
@@ -89,7 +89,7 @@ describe("edits are not retroactive (D2a)", () => {
 });
 
 describe("triggered runs (D10)", () => {
-  it("a run at once, whatever the policy; the same id starts no second one", async () => {
+  it("a run is created at once, whatever the policy; the same id creates no second one", async () => {
     const bench = await startBench();
     const { mesh } = bench;
     await mesh.createCronJob("default", { ...minutely, concurrencyPolicy: "Forbid" });
@@ -108,4 +108,20 @@ describe("triggered runs (D10)", () => {
     const bad = await refusalOf(mesh.triggerCronJob("default", "report", { id: "Too-Long-An-Id" }));
     expect([bad.status, bad.error.code]).toEqual([400, "trigger.id"]);
   });
+});
+
+it("a stored template keeps its limit of 0 until its backoff is applied without one", async () => {
+  const bench = await startBench();
+  const { mesh } = bench;
+  const jobTemplate = { image: IMAGE, backoff: { kind: "Constant", delaySeconds: 5 } } as const;
+  const apply = async (limit: { backoffLimit?: number }) => {
+    const manifest = { ...minutely, jobTemplate: { ...jobTemplate, ...limit } };
+    const { outcome } = await mesh.applyCronJob("default", manifest);
+    return [outcome, (await mesh.cronJob("default", "report")).jobTemplate.backoffLimit];
+  };
+  expect(await apply({ backoffLimit: 0 })).toEqual(["created", 0]);
+  expect(await apply({})).toEqual(["updated", 3]);
+  expect(await apply({})).toEqual(["unchanged", 3]);
+  await bench.advance(MINUTE);
+  expect((await mesh.jobs("default"))[0]?.state.job.spec.backoffLimit).toBe(3);
 });

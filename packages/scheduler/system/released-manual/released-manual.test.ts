@@ -14,7 +14,9 @@ import { OMISSIONS, PLACE_ORDERS, SEQUELS } from "./surroundings.ts";
  * Examples that a later version breaks on purpose: the id in the test's title, and words of the
  * upgrade step in a changelog or changeset. An example in this list must fail.
  */
-const EXCUSED: Readonly<Record<string, string>> = {};
+const EXCUSED: Readonly<Record<string, string>> = {
+  "docs/pure/declaration.md:80": "set `backoffLimit: 0` before you upgrade",
+};
 
 const TUTORIAL = "docs/library/tutorial.md";
 /** The compiler's errors for a name or a library that only the reader's program has. */
