@@ -1,20 +1,28 @@
 // What a schedule does next, found by making its decisions without storing them.
 
 import type { Interval, Outcome } from "@mesh/concurrency";
-import type { JobRecord, ScheduleChange, ScheduleRecord } from "../model/records.ts";
+import { isBlocked } from "../model/phase.ts";
+import {
+  BLOCKED_RUNS,
+  type JobRecord,
+  type ScheduleChange,
+  type ScheduleRecord,
+} from "../model/records.ts";
 import { runKeysOf } from "../model/schedule.ts";
 import type { Runtime } from "../runtime/context.ts";
 import { decideFacts } from "./decide.ts";
 
 /** What becomes of the occurrences that are due now. */
 export interface SchedulePreview {
-  /** Those whose runs are created at once. */
+  /** Those whose runs start at once. */
   readonly started?: Interval | undefined;
+  /** Those whose runs are created at once, and wait for their turn. */
+  readonly queued?: Interval | undefined;
   /** Those that stay due, behind an active run or a pause of all schedules. */
   readonly held?: Interval | undefined;
   /** Those that will not run. */
   readonly dropped?: Interval | undefined;
-  /** The active runs that are stopped. */
+  /** The active and waiting runs that are stopped. */
   readonly stopRunIds: readonly string[];
   readonly isPaused: boolean;
 }
@@ -28,31 +36,43 @@ export async function previewSchedule(
 ): Promise<SchedulePreview> {
   const { store } = runtime;
   const keys = runKeysOf(given);
-  let runs = keys.length === 0 ? [] : await store.loadJobs(keys);
+  const active = keys.length === 0 ? [] : await store.loadJobs(keys);
+  let runs: readonly JobRecord[] = [...active, ...(await store.blockedRuns([given], MAX_STARTED))];
+  const storedIds = new Set(runs.map(({ id }) => id));
   const isPaused = (await store.pause()) !== undefined;
   const now = store.now();
   const final: Outcome[] = [];
   const stopRunIds = new Set<string>();
   // One decision covers at most `missedScheduleLimit` occurrences.
   for (let record = given, round = 1; ; round += 1) {
-    const { decision, change } = decideFacts(runtime, { record, runs, ahead: [] }, now);
-    const { outcomes, evidence } = decision;
+    const facts = { record, runs: asLoaded(runs), ahead: [] };
+    const { decision, change, isPostponed } = decideFacts(runtime, facts, now);
+    const { evidence } = decision;
+    const outcomes = isPostponed ? [] : decision.outcomes;
     final.push(...outcomes.filter(({ outcome }) => outcome !== "hold"));
-    for (const { id } of keys) if (decision.stopRunIds.includes(id)) stopRunIds.add(id);
+    for (const id of decision.stopRunIds) if (storedIds.has(id)) stopRunIds.add(id);
     record = change.record;
     runs = runsAfter(runs, change);
     const hasMore = (record.wakeAt ?? Infinity) <= now;
     if (hasMore && Math.max(round, final.length) < MAX_STARTED) continue;
-    const started = spanOf(final.filter(isCreate), !hasMore);
     const holds = outcomes.filter(({ outcome }) => outcome === "hold");
     if (isPaused) return { held: spanOf([...final, ...holds], !hasMore), stopRunIds: [], isPaused };
-    const others = final.filter((outcome) => !isCreate(outcome));
+    const blockedIds = new Set(runs.filter(isBlocked).map(({ id }) => id));
+    const created = final.filter((one) => one.outcome === "create");
+    const waiting = created.filter(({ runName }) => blockedIds.has(runName));
+    const starting = created.filter(({ runName }) => !blockedIds.has(runName));
+    const [started, queued] = [spanOf(starting, true), spanOf(waiting, !hasMore)];
+    const others = final.filter(({ outcome }) => outcome !== "create");
     const [held, dropped] = [spanOf(holds, !evidence.truncated), spanOf(others, true)];
-    return { started, held, dropped, stopRunIds: [...stopRunIds], isPaused };
+    return { started, queued, held, dropped, stopRunIds: [...stopRunIds], isPaused };
   }
 }
 
-const isCreate = ({ outcome }: Outcome): boolean => outcome === "create";
+/** The runs that a store loads for a decision: the active ones, and the first blocked ones. */
+const asLoaded = (runs: readonly JobRecord[]): readonly JobRecord[] => [
+  ...runs.filter((run) => !isBlocked(run)),
+  ...runs.filter(isBlocked).slice(0, BLOCKED_RUNS),
+];
 
 function runsAfter(
   runs: readonly JobRecord[],
@@ -60,9 +80,9 @@ function runsAfter(
 ): readonly JobRecord[] {
   const kept = new Set(JSON.parse(record.runs) as string[]);
   const written = new Map(writes.map(({ before, next }) => [before.id, next]));
-  return [...runs, ...jobs].flatMap((run) =>
-    kept.has(run.id) ? (written.get(run.id) ?? run) : [],
-  );
+  return [...runs, ...jobs]
+    .flatMap((run) => (written.has(run.id) ? written.get(run.id) : run) ?? [])
+    .filter((run) => kept.has(run.id) || isBlocked(run));
 }
 
 function spanOf(outcomes: readonly Outcome[], isWhole: boolean): Interval | undefined {

@@ -1,4 +1,5 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
+import { createScheduler } from "../../src/index.ts";
 import { workOf } from "../fixtures/5172e100/handlers.ts";
 import { readStore } from "../fixtures/5172e100/read.ts";
 import { type ReleasedStore, releasedStoreContract, resumeReleased } from "./released-store.ts";
@@ -129,4 +130,41 @@ export function releasedStepsContract(released: ReleasedStore): void {
     const expected = [...LEFT_TO_RUN, ...(hasRequests ? LEFT_IN_REQUESTS : [])];
     expect(ran.toSorted()).toEqual(expected.toSorted());
   });
+
+  // The release has run the schedule up to `decided`, and planned its next run with `Literal`.
+  it.each([
+    ["2026-03-28T01:30Z", "2026-03-30T00:30Z", "2026-03-28T12:00Z", ["03-29T01:00", "03-30T00:30"]],
+    ["2026-03-28T01:30Z", "2026-03-30T00:30Z", "2026-03-29T01:10Z", ["03-29T01:00", "03-30T00:30"]],
+    ["2026-10-24T00:30Z", "2026-10-25T00:30Z", "2026-10-25T01:40Z", ["10-25T00:30", "10-26T01:30"]],
+    ["2026-10-25T00:30Z", "2026-10-25T01:30Z", "2026-10-25T01:00Z", ["10-26T01:30"]],
+  ])(
+    "a nightly schedule that ran at %s and waits for %s runs once a night from %s",
+    async (decided, wake, upgrade, expected) => {
+      const database = await released.create("released");
+      const table = released.kind === "postgres" ? "mesh.schedules" : "mesh_schedules";
+      const [row] = await database.query(`select state from ${table} where name = 'berlin'`);
+      const stored = JSON.parse(row?.state as string);
+      const lastScheduleAt = Date.parse(decided);
+      const state = { ...stored, lastScheduleAt, spec: { ...stored.spec, schedule: "30 2 * * *" } };
+      expect(state).toMatchObject({ v: 1, spec: { dst: "Literal", timezone: "Europe/Berlin" } });
+      await database.query(`delete from ${table} where name <> 'berlin' returning uid`);
+      await database.query(`update ${table} set state = '${JSON.stringify(state)}',
+      base_at = ${lastScheduleAt}, wake_at = ${Date.parse(wake)} returning uid`);
+
+      let now = Date.parse(upgrade);
+      const scheduler = createScheduler({ store: database.store(() => now), onEvent() {} });
+      onTestFinished(() => scheduler.stop());
+      for (let halfHours = 0; halfHours < 80; halfHours += 1, now += 1_800_000)
+        await scheduler.runDue();
+      const runs = await scheduler.runs({ schedule: "berlin", since: lastScheduleAt + 1 });
+      expect(runs.map(({ lastAt }) => lastAt.toISOString().slice(5, 16)).reverse()).toEqual(
+        expected,
+      );
+      const lateness = runs.map(
+        ({ lastAt, decidedAt }) => +decidedAt - Math.max(+lastAt, Date.parse(upgrade)),
+      );
+      expect(Math.max(...lateness)).toBeLessThan(1_800_000);
+      expect(await scheduler.schedules()).toMatchObject([{ spec: { dst: "Once" } }]);
+    },
+  );
 }

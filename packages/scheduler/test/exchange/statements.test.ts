@@ -1,36 +1,9 @@
-import { DatabaseSync } from "@photostructure/sqlite";
 import { expect, it } from "vitest";
-import type { SqliteDatabase } from "../../src/sqlite.ts";
+import { countingDriver } from "../support/counting-driver.ts";
 import { addBlockedGroups, BLOCKERS, driverOf, START } from "../support/exchange.ts";
 import { sqliteStore } from "../support/internal-stores.ts";
 
 const MEASURED_JOBS = 40;
-
-/** A driver that counts the statements that it runs, and the rows that they return. */
-function countingDriver() {
-  const counts = { statements: 0, rows: 0 };
-  class Driver implements SqliteDatabase {
-    readonly #database = new DatabaseSync(":memory:");
-    exec = (text: string) => this.#database.exec(text);
-    close = () => this.#database.close();
-    prepare(text: string) {
-      const statement = (this.#database as SqliteDatabase).prepare(text);
-      return {
-        all(...values: unknown[]) {
-          const rows = statement.all(...values);
-          counts.statements += 1;
-          counts.rows += rows.length;
-          return rows;
-        },
-        run(...values: unknown[]) {
-          counts.statements += 1;
-          return statement.run(...values);
-        },
-      };
-    }
-  }
-  return { driver: Driver, counts };
-}
 
 it.each(Object.entries(BLOCKERS))(
   "on SQLite a Job costs the same statements and rows beside 200 and 2000 %s",

@@ -16,6 +16,15 @@ const minutely = (i: number) => ({
   jobTemplate: { work: "report", backoffLimit: 3 },
 });
 
+function bytesOf(file: string): number {
+  const database = new DatabaseSync(file);
+  const [row] = database
+    .prepare("select page_count * page_size as bytes from pragma_page_count(), pragma_page_size()")
+    .all() as { bytes: number }[];
+  database.close();
+  return row?.bytes ?? Number.NaN;
+}
+
 it("a normal run takes at most 1500 bytes, including its ledger row and evidence (S2a)", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-size-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -24,6 +33,7 @@ it("a normal run takes at most 1500 bytes, including its ledger row and evidence
   let runs = 0;
   const store = sqliteStore(file, { now: () => now });
   await store.open();
+  const emptyBytes = bytesOf(file);
   const runtime = runtimeOf({ store });
   for (let i = 0; i < 20; i += 1) await applySchedule(runtime, minutely(i), "default");
   const worker = virtualWorker(new Map([["report", () => (runs += 1)]]));
@@ -33,12 +43,7 @@ it("a normal run takes at most 1500 bytes, including its ledger row and evidence
   }
   await store.close();
   expect(runs).toBe(20 * 60);
-  const database = new DatabaseSync(file);
-  const [row] = database
-    .prepare("select page_count * page_size as bytes from pragma_page_count(), pragma_page_size()")
-    .all() as { bytes: number }[];
-  database.close();
-  expect((row?.bytes ?? Number.NaN) / runs).toBeLessThan(1500);
+  expect((bytesOf(file) - emptyBytes) / runs).toBeLessThan(1500);
 });
 
 it("after an outage a pass creates some runs, not all, so that others get their turn", async () => {

@@ -1,7 +1,7 @@
 import type { Instant } from "@mesh/input";
 import { earliest } from "../../model/collections.ts";
 import { storedState } from "../../model/job-state.ts";
-import { isActive, isBlocked, isRequestedRun, leaseEndOf } from "../../model/phase.ts";
+import { dueAtOf, isActive, isBlocked, isRequestedRun, leaseEndOf } from "../../model/phase.ts";
 import type {
   JobKey,
   JobRecord,
@@ -290,6 +290,7 @@ function wakeAhead({ schedules, jobs }: Tables, at: Instant, notify: (topic: Top
     if (isAhead) schedules.set(uid, { ...one, wakeAt: at });
   }
   for (const job of jobs.values()) {
+    if ((dueAtOf(job) ?? at) <= at) continue;
     // Only a Job whose last write is in the future shows that the clock was set back.
     const isAhead = (storedState(job).job?.updatedAt ?? job.createdAt) > at;
     const next = isAhead && rewoundDelay(job, at, 0)?.next;
