@@ -21,6 +21,7 @@ import { startWorld } from "./world.mjs";
 
 const IMAGE = `busybox@sha256:${"0123456789abcdef".repeat(4)}`;
 const SCHEDULE = { kind: "CronJob", schedule: "* * * * *" };
+const POLICIES = { all: "Allow", one: "Queue", forbid: "Forbid", replace: "Replace" };
 /** How long it may take until less is left to do than ever before. */
 const REST_MS = 40_000;
 
@@ -67,14 +68,24 @@ async function makeWork(mesh, { random, journal, isCalm }) {
     await insist(() => mesh.createJob("default", { kind: "Job", name, backoffLimit: 2, ...spec }));
     names.push(name);
     if (random.happens(0.05)) await insist(() => mesh.cancelJob("default", name));
+    if (random.happens(0.05)) await triggerTwice(mesh, random, names.length);
     await pause(random.between(20, 200));
   }
   return names;
 }
 
+/** Creates two runs of one schedule together, which must take turns. */
+async function triggerTwice(mesh, random, number) {
+  const schedules = Object.keys(POLICIES);
+  const schedule = schedules[random.below(schedules.length)];
+  for (const id of [`a${number}`, `b${number}`]) {
+    await insist(() => mesh.triggerCronJob("default", schedule, { id }));
+  }
+}
+
 async function makeSchedules(mesh, journal) {
   const jobTemplate = { backoffLimit: 3, ...work(journal, { seconds: 0.1, exitCode: 0 }) };
-  for (const [name, concurrencyPolicy] of Object.entries({ all: "Allow", one: "Queue" })) {
+  for (const [name, concurrencyPolicy] of Object.entries(POLICIES)) {
     await insist(() =>
       mesh.createCronJob("default", { ...SCHEDULE, name, concurrencyPolicy, jobTemplate }),
     );
@@ -124,13 +135,26 @@ async function brokenLaws(mesh, names, entries) {
       }
     }
   }
-  for (const schedule of ["all", "one"]) {
+  for (const schedule of Object.keys(POLICIES)) {
     const runs = await mesh.runs({ schedule, limit: 1000 });
-    const minutes = runs.map(({ firstAt }) => firstAt).sort((a, b) => a - b);
+    const scheduled = runs.filter(({ origin }) => origin === "schedule");
+    const minutes = scheduled.map(({ firstAt }) => firstAt).sort((a, b) => a - b);
     const isWhole = minutes.every((at, i) => i === 0 || at === minutes[i - 1] + 60_000);
     if (!isWhole) broken.push(`${schedule}: an occurrence is missing, or was decided twice`);
+    if (POLICIES[schedule] !== "Allow") broken.push(...overlaps(schedule, entries));
   }
   return broken;
+}
+
+/** An attempt that ends after another run has started overlaps it. A stopped one writes no end. */
+function overlaps(schedule, entries) {
+  const found = [];
+  let latest;
+  for (const [what, run] of entries.filter(([, id]) => id?.startsWith(`${schedule}-`))) {
+    if (what === "start") latest = run;
+    else if (run !== latest) found.push(`${run} and ${latest} worked at the same time`);
+  }
+  return found;
 }
 
 /** Each outage is longer than a lease. Returns the broken laws of each. */

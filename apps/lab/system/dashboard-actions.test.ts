@@ -32,7 +32,7 @@ inChromium("what can be done from the dashboard", () => {
     await open("#/schedules/default/nightly-backup");
     const { will, did } = await doAction(page, "Run now");
     expect(will).toMatch(
-      /^Starts a run of nightly-backup now, regardless of its concurrency policy\.$/,
+      /^Starts a run of nightly-backup now\. Unless its policy is Allow, it waits for an active run\.$/,
     );
     const [run] = await runsOf("nightly-backup");
     expect(run?.origin).toMatch(/^trigger:/);

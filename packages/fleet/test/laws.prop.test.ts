@@ -1,4 +1,4 @@
-import { parseScheduleState } from "@mesh/concurrency";
+import { baseOf, parseScheduleState } from "@mesh/concurrency";
 import type { CronJobManifest } from "@mesh/declaration";
 import { isTerminalJob, isTerminalTask } from "@mesh/jobs";
 import fc from "fast-check";
@@ -29,7 +29,7 @@ type Happening =
   | { readonly kind: "end"; readonly pick: number; readonly exitCode: number }
   | { readonly kind: "begin" | "cancel" | "delete"; readonly pick: number }
   | { readonly kind: "resume"; readonly catchUp: boolean }
-  | { readonly kind: "trigger" | "suspend" | "edit" | "restart" | "decide" };
+  | { readonly kind: "trigger" | "rerun" | "backfill" | "suspend" | "edit" | "restart" | "decide" };
 
 const minutes = fc.integer({ min: 0, max: 4 });
 const pick = fc.nat(50);
@@ -38,7 +38,9 @@ const happening: fc.Arbitrary<Happening> = fc.oneof(
   fc.record({ kind: fc.constant("end"), pick, exitCode: fc.constantFrom(0, 1) }),
   fc.record({ kind: fc.constantFrom("begin", "cancel", "delete"), pick }),
   fc.record({ kind: fc.constant("resume"), catchUp: fc.boolean() }),
-  fc.record({ kind: fc.constantFrom("trigger", "suspend", "edit", "restart", "decide") }),
+  fc.record({
+    kind: fc.constantFrom("trigger", "rerun", "backfill", "suspend", "edit", "restart", "decide"),
+  }),
 ) as fc.Arbitrary<Happening>;
 
 const policies = ["Allow", "Forbid", "Replace", "Skip", "Queue", "Supersede"] as const;
@@ -108,6 +110,19 @@ async function apply(world: World, happens: Happening): Promise<void> {
     case "trigger":
       await mesh.triggerCronJob("default", "report");
       return settle();
+    case "rerun": {
+      const ended = (await mesh.jobs("default")).find(({ state }) =>
+        isTerminalJob(state.job.status),
+      );
+      if (ended !== undefined) await mesh.rerun("default", ended.state.job.id);
+      return settle();
+    }
+    case "backfill": {
+      const to = new Date(Math.min(NOON, clock.now()) - MINUTE);
+      const from = new Date(to.getTime() - MINUTE);
+      await mesh.backfill("default", "report", { from: from.toISOString(), to: to.toISOString() });
+      return settle();
+    }
     case "suspend":
       await mesh.suspendCronJob("default", "report");
       return settle();
@@ -138,7 +153,7 @@ interface Row {
 }
 
 /** What holds at every moment, whatever has happened (S2, D9, D11, J10). */
-async function checkLaws({ bench, policy }: World): Promise<void> {
+async function checkLaws({ bench, host, policy }: World): Promise<void> {
   const { store, database } = bench;
   const jobs = (await store.listJobs({ namespace: "default", limit: 1_000 })).map((record) => ({
     record,
@@ -152,13 +167,18 @@ async function checkLaws({ bench, policy }: World): Promise<void> {
   const [schedule] = await store.listSchedules({ limit: 1 });
   const state = parseScheduleState(JSON.parse(schedule?.state as string));
   expect(schedule?.problem).toBeUndefined();
-  // Every occurrence up to the base has one row, alone or in an interval, and none has two.
+  // Every occurrence up to the base has one row, alone or in an interval, or is still due.
   const decided = ledger.flatMap(({ firstAt, count }) =>
     Array.from({ length: count }, (_, i) => firstAt + i * MINUTE),
   );
   expect(new Set(decided).size).toBe(decided.length);
   const base = Math.max(state.lastScheduleAt ?? NOON, state.effectiveFrom ?? NOON);
-  for (let at = NOON + MINUTE; at <= base; at += MINUTE) expect(decided).toContain(at);
+  const isDue = (at: number): boolean =>
+    at > baseOf(state) &&
+    (state.backlog ?? []).some(({ after, through }) => at > after && at <= through);
+  for (let at = NOON + MINUTE; at <= base; at += MINUTE) {
+    if (!isDue(at)) expect(decided).toContain(at);
+  }
   // A run and its row go together, also when the run's record has gone.
   const ids = new Set(jobs.map(({ record }) => jobIdOf(record)));
   for (const { outcome, jobId, finalStatus } of ledger) {
@@ -175,9 +195,16 @@ async function checkLaws({ bench, policy }: World): Promise<void> {
     if (!isTerminalJob(job.status)) expect(live).toHaveLength(1);
     expect(job.attempts).toBeLessThanOrEqual(2);
   }
-  const isAlone = policy === "Skip" || policy === "Queue" || policy === "Supersede";
-  const live = scheduled.filter(({ record }) => record.dueAt !== undefined);
-  if (isAlone) expect(live.length).toBeLessThanOrEqual(1);
+  // No two runs work at the same time, whoever asked for them, and even if one is only stopping.
+  const active = jobs.filter(({ record }) => record.dueAt !== undefined);
+  if (policy !== "Allow") {
+    expect(active.length).toBeLessThanOrEqual(1);
+    expect((await host.tasks()).length).toBeLessThanOrEqual(1);
+  }
+  // A run waits for its turn only while another one has it, or the server awaits a node's reports.
+  const isDeciding = bench.fleet.leases.awaitsReportsUntil() === undefined;
+  if (isDeciding && jobs.some(({ record }) => record.status === "pending"))
+    expect(active).not.toEqual([]);
   // It never waits for what cannot come: an instant, a run's end, or an operator.
   if (schedule?.wakeAt === undefined) expect(state.spec.suspended).toBe(true);
 }

@@ -15,8 +15,8 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 it.each([
-  [{ everySeconds: 3600 }, 1],
-  [{ schedule: "*/20 * * * * ?", dialect: "quartz" }, 1],
+  [{ everySeconds: 3600 }, 0],
+  [{ schedule: "*/20 * * * * ?", dialect: "quartz" }, 0],
   [{ everySeconds: 3600, missed: "Latest" }, 0],
   [{ schedule: "0 * * * *" }, 0],
 ])("validate and apply give Queue with %j %i warnings", async (fields, count) => {
@@ -28,7 +28,7 @@ it.each([
   }
 });
 
-it("resume tells how many it skipped, with those held before the suspension (D2a)", async () => {
+it("resume tells how many it skipped, and keeps those held before the suspension (D2a)", async () => {
   const names = ["text", "json", "kept"];
   for (const name of names) {
     await server.mesh(["apply", "-f", "-"], queued(name, { schedule: "* * * * *" }));
@@ -41,14 +41,14 @@ it("resume tells how many it skipped, with those held before the suspension (D2a
     );
   }
   await server.mesh(["suspend", ...names]);
-  time.goTo(at("12:04:10"));
+  time.goTo(at("12:06:10"));
   const resume = async (...argv: string[]) => (await server.mesh(["resume", ...argv])).out;
   expect(await resume("text")).toContain(
-    "skipped 3 occurrences, from 2026-10-13T12:02:00Z to 2026-10-13T12:04:00Z",
+    "skipped 3 occurrences, from 2026-10-13T12:04:00Z to 2026-10-13T12:06:00Z",
   );
   expect(JSON.parse(await resume("json", "-o", "json"))).toMatchObject([
     {
-      passedOver: { count: 3, countIsExact: true, firstAt: at("12:02"), lastAt: at("12:04") },
+      passedOver: { count: 3, countIsExact: true, firstAt: at("12:04"), lastAt: at("12:06") },
     },
   ]);
   expect(await resume("kept", "--catch-up")).not.toContain("skipped");

@@ -74,6 +74,18 @@ describe("mesh simulate", () => {
     expect(out.match(/ starts /g)).toHaveLength(3);
   });
 
+  it("names the run that a run waits for under Forbid", async () => {
+    const { out } = await mesh([...ask, "--through", "7m", "--run-time", "150s"], {
+      stdin: stdin("Forbid"),
+    });
+    expect(out).toContain("12:03:30Z  report-202610131203 waits for report-202610131202");
+    expect(out.match(/\S+Z +\S+ starts/g)).toEqual([
+      "2026-10-13T12:01:00Z  report-202610131201 starts",
+      "2026-10-13T12:03:30Z  report-202610131202 starts",
+      "2026-10-13T12:06:00Z  report-202610131203 starts",
+    ]);
+  });
+
   it("reads the schedules of a module's containers as the host does (A4)", async () => {
     const file = join(examples, "module.yaml");
     const { out } = await mesh(["simulate", file, "--through", "2m", "--run-time", "90s"]);

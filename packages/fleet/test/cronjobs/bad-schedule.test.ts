@@ -43,7 +43,7 @@ describe("one bad schedule never stops another (D1)", () => {
     ],
     [
       "a state of another version",
-      ({ schedule }) => ({ schedule: schedule.replace('"v":1', '"v":9') }),
+      ({ schedule }) => ({ schedule: schedule.replace('"v":2', '"v":9') }),
       /9/,
     ],
     ["a state that is no JSON", () => ({ schedule: "{" }), /JSON/],

@@ -145,9 +145,10 @@ describe("Replace (D6)", () => {
   it("asks for the removal of the active ones and creates the new one (J9)", async () => {
     const bench = await withHost();
     const { mesh, host } = bench;
-    await mesh.createCronJob("default", replace);
+    await mesh.createCronJob("default", minutely);
     await mesh.triggerCronJob("default", "report", { id: "r1" });
     await mesh.triggerCronJob("default", "report", { id: "r2" });
+    await mesh.applyCronJob("default", replace);
     await bench.settle();
     const runs = (await mesh.jobs("default")).map(({ state }) => state.job.id).reverse();
     for (const { taskId } of await host.tasks()) await host.report(taskId, { status: "running" });
@@ -158,32 +159,6 @@ describe("Replace (D6)", () => {
     for (const id of runs) {
       expect((await mesh.job("default", id)).state.job.deletedAt).toBe(NOON + MINUTE);
     }
-  });
-
-  it("does not wait: the new run starts while the old one still stops", async () => {
-    const bench = await withHost();
-    const { mesh, host } = bench;
-    await mesh.createCronJob("default", replace);
-    await mesh.triggerCronJob("default", "report", { id: "r1" });
-    await bench.settle();
-    const [old] = await host.tasks();
-    await host.report(old?.taskId as string, { status: "running" });
-    await host.beat();
-    await bench.advance(20 * SECOND);
-    await host.beat();
-    await bench.advance(20 * SECOND);
-    await host.beat();
-    await bench.advance(20 * SECOND);
-    const tasks = await host.tasks();
-    expect(tasks.map(({ jobName, desiredStatus }) => [jobName, desiredStatus])).toEqual([
-      ["report-tr1", "removed"],
-      ["report-202610131201", "running"],
-    ]);
-    await host.report(tasks[1]?.taskId as string, { status: "running" });
-    // 30 s later the old container is still there, and so is the new one.
-    await host.beat();
-    await bench.advance(29 * SECOND);
-    expect(await host.tasks()).toHaveLength(2);
   });
 });
 

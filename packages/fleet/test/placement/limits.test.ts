@@ -20,7 +20,7 @@ const schedule = {
 } as const;
 
 describe("ceilings (S7)", () => {
-  it("a backlog is created whole, with its checkpoint, and placed a few a second", async () => {
+  it("a backlog is created whole, with its checkpoint, and runs are placed a few a second", async () => {
     const bench = await startBench({ ceilings: { startsPerSecond: 2 } });
     const { mesh, clock, settle } = bench;
     await mesh.createCronJob("default", schedule);
@@ -33,6 +33,8 @@ describe("ceilings (S7)", () => {
     expect((await mesh.cronJob("default", "report")).schedule.lastScheduleAt).toBe(
       NOON + 10 * MINUTE,
     );
+    // Only one run of the backlog has its turn, but triggered runs do not wait under `Allow`.
+    for (let i = 0; i < 9; i += 1) await mesh.triggerCronJob("default", "report");
     const placed: number[] = [];
     for (let second = 0; second < 6; second += 1) {
       placed.push((await host.tasks()).length);

@@ -1,3 +1,4 @@
+import type { CronJobView } from "@mesh/protocol";
 import type { Store } from "@mesh/scheduler";
 import type { SqlStore } from "@mesh/scheduler/internal";
 import { expect, it } from "vitest";
@@ -42,6 +43,13 @@ function comparable(views: Recording["views"]) {
   };
 }
 
+/** A schedule of version 1 becomes version 2, and adopts `dst: Once`. */
+function withPresentDefaults(view: CronJobView): CronJobView {
+  const { schedule } = view;
+  if (schedule.v !== 1) return view;
+  return { ...view, schedule: { ...schedule, v: 2, spec: { ...schedule.spec, dst: "Once" } } };
+}
+
 /** Tests of the data that fixtures/scenario.ts wrote with a release. */
 export function releasedDataContract(
   recording: Recording,
@@ -75,7 +83,8 @@ export function releasedDataContract(
   it("reads as in the release", async () => {
     const read = await readAll((await openAsStored()).mesh);
     read.events = read.events.slice(0, views.events.length);
-    expect(comparable(read)).toMatchObject(comparable(views));
+    const cronJobs = views.cronJobs.map(withPresentDefaults);
+    expect(comparable(read)).toMatchObject(comparable({ ...views, cronJobs }));
   });
 
   it("finds each Job and its tasks by id, in its own namespace only", async () => {
